@@ -5,6 +5,8 @@ const MARKS = /\d(?:[\d._:T,+-]*\d)?|(?<=[._-])old(?=\.|$)/g;
 /** What may stand behind the mark: `.log`, `.log.json`. */
 const EXTENSIONS = /^(?:\.[A-Za-z][A-Za-z\d]*)*$/;
 const SEPARATORS = "._-";
+/** A name up to its last extension that has something behind it. */
+const WHOLE_NAME = /^.+\.[A-Za-z]+(?=[._-].)/;
 /** `2026-11-21`, `20261121`: within a name, a smaller number may be that of another program's file. */
 const DATE = /^(?:19|20)\d\d[._:-]?[01]\d/;
 /** svlogd and multilog write into `current`, and name what is full by its time (TAI64N). */
@@ -66,6 +68,23 @@ export function namesBefore(path: string): readonly GenerationName[] {
   });
 }
 
+/** The names that `path` continues without a mark: `a.log` of `a.log.gz`, and perhaps of `a.log.Mon` or `a.log-f3a9`. */
+export function unmarkedNamesBefore(path: string): readonly GenerationName[] {
+  const name = uncompressedPath(path.slice(path.lastIndexOf("/") + 1));
+  const unmarked = (before: string, isAppended: boolean) => ({
+    before,
+    mark: "",
+    gap: before,
+    form: name,
+    isAppended,
+  });
+  const whole = WHOLE_NAME.exec(name)?.[0];
+  return [
+    ...(isCompressedName(path) ? [unmarked(name, true)] : []),
+    ...(whole === undefined ? [] : [unmarked(whole, false)]),
+  ];
+}
+
 /** The gaps of a name at which a program writes, where its generations have other marks in the same place. */
 export function gapsOfLiveName(name: string): readonly string[] {
   return [...name.matchAll(LIVE_MARKS)].map(({ 0: mark, index }) => {
@@ -90,6 +109,24 @@ export function clearNamesBefore(name: string): readonly string[] {
 export function clearPathsBefore(path: string): readonly string[] {
   const nameAt = path.lastIndexOf("/") + 1;
   return clearNamesBefore(path.slice(nameAt)).map((name) => path.slice(0, nameAt) + name);
+}
+
+/** The keys under which the generations of the log at `path` are found: the `before` or the `gap` of their names. */
+export function keysOfLog(path: string): readonly string[] {
+  const name = path.slice(path.lastIndexOf("/") + 1);
+  return [name, ...gapsOfLiveName(name)];
+}
+
+/** Is `path` named like a generation of the log at `log`? */
+export function isNamedAfter(path: string, { log }: { readonly log: string }): boolean {
+  const keys = keysOfLog(log);
+  if (uncompressedPath(path) === log) return path !== log;
+  return namesBefore(path).some(({ before, gap }) => keys.includes(before) || keys.includes(gap));
+}
+
+/** Does a mark begin with a year and a month? */
+export function isDate(mark: string): boolean {
+  return DATE.test(mark);
 }
 
 /** Orders what rotation put into the names of one path's files: the older one first. */
@@ -123,10 +160,6 @@ function frontMark(name: string, mark: string): readonly GenerationName[] {
 
 function formOf(mark: string): string {
   return mark.replace(/\d+/g, "#");
-}
-
-function isDate(mark: string): boolean {
-  return DATE.test(mark);
 }
 
 function numbersIn(mark: string): readonly number[] {

@@ -31,12 +31,7 @@ const contentSchema = z.object({ ip: z.string().min(1) });
  */
 export async function resolveIdentity(options: IdentityOptions): Promise<string> {
   if (options.ip !== "auto") return options.ip;
-  const file = versionedFile({
-    disk: options.disk,
-    path: join(options.dataDir, FILE_NAME),
-    version: 1,
-    parse: (value) => contentSchema.parse(value),
-  });
+  const file = identityFile(options);
   const kept = await readKept(file, options.log);
   const found = await findAddress(options);
   if (kept === undefined) {
@@ -50,6 +45,19 @@ export async function resolveIdentity(options: IdentityOptions): Promise<string>
     options.log.warn({ ip: kept, address: found.ip, file: file.path }, "address changed, kept identity used");
   }
   return kept;
+}
+
+/** Where an agent with `ip: auto` keeps the address that it has found. */
+export function identityFile({
+  disk,
+  dataDir,
+}: Pick<IdentityOptions, "disk" | "dataDir">): VersionedFile<{ ip: string }> {
+  return versionedFile({
+    disk,
+    path: join(dataDir, FILE_NAME),
+    version: 1,
+    parse: (value) => contentSchema.parse(value),
+  });
 }
 
 type Found = { readonly ip: string } | { readonly failure: string };

@@ -3,6 +3,7 @@ import { errorMessage } from "../base/errors.ts";
 import { packageVersion } from "../base/version.ts";
 import { auditCommand } from "./commands/audit.ts";
 import { checkCommand } from "./commands/check.ts";
+import { explainCommand } from "./commands/explain.ts";
 import { previewCommand } from "./commands/preview.ts";
 import { runCommand } from "./commands/run.ts";
 
@@ -21,6 +22,7 @@ export async function main(argv: readonly string[]): Promise<number> {
     .addCommand(runCommand())
     .addCommand(checkCommand())
     .addCommand(previewCommand())
+    .addCommand(explainCommand())
     .addCommand(auditCommand());
   for (const command of [program, ...program.commands]) command.exitOverride();
   try {

@@ -97,7 +97,6 @@ export class CheckpointStore implements AsyncDisposable {
     return this.#writer.failure;
   }
 
-  /** Every record. */
   records(): Iterable<CheckpointRecord> {
     return this.#records.all();
   }
@@ -128,7 +127,12 @@ export class CheckpointStore implements AsyncDisposable {
    */
   mint(fields: Omit<CheckpointRecord, "id" | "account">): CheckpointRecord {
     const account = newAccount(fields.seen, fields.offset);
-    const record = { id: mintFileId(this.#options.random), ...fields, account };
+    const record = {
+      id: mintFileId(this.#options.random),
+      ...fields,
+      account,
+      foundAtMs: this.#options.clock.wallMs(),
+    };
     this.#records.add(record);
     this.touch();
     this.#fresh.add(record, this.#writer.version);
@@ -141,10 +145,7 @@ export class CheckpointStore implements AsyncDisposable {
     return this.#fresh.has(record) ? this.persisted() : Promise.resolve();
   }
 
-  /**
-   * Sets the hash of a head that has grown. The first one counts like the id: on disk before anything is sent, because a
-   * record without one matches any content, and two contents must not share an id.
-   */
+  /** The first fingerprint is on disk before a line is sent, like the id: a record without one matches any content. */
   setFingerprint(record: CheckpointRecord, fingerprint: BytesHash): void {
     if (record.fingerprint.length === 0) this.#fresh.add(record, this.#writer.version + 1);
     record.fingerprint = fingerprint;
@@ -213,6 +214,12 @@ export class CheckpointStore implements AsyncDisposable {
   /** While somebody waits for acknowledgements of a content that was replaced in its file, `find` leaves its record out. */
   setReplaced(record: CheckpointRecord, isReplaced: boolean): void {
     this.#records.setReplaced(record, isReplaced);
+  }
+
+  /** The content is in a file with this identity from now on. */
+  reidentify(record: CheckpointRecord, file: FileIdentity): void {
+    this.#records.reidentify(record, file);
+    this.touch();
   }
 
   /** Forgets a file that is gone, or whose content was replaced. */

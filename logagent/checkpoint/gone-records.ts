@@ -1,6 +1,7 @@
 import { dirname } from "node:path";
 import type { FolderInodes, Folders, FoundInode } from "./inodes-in.ts";
 import type { CheckpointRecord } from "./record.ts";
+import { isParted } from "./record.ts";
 
 /** The folders in which the file of a record was found. */
 export function foldersOf({ path, folder }: CheckpointRecord): readonly string[] {
@@ -17,7 +18,7 @@ export async function goneRecords(
 ): Promise<readonly CheckpointRecord[]> {
   const gone = new Set(records);
   const byFolder = new Map<string, FolderInodes>();
-  for (const record of records) {
+  for (const record of records.filter((one) => !isParted(one))) {
     for (const folder of foldersOf(record)) {
       const inodes = byFolder.get(folder) ?? (await folders.look(folder));
       byFolder.set(folder, inodes);

@@ -1,4 +1,4 @@
-import type { CheckpointRecord } from "./record.ts";
+import type { CheckpointRecord, LossReason } from "./record.ts";
 
 /** Bytes that were in a file when the agent looked, and that nobody can ship any more. */
 export interface LossRecord {
@@ -17,18 +17,6 @@ export interface LossRecord {
 
 /** What is to be said of a record's file; a range that is known ends at what was seen of it. */
 export type Loss = Pick<LossRecord, "from" | "to" | "reason">;
-
-export type LossReason =
-  | "truncated below what was read"
-  | "shortened before it was read"
-  | "rewritten in place"
-  | "replaced while the agent was down"
-  | "gone while nobody held it"
-  | "deleted, and held for longer than there was room"
-  | "deleted, and left by its entry"
-  | "compressed, and damaged"
-  /** With the name of the format. */
-  | `compressed as ${string}, which is not read`;
 
 /** Bytes known to be lost. */
 export function lostBytes(loss: Pick<LossRecord, "from" | "to">): number {

@@ -1,4 +1,5 @@
 import type { CheckpointRecord, FileIdentity } from "./record.ts";
+import { identityOf, isParted } from "./record.ts";
 
 /** Records by what they are asked for. */
 export class RecordIndex {
@@ -18,7 +19,7 @@ export class RecordIndex {
   /** Records of this inode and birth time, those of the same device first. */
   find(identity: FileIdentity): readonly CheckpointRecord[] {
     const found = [...(this.#byInode.get(identity.ino) ?? [])].filter(
-      (record) => record.birthtimeNs === identity.birthtimeNs,
+      (record) => record.birthtimeNs === identity.birthtimeNs && !isParted(record),
     );
     return found.sort((a, b) => Number(b.dev === identity.dev) - Number(a.dev === identity.dev));
   }
@@ -33,6 +34,13 @@ export class RecordIndex {
   setReplaced(record: CheckpointRecord, isReplaced: boolean): void {
     if (isReplaced) removeFrom(this.#byInode, record.ino, record);
     else if (this.#byId.has(record.id)) addTo(this.#byInode, record.ino, record);
+  }
+
+  reidentify(record: CheckpointRecord, file: FileIdentity): void {
+    this.setReplaced(record, true);
+    delete record.cutBy;
+    delete record.isGone;
+    this.setReplaced(Object.assign(record, identityOf(file)), false);
   }
 
   /** False: it was not there. */

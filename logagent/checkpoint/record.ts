@@ -72,4 +72,51 @@ export interface CheckpointRecord extends FileIdentity {
   isUnsure?: boolean;
   /** The file is compressed, and nobody saw it before it was: offsets and sizes are of what is in it. */
   readonly isPacked?: boolean;
+  /** The compressed file that was made of this content, by its {@link lastingKeyOf}. */
+  packedAs?: string;
+  /** The file has another content by now, and this one may live on in a copy. If no copy is found, this is the reason of the loss. */
+  cutBy?: LossReason;
+  /** Only where births are not kept: the file's modification time when it was seen last. A server's clock may differ from ours. */
+  writtenAtMs?: number;
+  /** Files that may be older generations of this path, or the logs of other programs. They are not shipped. */
+  unclear?: readonly string[];
+  /** When the record was made, milliseconds since the Unix epoch. Records of older agents do not have it. */
+  readonly foundAtMs?: number;
+}
+
+export type LossReason =
+  | "truncated below what was read"
+  | "shortened before it was read"
+  | "rewritten in place"
+  | "replaced while the agent was down"
+  | "gone while nobody held it"
+  | "deleted, and held for longer than there was room"
+  | "deleted, and left by its entry"
+  | "compressed, and damaged"
+  /** With the name of the format. */
+  | `compressed as ${string}, which is not read`;
+
+/** The identity alone, without the other fields of a stat or a record. */
+export function identityOf({ dev, ino, birthtimeNs }: FileIdentity): FileIdentity {
+  return { dev, ino, birthtimeNs };
+}
+
+/** Can the record tell its file from a later one with the same inode number? */
+export function isDistinct({ birthtimeNs, fingerprint }: CheckpointRecord): boolean {
+  return birthtimeNs !== 0n || fingerprint.length > 0;
+}
+
+/** Is every byte acknowledged or written off, and are no more expected? */
+export function isDone({ isResting, seen, offset }: CheckpointRecord): boolean {
+  return isResting === true && seen <= offset;
+}
+
+/** Is it about a compressed file that could not be read yet? That file may still turn out to be made of a known one. */
+export function isUnjudged({ isPacked, isResting, seen }: CheckpointRecord): boolean {
+  return isPacked === true && isResting !== true && seen === 0;
+}
+
+/** Does its identity no longer lead to its content? The file has another content, or is deleted and has no birth to tell it from the next. */
+export function isParted({ cutBy, isGone, birthtimeNs }: CheckpointRecord): boolean {
+  return cutBy !== undefined || (isGone === true && birthtimeNs === 0n);
 }

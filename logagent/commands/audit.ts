@@ -1,14 +1,18 @@
 import { join } from "node:path";
 import { Command, Option } from "commander";
-import { CodedError, errorCode } from "../../base/errors.ts";
+import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import { isFolderLocked } from "../../base/folder-lock.ts";
+import type { AgentConfig } from "../../conf/agent-config.ts";
 import { type Audit, audit } from "../audit/audit.ts";
 import { auditText } from "../audit/audit-text.ts";
 import { findPlaces } from "../audit/file-places.ts";
 import { readAccounts, type WrittenAccounts } from "../audit/read-accounts.ts";
 import { FolderIndex } from "../source/disk/folder-index.ts";
 import { MountTable } from "../source/disk/mount-table.ts";
+import { inspect } from "../source/inspect.ts";
+import { howToShip, unclearNote } from "../source/scanning/unclear-files.ts";
 import { withConfig } from "./config-option.ts";
+import { readAgent } from "./dry-run.ts";
 import { loadConfig } from "./load-config.ts";
 
 interface AuditFlags {
@@ -38,13 +42,37 @@ async function run({ config: path, output }: AuditFlags): Promise<void> {
   const written = await readAccounts(join(config.dataDir, "checkpoints"));
   const mounts = new MountTable({ allowsNetwork: config.networkMounts });
   const places = await findPlaces(written.checkpoints.records, new FolderIndex(mounts));
-  const result = audit(written, { places, hasAgent });
+  const accounts = audit(written, { places, hasAgent });
+  const result = { ...accounts, problems: [...accounts.problems, ...(await unshippedFiles(config))] };
   process.stdout.write(output === "json" ? json(written, result) : `${auditText(result)}${asOf(written)}\n`);
   const { problems } = result;
   if (problems.length === 0) return;
   const shown = problems.slice(0, PROBLEMS_SHOWN_MAX);
   if (problems.length > shown.length) shown.push(`and ${problems.length - shown.length} more`);
   throw new CodedError("EAUDIT", `It does not add up:\n${shown.join("\n")}`);
+}
+
+/** Sentences on rotated files that have no account, because no agent has shipped them. */
+async function unshippedFiles(config: AgentConfig): Promise<readonly string[]> {
+  const sentences: string[] = [];
+  try {
+    await using agent = await readAgent(config);
+    if (agent === undefined) return [];
+    for (const entry of agent.entries) {
+      const { unclear, missed } = await inspect(entry, agent.deps);
+      sentences.push(...unclear.map(unclearNote));
+      for (const { path, lane } of missed)
+        sentences.push(
+          `Not shipped: ${path} is a rotated ${lane} that the agent has missed; ${howToShip(path)}`,
+        );
+    }
+  } catch (error) {
+    if (errorCode(error) === undefined) throw error;
+    process.stderr.write(
+      `warning: the folders of the logs were not searched for missed files: ${errorMessage(error)}\n`,
+    );
+  }
+  return sentences;
 }
 
 /** False where it cannot be told: whoever reads the folder then says why. */

@@ -3,25 +3,17 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import { systemClock as clock, sleepUnlessAborted } from "../../base/clock.ts";
 import { CodedError, errorCode } from "../../base/errors.ts";
 import { createLogger } from "../../base/log.ts";
-import { systemRandom as random } from "../../base/random.ts";
 import { type Entry, entrySchema } from "../../conf/collect-config.ts";
 import { parseFields, shownValue } from "../../conf/field-issues.ts";
 import { fillEntry } from "../../conf/fill-entry.ts";
 import { findJsonError } from "../../conf/json-syntax.ts";
 import type { Variables } from "../../conf/variables-in-text.ts";
-import { CheckpointStore } from "../checkpoint/checkpoint-store.ts";
 import { forgetfulDisk } from "../checkpoint/forgetful-disk.ts";
 import { variablesOf } from "../config/entry-checks.ts";
-import { openFilesLimit } from "../open-files-limit.ts";
 import { SourceContext } from "../source/context/source-context.ts";
-import { compileAllowList } from "../source/disk/allow-list.ts";
-import { LOOK_MS } from "../source/held/tailed-file.ts";
-import { ChunkPool } from "../source/shared/chunk-pool.ts";
-import { DeletedFiles } from "../source/shared/deleted-files.ts";
-import { FileClaims } from "../source/shared/file-claims.ts";
-import { OpenFiles } from "../source/shared/open-files.ts";
-import { ScanQueue } from "../source/shared/scan-queue.ts";
+import { LOOK_MS } from "../source/following/following.ts";
 import { TailSource } from "../source/tail-source.ts";
+import { dryDeps } from "./dry-run.ts";
 import { loadConfig } from "./load-config.ts";
 import { PreviewSink } from "./preview-sink.ts";
 
@@ -74,31 +66,17 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
     linesMax: flags.lines ?? Number.POSITIVE_INFINITY,
     onEnough: end,
   });
-  const scans = new ScanQueue();
-  const checkpoints = await CheckpointStore.open({
-    folder: "/",
-    disk: forgetfulDisk,
-    folders: scans.folders,
-    clock,
-    random,
-    logger,
-  });
-  const claims = new FileClaims();
-  claims.add(entry);
-  const chunks = new ChunkPool();
-  const deps = {
+  const networkMounts = config?.networkMounts ?? false;
+  const deps = await dryDeps({
     ip: "preview",
     sink,
-    checkpoints,
-    claims,
-    openFiles: new OpenFiles(openFilesLimit(undefined).limit),
-    chunks,
-    deletedFiles: new DeletedFiles({ logger }),
-    scans,
-    allow: compileAllowList(allow),
-    clock,
     logger,
-  };
+    allow,
+    networkMounts,
+    disk: forgetfulDisk,
+    folder: "/",
+  });
+  deps.claims.add(entry);
   const context = new SourceContext(entry, deps);
   const source = new TailSource(context);
   try {
@@ -107,7 +85,7 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
     report(source, context, sink);
   } finally {
     source.close();
-    await checkpoints.close();
+    await deps.checkpoints.close();
   }
 }
 
@@ -132,12 +110,12 @@ async function showHeld(
   }: { readonly context: SourceContext; readonly sink: PreviewSink; readonly signal: AbortSignal },
 ): Promise<void> {
   for (const file of source.files) {
-    const held = file.size - file.offset;
+    const held = file.size - file.cursor.offset;
     if (held <= 0 || file.hasUnread || signal.aborted) continue;
     const [what, whose] =
       context.entry.multiline === undefined ? ["newline", "their line"] : ["record", "theirs"];
     process.stderr.write(
-      `${file.lanePath}: ${held} bytes behind the last ${what} are held until ${whose} is complete\n`,
+      `${file.generation.lane}: ${held} bytes behind the last ${what} are held until ${whose} is complete\n`,
     );
     await sink.showEnd(() => source.shipWhole(file));
   }

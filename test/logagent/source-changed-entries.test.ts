@@ -12,7 +12,7 @@ import {
 import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { followPaths } from "../../logagent/source/follow-paths.ts";
-import { HANDOVER_WAIT_MS } from "../../logagent/source/search/handed-over.ts";
+import { HANDOVER_WAIT_MS } from "../../logagent/source/lanes/lane.ts";
 import { LEFT_MS } from "../../logagent/source/shared/left-files.ts";
 import type { Running } from "../support/source-bed.ts";
 import { SourceBed } from "../support/source-bed.ts";
@@ -311,7 +311,7 @@ suite("A config that changes entries", () => {
     const before = await holdDeleted(bed, { path });
     const [file] = before.source.files;
     assert.ok(file !== undefined);
-    const { dev, ino, birthtimeNs } = file;
+    const { dev, ino, birthtimeNs } = file.record;
     const moved = bed.path("app.log.4");
     const record = { ...file.record, path: moved };
     await bed.stop(before);

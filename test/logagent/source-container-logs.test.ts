@@ -68,7 +68,7 @@ suite("TailSource, for the logs of containers", () => {
       bed.sink.ackAll();
       look();
       assert.deepEqual([...seen.values()].toSorted(), expected.toSorted());
-      assert.equal([...running.source.files][0]?.content.ackedTo, [...running.source.files][0]?.size);
+      assert.equal([...running.source.files][0]?.cursor.ledger.ackedTo, [...running.source.files][0]?.size);
       await bed.stop(running);
     });
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { CodedError } from "../../base/errors.ts";
-import { SCAN_MS } from "../../logagent/source/search/scan-timing.ts";
+import { SCAN_MS } from "../../logagent/source/context/scan-timing.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
 
 /** Counts the scans that begin from now on. */

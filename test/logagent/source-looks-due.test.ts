@@ -83,9 +83,10 @@ test("TailSource.hint() makes the next poll ask the file that it is about, and n
   await bed.step(running, 250);
   const asked: string[] = [];
   for (const file of running.source.files) {
-    file.isLookDue = (nowMs) => {
-      asked.push(file.lanePath);
-      return nowMs >= file.nextLookMs;
+    const look = file.look.bind(file);
+    file.look = (nowMs) => {
+      asked.push(file.generation.lane);
+      return look(nowMs);
     };
   }
   await bed.step(running);

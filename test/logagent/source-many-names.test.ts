@@ -14,10 +14,10 @@ import { afterEach, beforeEach, suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { compileGlob } from "../../base/glob.ts";
 import { inodesIn } from "../../logagent/checkpoint/inodes-in.ts";
+import { SCAN_MIN_MS, SCAN_MS, ScanTiming } from "../../logagent/source/context/scan-timing.ts";
 import { findFiles, type WalkOptions } from "../../logagent/source/disk/find-files.ts";
 import { MountTable } from "../../logagent/source/disk/mount-table.ts";
-import { LOOK_MS } from "../../logagent/source/held/tailed-file.ts";
-import { SCAN_MIN_MS, SCAN_MS, ScanTiming } from "../../logagent/source/search/scan-timing.ts";
+import { LOOK_MS } from "../../logagent/source/following/following.ts";
 import { SMALL_CHUNK_BYTES } from "../../logagent/source/shared/chunk-pool.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
 
@@ -138,7 +138,7 @@ suite("TailSource.poll() with very many files", () => {
     await running.source.idle();
     assert.equal(bed.sink.lines().length, FILES);
     for (let i = 0; i < FILES; i += 1) appendFileSync(bed.path(`${i}.log`), "more\n");
-    for (const file of running.source.files) file.nextLookMs = 0;
+    for (const file of running.source.files) file.lookAt(0);
     const again = await turnsWhile(() => running.source.poll());
     assert.ok(again >= FILES / 11, `${again} turns`);
     await running.source.idle();
@@ -151,7 +151,7 @@ suite("TailSource.poll() with very many files", () => {
     const running = holding(bed);
     await bed.step(running);
     while (bed.clock.monotonicMs() < 100 * FILES);
-    for (const file of running.source.files) file.nextLookMs = Number.POSITIVE_INFINITY;
+    for (const file of running.source.files) file.lookAt(Number.POSITIVE_INFINITY);
     const turns = await turnsWhile(() => running.source.poll());
     // Those that are found, and those that are held.
     assert.ok(turns >= (2 * FILES) / 11, `${turns} turns`);
@@ -183,7 +183,7 @@ suite("TailSource.poll() with very many files", () => {
     await using bed = await SourceBed.open();
     const running = holding(bed);
     await bed.step(running);
-    for (const file of running.source.files) file.nextLookMs = 0;
+    for (const file of running.source.files) file.lookAt(0);
     const polled = running.source.poll();
     await nextTurn();
     running.source.close();

@@ -13,7 +13,7 @@ import {
 } from "node:fs";
 import { suite, test } from "node:test";
 import { seededRandom } from "../../base/random.ts";
-import { MOVED_SCAN_MS } from "../../logagent/source/search/moved-search.ts";
+import { SEARCH_MS } from "../../logagent/source/context/scan-timing.ts";
 import { TURN_MS } from "../../logagent/source/shared/open-files.ts";
 import { tailStatus } from "../../logagent/task/tail-status.ts";
 import { watchFs } from "../model/watched-fs.ts";
@@ -316,7 +316,7 @@ suite("TailSource with fewer descriptors than files", () => {
     using _ = new OtherNumber(statSync(bed.path("next"), { bigint: true }).ino, ino);
     renameSync(bed.path("next"), bed.path("a.log.1"));
     renameSync(bed.path("last"), bed.path("a.log"));
-    await bed.run(running, 2 * MOVED_SCAN_MS);
+    await bed.run(running, 2 * SEARCH_MS);
     for (let round = 0; round < 40; round += 1) {
       bed.sink.ackAll();
       await bed.run(running, 1_000);

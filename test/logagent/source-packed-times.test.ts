@@ -1,11 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import {
-  endedNs,
-  mayBeMadeOf,
-  mayBeMadeOfGone,
-  type PackedTimes,
-} from "../../logagent/source/search/packed-times.ts";
+import type { PackedTimes } from "../../logagent/source/compressed/packed-times.ts";
+import { endedNs, mayBeMadeOf, mayBeMadeOfGone } from "../../logagent/source/compressed/packed-times.ts";
 
 const SECOND_NS = 1_000_000_000n;
 const HOUR_NS = 3600n * SECOND_NS;

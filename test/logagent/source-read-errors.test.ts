@@ -10,10 +10,13 @@ import {
 } from "node:fs";
 import { suite, test } from "node:test";
 import { CodedError } from "../../base/errors.ts";
+import { SEARCH_MS } from "../../logagent/source/context/scan-timing.ts";
 import { followPaths } from "../../logagent/source/follow-paths.ts";
-import { READ_RETRY_MAX_MS, READ_RETRY_MS } from "../../logagent/source/held/read-trouble.ts";
-import { ROTATE_WAIT_MAX_MS } from "../../logagent/source/held/rotation.ts";
-import { MOVED_SCAN_MS } from "../../logagent/source/search/moved-search.ts";
+import {
+  READ_RETRY_MAX_MS,
+  READ_RETRY_MS,
+  ROTATE_WAIT_MAX_MS,
+} from "../../logagent/source/losses/read-trouble.ts";
 import { watchFs } from "../model/watched-fs.ts";
 import { checkWritten } from "../model/written-accounts.ts";
 import { SourceBed } from "../support/source-bed.ts";
@@ -175,8 +178,8 @@ suite("TailSource with a disk that cannot read", () => {
     bed.chunks.resize(0);
     bed.clock.advance(READ_RETRY_MS);
     await running.source.poll();
-    assert.notEqual(file.shipping, undefined);
-    file.abort.abort(new Error("the topic takes nothing"));
+    assert.notEqual(file.shipment, undefined);
+    file.shipment?.abort.abort(new Error("the topic takes nothing"));
     await running.source.idle();
     assert.equal(file.failedReads, 1);
     assert.equal(running.context.problems.list().length, 1);
@@ -449,9 +452,9 @@ suite("TailSource with a disk that cannot read", () => {
     compress(bed.path("app.log.1"), "gz");
     writeFileSync(bed.path("app.log.1"), "other\n");
     using bad = new BadPage(bed.path("app.log.1"), 0);
-    await bed.run(running, 2 * MOVED_SCAN_MS);
+    await bed.run(running, 2 * SEARCH_MS);
     bad.heal();
-    await bed.run(running, MOVED_SCAN_MS + READ_RETRY_MAX_MS);
+    await bed.run(running, SEARCH_MS + READ_RETRY_MAX_MS);
     const lines = bed.sink.lines().filter((line) => line !== "other");
     assert.deepEqual(lines.toSorted(), numbered("app", 0, 30).toSorted());
     assert.deepEqual(bed.checkpoints.newestLosses, []);
@@ -473,9 +476,9 @@ suite("TailSource with a disk that cannot read", () => {
     }
     compress(bed.path("app.log.2"), "gz");
     using bad = new BadPage(bed.path("app.log.1"), 0);
-    await bed.run(running, 2 * MOVED_SCAN_MS);
+    await bed.run(running, 2 * SEARCH_MS);
     bad.heal();
-    await bed.run(running, MOVED_SCAN_MS + READ_RETRY_MAX_MS);
+    await bed.run(running, SEARCH_MS + READ_RETRY_MAX_MS);
     assert.deepEqual(bed.sink.lines().toSorted(), numbered("app", 0, 40).toSorted());
     assert.deepEqual(bed.checkpoints.newestLosses, []);
     await bed.stop(running);

@@ -25,7 +25,7 @@ async function waitingForTopic(fields: Partial<Entry> = {}) {
   await running.source.poll();
   const [file] = running.source.files;
   assert.ok(file !== undefined, "it is held");
-  while (file.deliveringSinceMs === undefined) await nextTurn();
+  while (file.shipment?.deliveringSinceMs === undefined) await nextTurn();
   return { bed, running, file, path, seen: statSync(path).size };
 }
 
@@ -105,9 +105,8 @@ suite("A file that is replaced while a delivery of it waits", () => {
     copytruncate(path);
     await look(bed, running);
     await bed.checkpoints.persisted();
-    running.source.close();
     await bed.openCheckpoints();
-    await running.source.stop();
+    await bed.stop(running);
     bed.logged.length = 0;
     const next = bed.start({ path });
     await next.source.poll();

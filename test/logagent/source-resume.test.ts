@@ -14,10 +14,10 @@ import {
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RECORD_KEEP_MS } from "../../logagent/checkpoint/long-gone.ts";
-import { keyOf } from "../../logagent/checkpoint/record.ts";
-import { openTailedFile } from "../../logagent/source/held/open-tailed-file.ts";
-import { LINGER_MS } from "../../logagent/source/held/rotation.ts";
-import { MOVED_SCAN_MS } from "../../logagent/source/search/moved-search.ts";
+import { identityOf } from "../../logagent/checkpoint/record.ts";
+import { SEARCH_MS } from "../../logagent/source/context/scan-timing.ts";
+import { openAgain } from "../../logagent/source/disk/open-file.ts";
+import { LINGER_MS } from "../../logagent/source/following/rotation.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
 
 /** Ends the source and starts another on the checkpoints that the first one left. */
@@ -120,9 +120,11 @@ suite("TailSource after a restart", () => {
     writeFileSync(bed.path("a.log"), "1\n");
     const running = bed.start({ path: bed.path("a.log") });
     const stats = statSync(bed.path("a.log"), { bigint: true });
-    const options = { fromEnd: false, keepLane: false, holder: running, key: keyOf(stats) };
-    const found = Object.assign(Object.create(stats), { birthtimeNs: stats.birthtimeNs - 1n });
-    assert.equal(openTailedFile(bed.path("a.log"), running.context, { ...options, found }), "moved");
+    const found = {
+      path: bed.path("a.log"),
+      stats: { ...identityOf(stats), birthtimeNs: stats.birthtimeNs - 1n },
+    };
+    assert.equal(openAgain(found, running.context.openLimits).kind, "gone");
     await bed.run(running, 1_000);
     assert.deepEqual(bed.sink.lines(), ["1"]);
     await bed.stop(running);
@@ -272,7 +274,7 @@ suite("TailSource", () => {
     assert.equal(running.source.openFiles, 1);
     await bed.run(running, LINGER_MS + 2000);
     assert.equal(running.source.openFiles, 0);
-    await bed.run(running, MOVED_SCAN_MS);
+    await bed.run(running, SEARCH_MS);
     assert.deepEqual([...bed.checkpoints.records()], []);
     await bed.stop(running);
   });

@@ -10,11 +10,12 @@ const FILES = 50;
 /** So many files, each of which has a chunk and waits for a topic that takes nothing, and no chunk is left. */
 async function deliveringToClosedTopic(): Promise<{ bed: SourceBed; running: Running }> {
   const bed = await SourceBed.open({ chunkPoolBytes: FILES * SMALL_CHUNK_BYTES });
-  for (let i = 0; i < FILES; i += 1) writeFileSync(bed.path(`${i}.log`), `line of ${i}\n`);
+  for (let i = 0; i < FILES; i += 1) writeFileSync(bed.path(`service${i}-0.log`), `line of ${i}\n`);
   bed.sink.closeTopic("t");
   const running = bed.start({ path: bed.path("*.log") });
   await running.source.poll();
-  const isDelivering = () => [...running.source.files].every((file) => file.deliveringSinceMs !== undefined);
+  const isDelivering = () =>
+    [...running.source.files].every((file) => file.shipment?.deliveringSinceMs !== undefined);
   while (!isDelivering()) await nextTurn();
   return { bed, running };
 }
@@ -41,7 +42,7 @@ suite("StuckTopic", () => {
     const { bed, running } = await deliveringToClosedTopic();
     await using _ = bed;
     const files = [...running.source.files];
-    const shipping = () => files.filter((file) => file.shipping !== undefined).length;
+    const shipping = () => files.filter((file) => file.shipment !== undefined).length;
     const { signal } = new AbortController();
     // Whoever waits for all of the pool waits for every chunk.
     const whole = () => bed.chunks.acquire(FILES * SMALL_CHUNK_BYTES, { signal });
@@ -53,7 +54,7 @@ suite("StuckTopic", () => {
     bed.clock.advance(250);
     await running.source.poll();
     assert.equal(shipping(), 1);
-    while (files.every(({ deliveringSinceMs }) => deliveringSinceMs === undefined)) await nextTurn();
+    while (files.every(({ shipment }) => shipment?.deliveringSinceMs === undefined)) await nextTurn();
     const second = whole();
     bed.clock.advance(250);
     await running.source.poll();

@@ -75,7 +75,7 @@ suite("TailSource", () => {
     bed.sink.closeTopic("t");
     await look();
     const [file] = running.source.files;
-    while (file?.deliveringSinceMs === undefined) await nextTurn();
+    while (file?.shipment?.deliveringSinceMs === undefined) await nextTurn();
     truncateSync(bed.path("a.log"), 2);
     await look();
     appendFileSync(bed.path("a.log"), "4\n5\n6\n");

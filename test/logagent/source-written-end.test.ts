@@ -9,7 +9,7 @@ import {
   WrittenEnd,
   writtenSize,
   ZEROS_PER_LOOK_BYTES,
-} from "../../logagent/source/content/written-end.ts";
+} from "../../logagent/source/identity/written-end.ts";
 
 /** A file in which bytes stand at some places, and zeros everywhere else. */
 class Sparse implements Disposable {

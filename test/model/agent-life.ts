@@ -10,6 +10,7 @@ import { inodesIn } from "../../logagent/checkpoint/inodes-in.ts";
 import { SourceContext } from "../../logagent/source/context/source-context.ts";
 import type { TailDeps } from "../../logagent/source/context/tail-deps.ts";
 import { compileAllowList } from "../../logagent/source/disk/allow-list.ts";
+import { MountTable } from "../../logagent/source/disk/mount-table.ts";
 import { ChunkPool } from "../../logagent/source/shared/chunk-pool.ts";
 import { DeletedFiles } from "../../logagent/source/shared/deleted-files.ts";
 import { FileClaims } from "../../logagent/source/shared/file-claims.ts";
@@ -44,7 +45,7 @@ export class AgentLife {
   source: TailSource | undefined;
   context: SourceContext | undefined;
   readonly #options: LifeOptions;
-  readonly #scans = new CountedScans();
+  readonly #scans: CountedScans;
   readonly #deps: TailDeps;
   readonly #leftFiles: LeftFiles;
 
@@ -53,6 +54,9 @@ export class AgentLife {
     this.disk = disk;
     this.checkpoints = checkpoints;
     const { sink, clock, logger, logs } = options;
+    this.#scans = new CountedScans(
+      new MountTable({ read: () => `1 0 0:1 / ${logs} rw - overlay overlay rw` }),
+    );
     const claims = new FileClaims();
     const openFiles = new OpenFiles(options.openFilesMax);
     this.#leftFiles = new LeftFiles({ checkpoints, claims, openFiles, clock, logger });

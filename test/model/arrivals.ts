@@ -51,6 +51,12 @@ export class Arrivals implements SinkWatcher {
     hold("nothing durable is sent again", from >= durable, () => `${where}, but ${durable} is durable`);
     const isClockSteady = !plan.ops.some(({ kind }) => kind === "jump clock");
     const holders = ids.sent(file.id, from, bytes, { contents: world.contents, isClockSteady });
+    const isOwed = (one: Content) => one.isLog || (one.isSibling && this.#facts.matches(one.lane));
+    hold(
+      "only the entry's logs are sent",
+      holders.some(isOwed),
+      () => `${where} is of ${holders.join(", ")}`,
+    );
     for (const content of world.contents) content.noteSent(from, from + content.sharedBytes(bytes, from));
     if (!plan.hasBirthTimes) this.#noteTakenFor(parcel.file.id, holders);
     const byEnd = this.#holdersOf.get(file) ?? new Map<number, readonly Content[]>();

@@ -34,6 +34,12 @@ export class Content {
   isOdd = false;
   /** One at its path could not be read for so long that those behind it did not wait. */
   isUnordered = false;
+  /** The log of another program, with a name like a generation's. */
+  isSibling = false;
+  /** Written by `shred`. */
+  isNoise = false;
+  /** The first of the contents for which a program has printed the same bytes. */
+  firstTwin: Content | undefined;
   /** Made by a copytruncate. */
   isCopy = false;
   /** Delivered at least once. */
@@ -53,6 +59,11 @@ export class Content {
 
   get bytes(): Buffer {
     return this.#room.subarray(0, this.#length);
+  }
+
+  /** Is it a log that programs write lines to, and rotate? */
+  get isLog(): boolean {
+    return !this.isPacked && !this.isNoise && !this.isSibling;
   }
 
   get size(): number {

@@ -14,6 +14,8 @@ export class Facts {
   readonly ids = new IdBook();
   /** That the agent has said. */
   readonly lossRecords: LossRecord[] = [];
+  /** The ids of the truncated contents whose copy the agent has found. No tool sees what came between copy and truncation. */
+  readonly copied: string[] = [];
   /** What happened, a line each. */
   readonly history: string[] = [];
   /** The ids that the agent has, or had, in this life. */
@@ -41,7 +43,9 @@ export class Facts {
     });
   }
 
-  isAbout({ id, fingerprint }: CheckpointRecord, content: Content): boolean {
+  isAbout({ id, fingerprint, ino, birthtimeNs }: CheckpointRecord, content: Content): boolean {
+    const { firstTwin, inode } = content;
+    if (firstTwin !== undefined && (ino !== inode.ino || birthtimeNs !== inode.birthNs)) return false;
     if (!this.ids.ownersOf(id, this.world.contents).includes(content)) return false;
     if (fingerprint.length === 0) return content.inode.content === content;
     return content.beginsWith(fingerprint);
@@ -71,7 +75,11 @@ export class Facts {
   }
 
   #said(line: string): void {
-    const said = JSON.parse(line) as { msg: string; loss?: LossRecord };
+    const said = JSON.parse(line) as { msg: string; loss?: LossRecord; file: string; copy?: string };
+    if (said.copy !== undefined || /^(file has another identity|compressed file is made of)/.test(said.msg))
+      this.copied.push(said.file);
+    // A copy may be shorter than what was sent. Then only its beginning can be compared.
+    if (said.copy !== undefined) this.ids.forget(said.file, 0);
     if (said.loss !== undefined) this.lossRecords.push(said.loss);
     const { level, time, msg, ...fields } = said as Record<string, unknown>;
     this.history.push(`    ${msg} ${JSON.stringify(fields)}`);

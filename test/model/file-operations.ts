@@ -1,4 +1,5 @@
-import { FINGERPRINT_BYTES } from "../../logagent/source/content/file-hash.ts";
+import { seededRandom } from "../../base/random.ts";
+import { FINGERPRINT_BYTES } from "../../logagent/source/identity/file-hash.ts";
 import type { Content } from "./content.ts";
 import type { Inode } from "./inode.ts";
 import { type Op, type OpKind, pick } from "./plan.ts";
@@ -11,6 +12,10 @@ const REWRITTEN_MAX = 5_000;
 /** Of a file that cannot be read in one place. */
 const BAD_BYTES = 60;
 const CURRENT = "current";
+const SIBLINGS = ["a-6380.log", "a2.log", "a.log.6380", "a-1.log", "current-7"];
+const BLOCK_BYTES = 4096;
+/** Of the files in a container's image. The overlay is mounted right after that. */
+export const IMAGE_BORN_NS = 1_000_000_000n;
 
 type FileOperation = (world: World, op: Op) => void;
 
@@ -33,7 +38,7 @@ export const FILE_OPERATIONS: Partial<Record<OpKind, FileOperation>> = {
       world.append(inode, Buffer.concat(lines));
     }),
   "append late": (world, op) => {
-    const moved = world.inodes.filter((inode) => !live(world).includes(inode) && !inode.content.isPacked);
+    const moved = world.inodes.filter((inode) => !live(world).includes(inode) && inode.content.isLog);
     if (moved.length > 0) appendLines(world, pick(moved, op.a), op);
   },
   rotate: (world, op) => withLivePath(world, op, (path) => rotate(world, path, op.b < 0.7)),
@@ -108,7 +113,7 @@ export const FILE_OPERATIONS: Partial<Record<OpKind, FileOperation>> = {
       world.rename(path, world.path(op.b < 0.5 ? `old/${inode.ino}` : `away-${inode.ino}`));
     }),
   "move back": (world, op) => {
-    const unpacked = world.inodes.filter(({ content }) => !content.isPacked);
+    const unpacked = world.inodes.filter(({ content }) => content.isLog);
     const away = unpacked.flatMap(({ paths }) => [...paths].filter((path) => !world.lanes.includes(path)));
     const free = world.lanes.filter((path) => world.at(path) === undefined);
     if (away.length === 0 || free.length === 0) return;
@@ -117,17 +122,9 @@ export const FILE_OPERATIONS: Partial<Record<OpKind, FileOperation>> = {
     if (inode !== undefined) inode.content.isOdd = true;
     world.rename(from, pick(free, op.b));
   },
-  compress: (world, op) => {
-    const rotated = world.inodes.filter(
-      ({ paths, content }) =>
-        !content.isPacked && paths.size === 1 && [...paths].every((path) => /\.\d$/.test(path)),
-    );
-    if (rotated.length === 0) return;
-    const [path] = pick(rotated, op.a).paths;
-    if (path !== undefined) world.compress(path, op.b < 0.5 ? "gz" : "zst");
-  },
+  compress: (world, op) => withRotated(world, op, (path) => world.compress(path, op.b < 0.5 ? "gz" : "zst")),
   "fail reads": (world, op) => {
-    const inodes = world.inodes.filter(({ content }) => !content.isPacked);
+    const inodes = world.inodes.filter(({ content }) => content.isLog);
     if (inodes.length === 0) return;
     const inode = pick(inodes, op.a);
     const at = Math.floor(op.b * inode.content.size);
@@ -142,10 +139,63 @@ export const FILE_OPERATIONS: Partial<Record<OpKind, FileOperation>> = {
     const bad = world.inodes.filter((inode) => inode.bad !== undefined);
     if (bad.length > 0) world.healReads(pick(bad, op.a));
   },
+  sibling: (world, op) => {
+    const path = world.path(pick(SIBLINGS, op.a));
+    const inode = world.at(path) ?? world.create(path);
+    inode.content.isSibling = true;
+    appendLines(world, inode, op);
+  },
+  "copy up": (world, op) => {
+    const inode = world.at(world.lanes[0] ?? "");
+    if (inode?.birthNs !== IMAGE_BORN_NS || inode.content.number > 0 || inode.content.hasMoved) return;
+    world.copyUp(inode, { keepsNumber: op.a < 0.5 });
+    appendLines(world, inode, op);
+  },
+  shred: (world, op) =>
+    withRotated(world, op, (_, inode) => {
+      const random = seededRandom(world.contents.length);
+      const length = Math.ceil((inode.content.size + 1) / BLOCK_BYTES) * BLOCK_BYTES;
+      world.truncate(inode, 0);
+      world.append(inode, Buffer.from(Array.from({ length }, () => 1 + Math.floor(random.next() * 255))));
+      inode.content.isNoise = true;
+      // The agent passes over it.
+      inode.content.noteSent(0, length);
+      inode.content.noteSettled(0, length);
+    }),
+  repeat: (world, op) =>
+    withLivePath(world, op, (path, { content }) => {
+      if (world.links.has(path) || content.wholeLinesTo === 0 || content.size > REWRITTEN_MAX) return;
+      rotate(world, path, false);
+      const next = world.create(path);
+      world.append(next, Buffer.from(content.bytes));
+      content.firstTwin ??= content;
+      next.content.firstTwin = content.firstTwin;
+    }),
+  preallocate: (world, op) =>
+    withLive(world, op, (inode) => world.setRoom(inode, op.b < 0.3 ? 0 : Math.ceil(op.c * 4) * BLOCK_BYTES)),
   "switch link": (world, op) => {
     if (world.lanes.length === 0) switchLink(world, op);
   },
 };
+
+/** Puts a log into the lower layer of an overlay, before the agent starts. */
+export function addImage(world: World, op: Op): void {
+  const [path] = world.lanes;
+  if (path === undefined) return;
+  const inode = world.create(path);
+  appendLines(world, inode, op);
+  if (inode.birthNs !== 0n) inode.birthNs = IMAGE_BORN_NS;
+}
+
+function withRotated(world: World, op: Op, act: (path: string, inode: Inode) => void): void {
+  const rotated = world.inodes.filter(
+    ({ paths, content }) =>
+      content.isLog && paths.size === 1 && [...paths].every((path) => /\.\d$/.test(path)),
+  );
+  if (rotated.length === 0) return;
+  const inode = pick(rotated, op.a);
+  for (const path of [...inode.paths]) act(path, inode);
+}
 
 function switchLink(world: World, op: Op): void {
   const link = world.path(CURRENT);

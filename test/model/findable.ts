@@ -1,8 +1,8 @@
+import { dirname } from "node:path";
 import type { CheckpointRecord } from "../../logagent/checkpoint/record.ts";
-import { isTellable } from "../../logagent/source/search/compressed-file.ts";
+import { KNOWN_BYTES_MIN } from "../../logagent/source/finding/origins.ts";
 import type { Content } from "./content.ts";
 import type { Facts } from "./facts.ts";
-import { folderOf } from "./world.ts";
 
 /**
  * Notes which contents nobody could find now: of those the agent need not have what it has not seen. `records`: what the agent
@@ -24,10 +24,10 @@ function isFindable(content: Content, facts: Facts, records: readonly Checkpoint
   if (facts.hasMatch(content)) return true;
   if (paths.some((path) => isUnseenRotated(content, path, facts, records))) return true;
   const about = records.filter((record) => facts.isAbout(record, content));
-  return paths.map(folderOf).some((folder) =>
+  return paths.map(dirname).some((folder) =>
     about.some((record) => {
-      const own = folderOf(record.path);
-      return folder === own || folderOf(folder) === own || folder === record.folder;
+      const own = dirname(record.path);
+      return folder === own || dirname(folder) === own || folder === record.folder;
     }),
   );
 }
@@ -44,7 +44,8 @@ function isFindablePacked(
   // What could not be read is known by nothing but its number.
   if (content.unreadFrom !== undefined) return false;
   const known = records.filter((record) => facts.isAbout(record, content));
-  if (known.some((record) => isTellable(record) && record.isResting !== true)) return true;
+  if (known.some((record) => record.fingerprint.length >= KNOWN_BYTES_MIN && record.isResting !== true))
+    return true;
   // What little is known of another one may be what it begins with as well: then it may be that one.
   const isAlike = records.some(
     ({ fingerprint }) => fingerprint.length > 0 && content.beginsWith(fingerprint),

@@ -19,6 +19,8 @@ interface IdFacts {
 /** Which content each id stands for, by what was sent under it. */
 export class IdBook {
   readonly #ids = new Map<string, IdFacts>();
+  /** By id: its first delivery. */
+  readonly #beginnings = new Map<string, Buffer>();
   readonly #ended = new Set<string>();
 
   minted(id: string, content: Content): void {
@@ -37,6 +39,7 @@ export class IdBook {
     const holders = contents.filter((content) => content.holds(bytes, from));
     hold("what is sent was in a file", holders.length > 0, () => `${id}:${from} ${said(bytes)}`);
     facts.sent.push({ from, bytes });
+    if (from === 0) this.#beginnings.set(id, bytes);
     const both = (facts.contents ?? holders).filter((content) => holders.includes(content));
     // What a crash made the agent forget does not count, and what a file kept when it was shortened is of both contents: the later one may hold what was sent before.
     facts.contents =
@@ -85,6 +88,15 @@ export class IdBook {
       if (contents?.length === 1 && contents[0] === content && !this.#ended.has(id)) return id;
     }
     return undefined;
+  }
+
+  /** Under how many ids was the first line of this content sent? */
+  idsOfFirstLine({ bytes }: Content): number {
+    const line = bytes.subarray(0, bytes.indexOf(10) + 1);
+    return this.#beginnings
+      .values()
+      .filter((sent) => sent.subarray(0, line.byteLength).equals(line))
+      .toArray().length;
   }
 
   /** May this id be the one of the content? */

@@ -3,8 +3,10 @@ import type { Content } from "./content.ts";
 /** A file as the world knows it. Its number and its times are the world's: the agent is shown them in place of the kernel's. */
 export interface Inode {
   readonly realIno: bigint;
-  readonly ino: bigint;
-  readonly birthNs: bigint;
+  ino: bigint;
+  birthNs: bigint;
+  /** Its number before a copy-up. */
+  formerIno?: bigint;
   mtimeNs: bigint;
   ctimeNs: bigint;
   content: Content;

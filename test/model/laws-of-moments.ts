@@ -17,8 +17,9 @@ export function checkAccount({ ids, world }: Facts, { source, checkpoints }: Age
   for (const file of source?.files ?? []) {
     const { id } = file.record;
     const contents = ids.contentsOf(id, world.contents);
-    const isSent = file.offset === 0 || contents.some((content) => content.sent.has(0, file.offset));
-    hold("what is passed over was sent", isSent, () => `${id}: ${file.offset}`);
+    const isSent =
+      file.cursor.offset === 0 || contents.some((content) => content.sent.has(0, file.cursor.offset));
+    hold("what is passed over was sent", isSent, () => `${id}: ${file.cursor.offset}`);
   }
 }
 
@@ -36,8 +37,9 @@ export function checkLetGo(facts: Facts, content: Content): void {
   const gap = content.settled.firstGap(content.seen);
   if (gap === undefined) return;
   const isSaid = facts.lossRecords.some((loss) => facts.ids.mayBe(loss.file, content));
-  // With many files it may give way to others, and is opened again by its name.
-  const isFoundAgain = facts.plan.openFilesMax < ENOUGH && facts.hasMatch(content);
+  // It may give way to other files, or to the copies of its earlier contents. It is opened again by its name.
+  const wasTruncated = facts.world.contents.some(({ inode, isCut }) => isCut && inode === content.inode);
+  const isFoundAgain = (facts.plan.openFilesMax < ENOUGH || wasTruncated) && facts.hasMatch(content);
   hold(
     "a file is held until it is shipped",
     isSaid || isFoundAgain,

@@ -24,8 +24,14 @@ export function checkEnd(facts: Facts): void {
     hold("what was seen is settled, held or lost", seenGap === undefined, () => say(content, seenGap));
     if (content.isCut) {
       const isSettled = content.settled.firstGap(content.size) === undefined;
+      // A rotated file that had come to rest is not expected to grow right before it is shredded.
+      const isShreddedLate = content.isLate && content.inode.content.isNoise;
       const isSaid =
-        isSettled || content.isUnnoticed(contents) || gone.has(content.seen, Number.POSITIVE_INFINITY);
+        isSettled ||
+        isShreddedLate ||
+        facts.copied.some((id) => facts.ids.mayBe(id, content)) ||
+        content.isUnnoticed(contents) ||
+        gone.has(content.seen, Number.POSITIVE_INFINITY);
       hold("what nobody saw go may be lost", isSaid, () => `${content}`);
     }
     if (content.isCut || content.missed) continue;
@@ -43,6 +49,17 @@ export function checkEnd(facts: Facts): void {
     const { to } = loss;
     const wasThere = to === "unknown" || about.some((content) => content.size >= to || content.isCutAmid);
     hold("what is lost was there", wasThere, () => `${JSON.stringify(loss)} ${about.join(", ")}`);
+  }
+}
+
+/** Equal bytes do not make two files one: each is sent under an id of its own. Without births nothing tells them apart. */
+export function checkTwins({ plan, world, ids }: Facts): void {
+  if (!plan.hasBirthTimes || plan.from === "end" || plan.ops.some(({ kind }) => kind === "jump clock"))
+    return;
+  const owed = world.contents.filter(({ isCut, missed }) => !isCut && !missed);
+  for (const [first, twins] of Map.groupBy(owed, ({ firstTwin }) => firstTwin)) {
+    if (first !== undefined)
+      hold("equal contents are each sent", ids.idsOfFirstLine(first) >= twins.length, () => twins.join(", "));
   }
 }
 
@@ -88,9 +105,8 @@ export function checkOrderOfLanes({ plan }: Facts, arrivals: readonly Arrival[])
 
 /** Only what was at a path of the entry once is the agent's. */
 function isPromised(content: Content, facts: Facts): boolean {
-  if (content.isPacked) return false;
-  if (facts.matches(content.lane)) return true;
-  return content.seen > 0;
+  if (content.isPacked || content.isNoise) return false;
+  return facts.matches(content.lane) || (content.seen > 0 && !content.isSibling);
 }
 
 /** Of which a record says that it is lost. */

@@ -7,6 +7,7 @@ import { AgentLife } from "./agent-life.ts";
 import type { Arrivals } from "./arrivals.ts";
 import type { Content } from "./content.ts";
 import type { Facts } from "./facts.ts";
+import { IMAGE_BORN_NS } from "./file-operations.ts";
 import { noteMissed } from "./findable.ts";
 import type { Looks } from "./looks.ts";
 import type { ModelSink } from "./model-sink.ts";
@@ -139,19 +140,43 @@ export class Lives {
       this.#minted(record);
       return record;
     };
+    const passOver = checkpoints.passOver.bind(checkpoints);
+    checkpoints.passOver = (record, tail) => {
+      passOver(record, tail);
+      // A copy that is shorter than what was sent of its original. The original's record answers for these bytes.
+      const { content } = world.inodes.find(({ ino }) => ino === record.ino) ?? {};
+      if (content?.isCopy !== true && content?.firstTwin === undefined) return;
+      content.noteSent(0, record.offset);
+      content.noteSettled(0, record.offset);
+    };
     const remove = checkpoints.remove.bind(checkpoints);
     checkpoints.remove = (record) => {
       remove(record);
       // Of an empty file that nothing tells from another one: whoever looks at it next knows nothing of it.
-      if (record.seen === 0 && record.birthtimeNs === 0n) facts.knownIds.delete(record.id);
+      if (record.birthtimeNs !== 0n) return;
+      const { content } = world.inodes.find(({ ino }) => ino === record.ino) ?? {};
+      if (record.seen === 0) facts.knownIds.delete(record.id);
+      if (record.seen === 0 && content?.unreadFrom === 0) content.seen = 0;
+      // Under a name that is not the log's, a new content may be a stranger's that has got the inode number.
+      if (
+        content !== undefined &&
+        content.sent.prefix < content.size &&
+        checkpoints.find(record).length === 0 &&
+        !facts.hasMatch(content)
+      ) {
+        facts.knownIds.delete(record.id);
+        Object.assign(content, { seen: 0, missed: true });
+      }
     };
     this.#remembers([...checkpoints.records()]);
     return life;
   }
 
-  #minted({ id, ino, path, offset }: CheckpointRecord): void {
+  #minted({ id, ino, birthtimeNs, path, offset }: CheckpointRecord): void {
     const { world, ids, knownIds, history } = this.#facts;
-    const inode = world.inodes.find((one) => one.ino === ino);
+    const inode = world.inodes.find(
+      (one) => (birthtimeNs === IMAGE_BORN_NS ? (one.formerIno ?? one.ino) : one.ino) === ino,
+    );
     hold("an id is minted for a file", inode !== undefined, () => `${path} ${ino}`);
     ids.minted(id, inode.content);
     if (offset > 0) this.#skipped(inode.content, offset);

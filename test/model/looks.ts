@@ -1,7 +1,9 @@
 import type { BigIntStats, Stats } from "node:fs";
 import { CodedError } from "../../base/errors.ts";
+import { NS_PER_MS } from "../../logagent/source/disk/kernel-tick.ts";
 import type { Content } from "./content.ts";
 import type { Facts } from "./facts.ts";
+import { IMAGE_BORN_NS } from "./file-operations.ts";
 import type { Inode } from "./inode.ts";
 import { type FsWatcher, real } from "./watched-fs.ts";
 
@@ -49,13 +51,14 @@ export class Looks implements FsWatcher {
 
   looked(stats: BigIntStats | Stats, path: string | undefined): void {
     const { world, ids, knownIds } = this.#facts;
-    if (path !== undefined && stats.isDirectory()) Object.assign(stats, { mtimeNs: world.changedNs(path) });
+    if (path !== undefined && stats.isDirectory())
+      Object.assign(stats, { mtimeNs: world.changedNs(path), birthtimeNs: IMAGE_BORN_NS + 1n });
     const inode = world.byRealIno(BigInt(stats.ino));
     if (inode === undefined) return;
     const { content } = inode;
     // A file that has no id yet is being opened, and a name alone binds to nothing.
     const isKnown = path === undefined ? ids.isMintedFor(content, knownIds) : content.seen > 0;
-    if (isKnown) content.seen = Math.max(content.seen, Number(stats.size));
+    if (isKnown) content.seen = Math.max(content.seen, Number(stats.size) > content.size ? 0 : content.size);
     show(stats, inode);
   }
 
@@ -94,7 +97,8 @@ export class Looks implements FsWatcher {
     if (content === undefined || bytes === 0) return;
     // What is held against others, to tell which of them it is, is nobody's yet.
     const isKnown = content.seen > 0 || ids.isMintedFor(content, knownIds);
-    if (isKnown) content.seen = Math.max(content.seen, position + bytes);
+    if (isKnown)
+      content.seen = Math.max(content.seen, position + bytes > content.size ? 0 : position + bytes);
     content.noteRead(position, position + bytes);
   }
 }
@@ -103,7 +107,7 @@ export class Looks implements FsWatcher {
 function show(stats: BigIntStats | Stats, inode: Inode): void {
   const { ino, birthNs, mtimeNs, ctimeNs } = inode;
   if (typeof stats.ino === "bigint") {
-    Object.assign(stats, { ino, birthtimeNs: birthNs, mtimeNs, ctimeNs });
+    Object.assign(stats, { ino, birthtimeNs: birthNs, mtimeNs, ctimeNs, mtimeMs: mtimeNs / NS_PER_MS });
   } else {
     Object.assign(stats, {
       ino: Number(ino),

@@ -51,7 +51,10 @@ export const WEIGHTS = {
 /** What a disk may do, in a part of the sequences. */
 const READ_WEIGHTS = { "fail reads": 1, "heal reads": 1 } as const satisfies Record<string, number>;
 
-export type OpKind = keyof typeof WEIGHTS | keyof typeof READ_WEIGHTS;
+/** Habits of some writers and machines. Each has a part of the sequences. */
+const HABITS = ["sibling", "copy up", "shred", "repeat", "preallocate"] as const;
+
+export type OpKind = keyof typeof WEIGHTS | keyof typeof READ_WEIGHTS | (typeof HABITS)[number];
 
 /** One thing that happens. The numbers, each in [0, 1), decide what it happens to: an operation has no other chance. */
 export interface Op {
@@ -100,6 +103,8 @@ const OPS_MAX = 100;
 /** By chance of its own, woven between the others: without it a seed stands for what it always has. */
 const READS = { seed: 2_000_000_011, weights: READ_WEIGHTS, share: 0.25, ofOps: 0.12 };
 
+const SEED_OF_HABIT = 3_000_000_019;
+
 export function planOf(seed: number): Plan {
   const random = seededRandom(seed);
   const { glob, lanes } = pick(GLOBS, random.next());
@@ -113,6 +118,8 @@ export function planOf(seed: number): Plan {
   const chunkPoolBytes = random.next() < 0.3 ? SMALL_CHUNK_BYTES : CHUNK_POOL_BYTES;
   // By chance of its own: without it a seed stands for what it always has.
   const openFilesMax = pick(OPEN_FILES_MAX, seededRandom(seed + SEED_OF_LIMIT).next());
+  const habit = pick(HABITS, seededRandom(seed + SEED_OF_HABIT).next());
+  const habits = { seed: SEED_OF_HABIT + SEED_OF_LIMIT, weights: { [habit]: 1 }, share: 0.5, ofOps: 0.1 };
   return {
     seed,
     glob,
@@ -122,7 +129,8 @@ export function planOf(seed: number): Plan {
     from,
     chunkPoolBytes,
     openFilesMax,
-    ops: woven(ops, seed, READS),
+    // Nobody can tell zeros from text in a file that can't be read.
+    ops: woven(habit === "preallocate" ? ops : woven(ops, seed, READS), seed, habits),
   };
 }
 
@@ -134,7 +142,11 @@ export function pick<T>(items: readonly T[], at: number): T {
 type Weights = Partial<Record<OpKind, number>>;
 
 /** With others between them. */
-function woven(ops: readonly Op[], seed: number, other: typeof READS): readonly Op[] {
+function woven(
+  ops: readonly Op[],
+  seed: number,
+  other: Omit<typeof READS, "weights"> & { readonly weights: Weights },
+): readonly Op[] {
   const random = seededRandom(seed + other.seed);
   if (random.next() >= other.share) return ops;
   return ops.flatMap((op) => (random.next() < other.ofOps ? [opOf(random, other.weights), op] : [op]));

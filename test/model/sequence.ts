@@ -1,13 +1,12 @@
 import { type Random, seededRandom } from "../../base/random.ts";
-import { READ_RETRY_MAX_MS } from "../../logagent/source/held/read-trouble.ts";
-import { ROTATE_WAIT_MAX_MS } from "../../logagent/source/held/rotation.ts";
+import { READ_RETRY_MAX_MS, ROTATE_WAIT_MAX_MS } from "../../logagent/source/losses/read-trouble.ts";
 import { ManualClock } from "../support/manual-clock.ts";
 import { hold } from "../support/violation.ts";
 import { Arrivals } from "./arrivals.ts";
 import type { Content } from "./content.ts";
 import { Facts } from "./facts.ts";
-import { FILE_OPERATIONS } from "./file-operations.ts";
-import { checkEnd, checkOrderOfLanes, checkOthersOfBad } from "./laws.ts";
+import { addImage, FILE_OPERATIONS } from "./file-operations.ts";
+import { checkEnd, checkOrderOfLanes, checkOthersOfBad, checkTwins } from "./laws.ts";
 import { checkAccount, checkLetGo } from "./laws-of-moments.ts";
 import { Lives } from "./lives.ts";
 import { Looks } from "./looks.ts";
@@ -79,6 +78,8 @@ export class Sequence {
     const { plan, history } = this.facts;
     const { glob, tickMs, hasBirthTimes, ops } = plan;
     history.push(`${glob}, ticks of ${tickMs} ms, ${hasBirthTimes ? "" : "no "}birth times`);
+    const copyUp = ops.find(({ kind }) => kind === "copy up");
+    if (copyUp !== undefined) addImage(this.facts.world, copyUp);
     await this.#lives.start();
     for (const op of ops) {
       history.push(op.kind);
@@ -91,6 +92,7 @@ export class Sequence {
     await this.#lives.checkWritten();
     checkOrderOfLanes(this.facts, this.#arrivals.all);
     checkEnd(this.facts);
+    checkTwins(this.facts);
   }
 
   async close(): Promise<void> {

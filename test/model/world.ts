@@ -1,8 +1,7 @@
 import { constants } from "node:fs";
 import { dirname, join } from "node:path";
 import { gzipSync, zstdCompressSync } from "node:zlib";
-import { READ_RETRY_MAX_MS } from "../../logagent/source/held/read-trouble.ts";
-import { ROTATE_WAIT_MAX_MS } from "../../logagent/source/held/rotation.ts";
+import { READ_RETRY_MAX_MS, ROTATE_WAIT_MAX_MS } from "../../logagent/source/losses/read-trouble.ts";
 import { Content } from "./content.ts";
 import { type Inode, isGone } from "./inode.ts";
 import { real } from "./watched-fs.ts";
@@ -88,10 +87,7 @@ export class World {
   }
 
   create(path: string, lane: string = path): Inode {
-    const writerFd = real.openSync(
-      path,
-      constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | constants.O_EXCL,
-    );
+    const writerFd = real.openSync(path, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL);
     this.#namesChanged(path);
     const nowNs = this.#nowNs();
     const inode: Omit<Inode, "content"> & { content: Content | undefined } = {
@@ -200,6 +196,19 @@ export class World {
     if (before !== undefined) before.content.hasMoved = true;
   }
 
+  /** Gives a file zeros behind its text, or takes them away. */
+  setRoom(inode: Inode, bytes: number): void {
+    this.append(inode, Buffer.alloc(0));
+    if (inode.writerFd !== undefined) real.ftruncateSync(inode.writerFd, inode.content.size + bytes);
+  }
+
+  /** What overlayfs does at the first write to a file of the image. */
+  copyUp(inode: Inode, { keepsNumber }: { readonly keepsNumber: boolean }): void {
+    inode.formerIno = inode.ino;
+    if (!keepsNumber) inode.ino = this.#freeIno();
+    inode.birthNs = this.#nowNs();
+  }
+
   /** The disk cannot read these bytes of a file from now on, whatever is written there. */
   failReads(inode: Inode, { from, to }: { readonly from: number; readonly to: number }): void {
     inode.bad = { from, to, sinceMs: inode.bad?.sinceMs ?? this.#options.wallMs() };
@@ -244,9 +253,9 @@ export class World {
     if (inode.writerFd === undefined) {
       const [path] = inode.paths;
       if (path === undefined) return;
-      inode.writerFd = real.openSync(path, constants.O_WRONLY | constants.O_APPEND);
+      inode.writerFd = real.openSync(path, constants.O_WRONLY);
     }
-    real.writeSync(inode.writerFd, bytes);
+    real.writeSync(inode.writerFd, bytes, 0, bytes.byteLength, inode.content.size);
     note();
     if (inode.content.hasMoved) inode.content.isLate = true;
     inode.mtimeNs = this.#nowNs();
@@ -288,9 +297,4 @@ export class World {
     this.#changes += FINE_NS;
     return BigInt(nowMs) * NS_PER_MS + this.#changes;
   }
-}
-
-/** Where a file is looked for besides where it was. */
-export function folderOf(path: string): string {
-  return dirname(path);
 }

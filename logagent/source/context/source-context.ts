@@ -1,14 +1,19 @@
 import type { Logger } from "../../../base/log.ts";
 import type { Entry } from "../../../conf/collect-config.ts";
-import { type Loss, type LossReason, lossesOfRest, lostBytes } from "../../checkpoint/loss.ts";
-import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
+import type { Loss } from "../../checkpoint/loss.ts";
+import { lossesOfRest, lostBytes } from "../../checkpoint/loss.ts";
+import type { BytesHash, CheckpointRecord, LossReason } from "../../checkpoint/record.ts";
 import type { OpenLimits } from "../disk/open-file.ts";
+import { ContentLedger } from "./content-ledger.ts";
 import { Problems } from "./problems.ts";
+import type { RefusedRange } from "./refused-lines.ts";
 import { RefusedLines } from "./refused-lines.ts";
+import { ScanTiming } from "./scan-timing.ts";
+import { Settling } from "./settling.ts";
 import type { TailDeps } from "./tail-deps.ts";
 import { newTotals, type TailTotals } from "./totals.ts";
 
-/** What all parts of one task share: its entry, what it was given, and where it tells what happens. */
+/** What all parts of one task share. The task claims its files under this object. */
 export class SourceContext {
   readonly entry: Entry;
   readonly deps: TailDeps;
@@ -16,10 +21,13 @@ export class SourceContext {
   readonly totals: TailTotals = newTotals();
   readonly problems: Problems;
   readonly refusedLines: RefusedLines;
+  readonly settling: Settling;
+  readonly timing = new ScanTiming();
 
   constructor(entry: Entry, deps: TailDeps) {
     this.entry = entry;
     this.deps = deps;
+    this.settling = new Settling(deps, this);
     this.logger = deps.logger.child({ entry: entry.path, topic: entry.topic });
     this.problems = new Problems(this.logger);
     const { logger, problems } = this;
@@ -30,6 +38,23 @@ export class SourceContext {
   get openLimits(): OpenLimits {
     const { allow, scans } = this.deps;
     return { allow, mounts: scans.mounts };
+  }
+
+  /** Does the config give this path to another entry, or leave it out? */
+  isForeign(path: string): boolean {
+    return (this.deps.claims.ownerOf(path) ?? this.entry.path) !== this.entry.path;
+  }
+
+  /** Is a content this task's? A new config may give it to another one at any time. */
+  owns(record: CheckpointRecord): boolean {
+    return record.entry === this.entry.path && !this.deps.claims.isContentHeldByOther(record, this);
+  }
+
+  /** The ledger for a content that is read from now on. */
+  newLedger(record: CheckpointRecord): ContentLedger {
+    const { checkpoints, ip } = this.deps;
+    const onRejected = (refused: RefusedRange) => this.refusedLines.add(record, refused);
+    return new ContentLedger({ record, ip, checkpoints, totals: this.totals, onRejected });
   }
 
   /** The rest of a content can be read no more: what was seen of it from `from` on, and whatever nobody has seen. */

@@ -9,7 +9,7 @@ export function sameStamp(a: FileStamp, b: FileStamp): boolean {
   return a.size === b.size && a.mtimeNs === b.mtimeNs && a.ctimeNs === b.ctimeNs && isSameBirth;
 }
 
-/** By which the older of two files at a path is known: where births are not kept, what was rotated earlier was written earlier. */
+/** When a file was born. Where births are not kept, its last write has to do. */
 export function bornNs({ birthtimeNs, mtimeNs }: Pick<FileStamp, "birthtimeNs" | "mtimeNs">): bigint {
   return birthtimeNs === 0n ? mtimeNs : birthtimeNs;
 }

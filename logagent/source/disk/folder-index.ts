@@ -1,6 +1,8 @@
 import { type FolderInodes, inodesIn, namesChangedAt } from "../../checkpoint/inodes-in.ts";
 import type { MountTable } from "./mount-table.ts";
 
+/** Rotated files are searched for in so many folders directly below a log's folder. */
+export const SUBFOLDERS_MAX = 100;
 /** Folders kept; with more, those that were asked for first are forgotten. */
 const FOLDERS_MAX = 1_000;
 

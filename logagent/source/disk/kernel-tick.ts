@@ -6,3 +6,8 @@ export const KERNEL_TICK_MS = 20;
 
 /** As the kernel says times. */
 export const NS_PER_MS = 1_000_000n;
+
+/** A time of the kernel in milliseconds, with a fraction. */
+export function msOf(ns: bigint): number {
+  return Number(ns) / Number(NS_PER_MS);
+}

@@ -168,7 +168,7 @@ function namesOf(path: string): readonly string[] {
 }
 
 /** What a link leads to; undefined: it is none, or nothing can be told of it. */
-function targetOf(path: string): string | undefined {
+export function targetOf(path: string): string | undefined {
   try {
     return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ? readlinkSync(path) : undefined;
   } catch {

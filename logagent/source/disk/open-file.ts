@@ -1,15 +1,23 @@
 import { type BigIntStats, closeSync, constants, openSync, readlinkSync } from "node:fs";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { statOpenFile } from "../../../base/file-stats.ts";
+import type { FileIdentity } from "../../checkpoint/record.ts";
+import { lastingKeyOf } from "../../checkpoint/record.ts";
 import type { AllowList } from "./allow-list.ts";
 import type { MountTable } from "./mount-table.ts";
 
 /** What the kernel adds to the path of an open file whose name is gone. */
 const DELETED = / \(deleted\)$/;
 
+export interface OpenedFile {
+  readonly fd: number;
+  readonly stats: BigIntStats;
+  /** As the kernel gives it, links resolved. */
+  readonly path: string;
+}
+
 export type OpenResult =
-  /** `path` is the one that the kernel gives, links resolved. */
-  | { readonly kind: "open"; readonly fd: number; readonly stats: BigIntStats; readonly path: string }
+  | ({ readonly kind: "open" } & OpenedFile)
   /** It went away between the look and the opening. */
   | { readonly kind: "gone" }
   /** `problem` is a sentence for people. `isExhausted`: the kernel has no descriptor left for us. */
@@ -38,6 +46,31 @@ export function openLogFile(path: string, limits: OpenLimits): OpenResult {
   const result = inspect(fd, path, limits);
   if (result.kind !== "open") closeSync(fd);
   return result;
+}
+
+/** What `read` makes of the file at a path; undefined if the file can't be opened or read. */
+export function peek<T>(path: string, limits: OpenLimits, read: (file: OpenedFile) => T): T | undefined {
+  const opened = openLogFile(path, limits);
+  if (opened.kind !== "open") return undefined;
+  try {
+    return read(opened);
+  } catch (error) {
+    if (errorCode(error) === undefined) throw error;
+    return undefined;
+  } finally {
+    closeSync(opened.fd);
+  }
+}
+
+/** As {@link openLogFile}, for a file that a look has found. It counts as gone if another file has its name by now. */
+export function openAgain(
+  found: { readonly path: string; readonly stats: FileIdentity },
+  limits: OpenLimits,
+): OpenResult {
+  const opened = openLogFile(found.path, limits);
+  if (opened.kind !== "open" || lastingKeyOf(opened.stats) === lastingKeyOf(found.stats)) return opened;
+  closeSync(opened.fd);
+  return { kind: "gone" };
 }
 
 /** Where an open file is now; undefined when that name is gone. */

@@ -1,23 +1,124 @@
-import type { BigIntStats } from "node:fs";
-import type { ContentLedger } from "../content/content-ledger.ts";
-import type { Lanes } from "./lanes.ts";
-import type { LooksDue } from "./looks-due.ts";
-import type { TailedFile } from "./tailed-file.ts";
+import { dirname } from "node:path";
+import type { CheckpointRecord } from "../../checkpoint/record.ts";
+import { keyOf } from "../../checkpoint/record.ts";
+import { topicOfFile } from "../../rules/file-texts.ts";
+import type { SourceContext } from "../context/source-context.ts";
+import { presentPath } from "../disk/open-file.ts";
+import type { Generation } from "../lanes/generation.ts";
+import { Lanes } from "../lanes/lanes.ts";
+import { LooksDue } from "./looks-due.ts";
+import { Series } from "./series.ts";
+import { TailedFile } from "./tailed-file.ts";
 
-/** What the source and its scanner both work on. */
-export interface HeldFiles {
-  /** By identity. */
-  readonly files: Map<string, TailedFile>;
-  readonly lanes: Lanes;
-  readonly looks: LooksDue<TailedFile>;
-  /** Everything that ships or has shipped and is not settled. */
-  readonly contents: () => Iterable<ContentLedger>;
-  /** Who claims them. */
-  readonly holder: object;
-}
+/** The open files of one task. A generation is `open` or `drained` exactly while its file is here. */
+export class HeldFiles {
+  readonly context: SourceContext;
+  readonly lanes = new Lanes();
+  readonly looks = new LooksDue<TailedFile>();
+  readonly series = new Series(this.lanes);
+  readonly #files = new Map<Generation, TailedFile>();
 
-/** A file that matches, under every path it was found at. */
-export interface Present {
-  readonly paths: string[];
-  readonly stats: BigIntStats;
+  /** By the content that each is shipping. */
+  readonly #shippers = new Map<CheckpointRecord, TailedFile>();
+  #unpacked = 0;
+
+  constructor(context: SourceContext) {
+    this.context = context;
+  }
+
+  get files(): ReadonlyMap<Generation, TailedFile> {
+    return this.#files;
+  }
+
+  /** How many of them were unpacked into the data folder. */
+  get unpacked(): number {
+    return this.#unpacked;
+  }
+
+  /** The open files of a lane, the oldest first. */
+  at(path: string): readonly TailedFile[] {
+    return this.lanes.at(path)?.generations.flatMap((generation) => this.#files.get(generation) ?? []) ?? [];
+  }
+
+  mayShip({ generation }: TailedFile, nowMs: number): boolean {
+    return this.lanes.of(generation).mayShip(generation, nowMs);
+  }
+
+  /** Are bytes of a closed or cut content still on their way to the destination? */
+  isInFlight(record: CheckpointRecord): boolean {
+    return this.context.settling.ledgers.has(record) || this.#shippers.has(record);
+  }
+
+  /** The offset behind the last byte of a content that is acknowledged, on its way, or in memory. */
+  sentTo(record: CheckpointRecord): number {
+    return this.#shippers.get(record)?.deliverableTo ?? this.context.settling.sentTo(record);
+  }
+
+  /** Takes over a descriptor, and claims its file. */
+  hold(
+    generation: Generation,
+    {
+      fd,
+      record,
+      isUnpacked = false,
+    }: { readonly fd: number; readonly record: CheckpointRecord; readonly isUnpacked?: boolean },
+  ): TailedFile {
+    const { context, looks } = this;
+    const { claims, clock, openFiles } = context.deps;
+    const nowMs = clock.monotonicMs();
+    const file = new TailedFile({
+      fd,
+      isUnpacked,
+      generation,
+      ledger: context.newLedger(record),
+      looks,
+      nowMs,
+    });
+    const { lastClose } = generation;
+    // An unfinished line has waited while its file was closed, too.
+    if (generation.record === record && lastClose?.stamp.size === BigInt(file.size))
+      file.grownAtMs = lastClose.grownAtMs;
+    generation.record = record;
+    generation.lastClose = undefined;
+    generation.become("open", nowMs);
+    if (isUnpacked) claims.takeContent(record, context);
+    else claims.take(record, context);
+    this.#unpacked += Number(isUnpacked);
+    this.#files.set(generation, file);
+    this.#shippers.set(record, file);
+    this.series.add(file, topicOfFile(context.entry, record.path));
+    openFiles.add(file);
+    file.lookAt(0);
+    return file;
+  }
+
+  /** A file goes on with the content that has replaced its old one. */
+  startOver(file: TailedFile, record: CheckpointRecord): void {
+    this.#shippers.delete(file.record);
+    this.#shippers.set(record, file);
+    file.startOver(this.context.newLedger(record), this.context.deps.clock.monotonicMs());
+  }
+
+  /** Gives up a file that is not shipping. The caller closes the descriptor, or hands it on. */
+  release(file: TailedFile): void {
+    const { context } = this;
+    const { claims, clock, deletedFiles, openFiles } = context.deps;
+    this.noteFolder(file);
+    file.generation.become("closed", clock.monotonicMs());
+    claims.release(file.isUnpacked ? file.record.id : keyOf(file.recordOnDisk), context);
+    context.settling.add(file.cursor.ledger);
+    this.#unpacked -= Number(file.isUnpacked);
+    this.#files.delete(file.generation);
+    this.#shippers.delete(file.record);
+    this.series.remove(file);
+    this.looks.delete(file);
+    openFiles.delete(file);
+    deletedFiles.forget(file);
+  }
+
+  /** The kernel knows where an open file went. A later search looks there. */
+  noteFolder(file: TailedFile): void {
+    const path = presentPath(file.fd);
+    if (path !== undefined) this.context.deps.checkpoints.foundIn(file.recordOnDisk, dirname(path));
+  }
 }

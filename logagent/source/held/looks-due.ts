@@ -36,6 +36,10 @@ export class LooksDue<File> {
     else this.#always.delete(file);
   }
 
+  isDue(file: File, nowMs: number): boolean {
+    return this.#always.has(file) || (this.#dueMs.get(file) ?? Number.POSITIVE_INFINITY) <= nowMs;
+  }
+
   /** It is not looked at any more. */
   delete(file: File): void {
     const before = this.#dueMs.get(file);

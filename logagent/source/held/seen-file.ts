@@ -1,14 +1,13 @@
-import { closeSync, fstatSync } from "node:fs";
-import { type FileIdentity, keyOf } from "../../checkpoint/record.ts";
-import { WrittenEnd } from "../content/written-end.ts";
+import { fstatSync } from "node:fs";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
+import { WrittenEnd } from "../identity/written-end.ts";
 
 /** Of `st_blocks`, whatever the filesystem's own are. */
 const BLOCK_BYTES = 512;
 
 /** What a look found, against the look before. */
-export interface Look {
+export interface FileLook {
   /** Monotonic milliseconds. */
   readonly atMs: number;
   /** Where looks before could compare nothing: the largest that they found. */
@@ -18,13 +17,8 @@ export interface Look {
 }
 
 /** An open file as looks at it show it. All times are monotonic milliseconds unless they are the kernel's. */
-export class SeenFile implements FileIdentity {
+export class SeenFile {
   readonly fd: number;
-  readonly dev: bigint;
-  readonly ino: bigint;
-  readonly birthtimeNs: bigint;
-  /** Device and inode: unique among files that are held. */
-  readonly key: string;
   /** What is in a compressed file: it has no name of its own. */
   readonly isUnpacked: boolean;
   /** As much as is written of it: a region of zeros at its end is room for what comes next. */
@@ -48,18 +42,13 @@ export class SeenFile implements FileIdentity {
   #timesSinceMs: number;
   #mtimeMs: number;
   #ctimeMs: number;
-  #closed = false;
 
   constructor(
     fd: number,
-    identity: FileIdentity,
+
     { nowMs, isUnpacked }: { readonly nowMs: number; readonly isUnpacked: boolean },
   ) {
     this.fd = fd;
-    this.dev = identity.dev;
-    this.ino = identity.ino;
-    this.birthtimeNs = identity.birthtimeNs;
-    this.key = keyOf(identity);
     this.isUnpacked = isUnpacked;
     this.grownAtMs = nowMs;
     this.#timesSinceMs = nowMs;
@@ -92,7 +81,7 @@ export class SeenFile implements FileIdentity {
   }
 
   /** Asks the kernel for size and times. Throws what `fstat` throws. */
-  look(nowMs: number): Look {
+  look(nowMs: number): FileLook {
     const stats = fstatSync(this.fd);
     const sizeBefore = this.size;
     const isChanged = stats.mtimeMs !== this.#mtimeMs || stats.ctimeMs !== this.#ctimeMs;
@@ -117,7 +106,7 @@ export class SeenFile implements FileIdentity {
   }
 
   /** What is read by now may have been changed within the tick of the last look. */
-  protected refresh(): void {
+  refresh(): void {
     this.#isFresh = true;
   }
 
@@ -127,18 +116,5 @@ export class SeenFile implements FileIdentity {
     this.#fileSize = fileSize;
     this.#paddedTo = written < fileSize ? fileSize : undefined;
     return written;
-  }
-
-  /** Whoever takes the descriptor closes it. Not while it is shipping. */
-  takeDescriptor(): number {
-    this.#closed = true;
-    return this.fd;
-  }
-
-  /** Not while it is shipping. Idempotent. */
-  close(): void {
-    if (this.#closed) return;
-    this.#closed = true;
-    closeSync(this.fd);
   }
 }

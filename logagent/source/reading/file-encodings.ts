@@ -4,7 +4,7 @@ import { encodingOfFile, HEAD_BYTES, otherEncoding, UTF_32 } from "../../framing
 import { LinePipeline } from "../../rules/line-pipeline.ts";
 import type { Problems } from "../context/problems.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
-import { readOnce } from "./read-into.ts";
+import { readOnce } from "./read-chunk.ts";
 
 /** Paths whose files are said to be read in a wrong encoding at one time: the last ones. */
 export const TOLD_MAX = 10;
@@ -26,16 +26,16 @@ export class FileEncodings {
   }
 
   /** As far as it is known by now. */
-  pipelineOf({ encoding, content }: TailedFile): LinePipeline {
-    return encoding?.content === content ? encoding.pipeline : this.#own;
+  pipelineOf({ cursor }: TailedFile): LinePipeline {
+    return cursor.encoding?.pipeline ?? this.#own;
   }
 
   /** The first bytes of a file that is read further down; undefined when they have told what they can. */
   async readHead(file: TailedFile): Promise<Buffer | undefined> {
-    if (file.encoding?.content === file.content) return undefined;
+    if (file.cursor.encoding !== undefined) return undefined;
     const head = Buffer.alloc(HEAD_BYTES);
     try {
-      return head.subarray(0, await readOnce(file.source ?? file, head, 0));
+      return head.subarray(0, await readOnce(file, head, 0));
     } catch (error) {
       // Only there the order of bytes hangs on them. Whatever else is in the file can be read without.
       if (this.#entry.encoding === UTF_16) throw error;
@@ -45,15 +45,14 @@ export class FileEncodings {
 
   /** `head`: bytes from the start of its content, as many as are known; undefined: they have told what they can. */
   pipelineFor(file: TailedFile, head: Buffer | undefined): LinePipeline {
-    const { content, encoding: known } = file;
     const headBytes = Math.min(head?.length ?? 0, HEAD_BYTES);
-    if (head === undefined || (known?.content === content && known.headBytes === headBytes)) {
+    if (head === undefined || file.cursor.encoding?.headBytes === headBytes) {
       return this.pipelineOf(file);
     }
     const encoding = encodingOfFile(this.#entry.encoding, head);
     const pipeline = this.#pipelineIn(encoding);
-    file.encoding = { content, pipeline, headBytes };
-    this.#compare(file.lanePath, encoding, head.subarray(0, headBytes));
+    file.cursor.encoding = { pipeline, headBytes };
+    this.#compare(file.generation.lane, encoding, head.subarray(0, headBytes));
     return pipeline;
   }
 

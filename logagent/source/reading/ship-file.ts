@@ -1,29 +1,21 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { errorCode } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
 import { untilAborted } from "../../../base/until-aborted.ts";
-import type { CheckpointStore } from "../../checkpoint/checkpoint-store.ts";
-import {
-  FINAL_FLUSH,
-  type Flush,
-  LINE_START,
-  type LinePosition,
-  type LineSpans,
-  NO_FLUSH,
-} from "../../framing/types.ts";
+import { type Flush, NO_FLUSH } from "../../framing/types.ts";
 import { type FileTexts, textsOfFile } from "../../rules/file-texts.ts";
-import type { LinePipeline } from "../../rules/line-pipeline.ts";
-import { FINGERPRINT_BYTES, hashOf, holdsRead, isSameBytes, TAIL_BYTES } from "../content/file-hash.ts";
-import type { ReadSource, TailedFile } from "../held/tailed-file.ts";
+import type { LinePipeline, PipelineOutput } from "../../rules/line-pipeline.ts";
+import type { Shipment, TailedFile } from "../held/tailed-file.ts";
+import { hashOf, TAIL_BYTES } from "../identity/file-hash.ts";
 import { type Chunk, LARGE_CHUNK_BYTES, SMALL_CHUNK_BYTES } from "../shared/chunk-pool.ts";
-import { readInto } from "./read-into.ts";
+import type { ChunkRead } from "./read-chunk.ts";
+import { readChunk } from "./read-chunk.ts";
 import type { Shipping } from "./shipping.ts";
 
 /** Lines that patterns look at before others have their turn. */
 const LINES_PER_TURN = 512;
 
 export interface ShipOptions {
-  readonly signal: AbortSignal;
+  readonly shipment: Shipment;
   /** What of the bytes behind the last newline is shipped as it is: all of it when the file is complete. */
   readonly flush: Flush;
 }
@@ -37,16 +29,11 @@ export type ShipEnd =
 
 type ChunkEnd = ShipEnd | "more" | "line larger than chunk";
 
-/**
- * Reads, frames and delivers from `file.offset` to the end of the file, chunk by chunk. Each read starts at the bytes before
- * the offset and compares them with what they were, so that a file that was truncated and has grown past the offset again
- * is never taken for its continuation. They are compared again after the read, for it may have happened meanwhile. Rejects with
- * what `read` throws.
- */
+/** Reads, frames and delivers from the file's cursor to its end, chunk by chunk. Rejects with what `read` throws. */
 export async function shipFile(file: TailedFile, shipping: Shipping, options: ShipOptions): Promise<ShipEnd> {
   const { context } = shipping;
   const { chunks } = context.deps;
-  const { signal } = options;
+  const { signal } = options.shipment.abort;
   if (!shipping.stuckTopic.hasTurn(file)) return "stopped";
   let needsLarge = false;
   try {
@@ -54,42 +41,34 @@ export async function shipFile(file: TailedFile, shipping: Shipping, options: Sh
     await untilAborted(context.deps.checkpoints.durable(file.record), { signal });
     for (;;) {
       signal.throwIfAborted();
-      const { source } = file;
-      if (source === undefined) return "replaced";
+      if (file.replacement !== undefined) return "replaced";
       await allowedByRate(shipping, signal);
       if (file.givesWaySinceMs !== undefined) return "stopped";
-      const chunk = await chunks.acquire(chunkBytes(file, source, { shipping, needsLarge }), { signal });
+      const chunk = await chunks.acquire(chunkBytes(file, { shipping, needsLarge }), { signal });
       try {
-        const end = await shipChunk(file, shipping, chunk, { ...options, source });
+        const end = await shipChunk(file, shipping, chunk, options);
         needsLarge = end === "line larger than chunk";
-        if (end === "more" || end === "line larger than chunk") continue;
-        if (source !== file) file.leaveCopy();
-        // What it had may have been truncated meanwhile, and be in a copy.
-        if (file.next?.copy === undefined) return source === file ? end : "replaced";
+        if (end !== "more" && end !== "line larger than chunk") return end;
       } finally {
-        file.chunkTo = undefined;
+        options.shipment.chunkTo = 0;
         chunks.release(chunk);
       }
     }
   } catch (error) {
     if (signal.aborted) return "stopped";
-    if (file.next?.copy === undefined || errorCode(error) === undefined) throw error;
-    // What cannot be read of a copy is lost: others wait behind it.
-    file.leaveCopy();
-    return "replaced";
+    throw error;
   }
 }
 
 function chunkBytes(
   file: TailedFile,
-  source: ReadSource,
   { shipping, needsLarge }: { readonly shipping: Shipping; readonly needsLarge: boolean },
 ): number {
   if (needsLarge)
     return Math.max(LARGE_CHUNK_BYTES, TAIL_BYTES + shipping.encodings.pipelineOf(file).chunkBytesMin);
   // Whatever is read is shipped, so that little is read beyond a limit.
   if (shipping.rateLimit !== undefined) return SMALL_CHUNK_BYTES;
-  const unread = source.size - file.offset + file.tail.length;
+  const unread = file.size - file.cursor.offset + file.cursor.tail.length;
   return unread <= SMALL_CHUNK_BYTES || shipping.stuckTopic.isStuckFor(file)
     ? SMALL_CHUNK_BYTES
     : LARGE_CHUNK_BYTES;
@@ -99,75 +78,73 @@ async function shipChunk(
   file: TailedFile,
   shipping: Shipping,
   chunk: Chunk,
-  options: ShipOptions & { readonly source: ReadSource },
+  { shipment, flush }: ShipOptions,
 ): Promise<ChunkEnd> {
-  const { source } = options;
+  const { cursor } = file;
+  const { context, encodings, rateLimit } = shipping;
+  // The head is read first: if the chunk then shows the same content, the head belongs to it too.
+  const head = cursor.offset > cursor.tail.length ? await encodings.readHead(file) : undefined;
+  const read = await readChunk(file, chunk.bytes, context);
+  if (read === "replaced") return read;
+  const { base, end, failure } = read;
+  if (rateLimit === undefined) lookedThrough(file, base + end, shipping);
+  const pipeline = encodings.pipelineFor(file, base > 0 ? head : chunk.bytes.subarray(0, end));
+  shipment.chunkTo = base + end;
+  // The fingerprint is on disk before a line is sent. It tells the next run which content the id stands for.
+  await untilAborted(context.deps.checkpoints.durable(file.record), shipment.abort);
+  const start = cursor.offset;
+  const isWhole = failure === undefined && base + end >= file.size;
+  await deliverLines(file, shipping, { chunk, read, pipeline, shipment, flush: isWhole ? flush : NO_FLUSH });
+  if (rateLimit !== undefined && cursor.offset > start) return "more";
+  if (failure !== undefined) throw failure;
+  if (rateLimit !== undefined) lookedThrough(file, base + end, shipping);
+  cursor.readTo = Math.max(cursor.offset, base + end);
+  if (end < chunk.bytes.byteLength) return "at end";
+  return cursor.offset === start ? "line larger than chunk" : "more";
+}
+
+interface ChunkToShip extends ShipOptions {
+  readonly chunk: Chunk;
+  readonly read: ChunkRead;
+  readonly pipeline: LinePipeline;
+}
+
+/** All whole lines of a chunk. Under a rate limit it is one delivery, and the rest of the chunk is read again. */
+async function deliverLines(file: TailedFile, shipping: Shipping, work: ChunkToShip): Promise<void> {
+  const { chunk, pipeline, flush, shipment } = work;
+  const { base, end, readAtMs } = work.read;
   const { bytes } = chunk;
-  const { context } = shipping;
-  const { checkpoints, clock } = context.deps;
-  const base = file.offset - file.tail.length;
-  // Before the chunk: where that shows the content to be the same, this was of it too.
-  const head = base > 0 ? await shipping.encodings.readHead(file) : undefined;
-  const sizeBefore = source.size;
-  // Before the read: what it does not find was written later.
-  const readAtMs = clock.wallMs();
-  const { end: readEnd, failure } = await readInto(source, bytes, base);
-  const end = writtenEnd(source, bytes.subarray(0, readEnd), base);
-  // It may be of the new content, and what is not read yet of the old one was said to be lost.
-  if (file.source !== source) return "replaced";
-  if (failure !== undefined && end < comparedBytes(file, base)) throw failure;
-  const isSameHead = base > 0 || source !== file || hasSameHead(file, bytes.subarray(0, end));
-  if (!isSameHead || !isSameBytes(file.tail, bytes.subarray(0, file.tail.length))) return "replaced";
-  // The kernel reads page by page: when the first bytes are others by now, the last ones may be of what came after them.
-  if (!holdsRead(source.fd, bytes.subarray(0, end), base)) return "replaced";
-  const isFull = end === bytes.byteLength;
-  if (!isFull && failure === undefined && base + end < file.sentTo) return "replaced";
-  // Not below a size that was seen only after the read, nor one that a look meanwhile has found to be shorter.
-  if (source === file && !isFull && failure === undefined && base + end < Math.min(sizeBefore, file.size)) {
-    context.shortened(file.record, base + end, { offset: file.offset, tail: file.tail });
-    file.size = base + end;
-  }
-  checkpoints.saw(file.record, base + end);
-  if (shipping.rateLimit === undefined) lookedThrough(file, base + end, shipping);
-  checkpoints.reached(file.record, base + end, hashOf(bytes.subarray(Math.max(0, end - TAIL_BYTES), end)));
-  takeFingerprint(file, bytes.subarray(0, end), { base, checkpoints });
-  const pipeline = shipping.encodings.pipelineFor(file, base > 0 ? head : bytes.subarray(0, end));
-  file.chunkTo = base + end;
-  // On disk before anything is sent: by it a later life knows whose lines this id's are.
-  await untilAborted(checkpoints.durable(file.record), options);
-  const isWhole = failure === undefined && base + end >= source.size;
-  const flush = isWhole ? (source === file ? options.flush : FINAL_FLUSH) : NO_FLUSH;
+  const { fields } = textsOf(file, shipping);
   const origin = {
-    ip: context.deps.ip,
+    ip: shipping.context.deps.ip,
     path: file.record.path,
     readAt: new Date(readAtMs).toISOString(),
-    fields: textsOf(file, shipping).fields,
+    fields,
   };
-  const start = file.offset;
-  for (let isLimited = false; !isLimited; ) {
-    const from = file.offset - base;
+  do {
+    const { offset, position } = file.cursor;
     const { starts, ends } = roomFor(chunk, pipeline, shipping);
-    const position = positionOf(file);
-    const output = pipeline.run({ bytes, base, from, position, end, flush, starts, ends, origin });
-    const { spans } = output;
-    if (spans.to === spans.from) break;
+    const output = pipeline.run({
+      bytes,
+      base,
+      from: offset - base,
+      position,
+      end,
+      flush,
+      starts,
+      ends,
+      origin,
+    });
+    const { from, to } = output.spans;
+    if (to === from) return;
     if (shipping.rateLimit !== undefined) {
-      // The rest of the chunk is read again.
-      file.chunkTo = spans.to;
-      lookedThrough(file, spans.to, shipping);
+      shipment.chunkTo = to;
+      lookedThrough(file, to, shipping);
     }
-    await deliver(file, shipping, { spans, position: output.position, bytes, readAtMs }, options);
-    file.inLine = { content: file.content, offset: file.offset, position: output.position };
-    shipping.report.ruled(file, spans.from, output);
+    await deliver(file, shipping, output, work);
+    shipping.report.ruled(file, from, output);
     if (pipeline.isCostly) await nextTurn();
-    isLimited = shipping.rateLimit !== undefined;
-  }
-  if (shipping.rateLimit !== undefined && file.offset > start) return "more";
-  if (failure !== undefined) throw failure;
-  if (shipping.rateLimit !== undefined) lookedThrough(file, base + end, shipping);
-  file.readTo = Math.max(file.offset, base + end);
-  if (!isFull) return "at end";
-  return file.offset === start ? "line larger than chunk" : "more";
+  } while (shipping.rateLimit === undefined);
 }
 
 /** Only of a file that has a topic. */
@@ -179,14 +156,9 @@ function textsOf(file: TailedFile, { context }: Shipping): FileTexts {
 
 /** Counts what is looked through for lines, up to `to`; again what is read again from a line that was looked through whole. */
 function lookedThrough(file: TailedFile, to: number, { context }: Shipping): void {
-  const bytes = Math.max(0, to - Math.max(file.readTo, file.offset));
+  const bytes = Math.max(0, to - Math.max(file.cursor.readTo, file.cursor.offset));
   file.record.account.read += bytes;
   context.totals.bytesRead += bytes;
-}
-
-function positionOf(file: TailedFile): LinePosition {
-  const { inLine, content, offset } = file;
-  return inLine?.content === content && inLine.offset === offset ? inLine.position : LINE_START;
 }
 
 /** Resolves when the entry's rate limit allows another byte and another line. */
@@ -215,75 +187,33 @@ function roomFor(
 async function deliver(
   file: TailedFile,
   shipping: Shipping,
-  {
-    spans,
-    position,
-    bytes,
-    readAtMs,
-  }: {
-    readonly spans: LineSpans;
-    /** Behind them. */
-    readonly position: LinePosition;
-    readonly bytes: Buffer;
-    readonly readAtMs: number;
-  },
-  options: ShipOptions,
+  { spans, position }: PipelineOutput,
+  { chunk, read, shipment }: ChunkToShip,
 ): Promise<void> {
-  const { context } = shipping;
-  const { clock, sink } = context.deps;
-  const { headers } = context.entry;
+  const { clock, sink } = shipping.context.deps;
+  const { headers } = shipping.context.entry;
   const { topic } = textsOf(file, shipping);
-  const { content } = file;
+  const { cursor } = file;
   const tailEnd = spans.to - spans.base;
-  const tail = hashOf(bytes.subarray(Math.max(0, tailEnd - TAIL_BYTES), tailEnd));
+  const tail = hashOf(chunk.bytes.subarray(Math.max(0, tailEnd - TAIL_BYTES), tailEnd));
   const nowMs = clock.monotonicMs();
-  // Entered first: acknowledgements may come before the delivery resolves.
-  content.enter({ from: spans.from, to: spans.to, tail, position, readAtMs: nowMs });
-  file.sentTo = Math.max(file.sentTo, spans.to);
-  file.deliveringSinceMs = nowMs;
+  // The ledger comes first: acknowledgements may arrive before the delivery resolves.
+  cursor.ledger.enter({ from: spans.from, to: spans.to, tail, position, readAtMs: nowMs });
+  cursor.sentTo = Math.max(cursor.sentTo, spans.to);
+  shipment.deliveringSinceMs = nowMs;
   try {
-    await sink.deliver({ topic, file: content, spans, readAtMs, headers }, { signal: options.signal });
+    await sink.deliver(
+      { topic, file: cursor.ledger, spans, readAtMs: read.readAtMs, headers },
+      { signal: shipment.abort.signal },
+    );
   } catch (error) {
-    content.withdraw();
+    cursor.ledger.withdraw();
     throw error;
   } finally {
-    file.deliveringSinceMs = undefined;
+    shipment.deliveringSinceMs = undefined;
   }
   shipping.rateLimit?.taken({ bytes: spans.to - spans.from, lines: spans.count }, clock.monotonicMs());
   shipping.stuckTopic.took(file);
-  file.advance(spans.to, tail);
-}
-
-/**
- * How many of the bytes that were read at `base` are written. Behind what the last look has found, zeros are room for what comes
- * next where the file ends in them: text behind them may be there before the rest of its line is.
- */
-function writtenEnd({ size, paddedTo }: ReadSource, bytes: Buffer, base: number): number {
-  const known = Math.max(0, size - base);
-  if (bytes.byteLength <= known || (paddedTo === undefined && bytes.at(-1) !== 0)) return bytes.byteLength;
-  const zero = bytes.indexOf(0, known);
-  return zero === -1 ? bytes.byteLength : zero;
-}
-
-/** Bytes at the start of a read that are compared with what they were. */
-function comparedBytes({ record, tail }: TailedFile, base: number): number {
-  return Math.max(tail.length, base === 0 ? record.fingerprint.length : 0);
-}
-
-/** A copy was compared when it was found: it may end before the head does. */
-function hasSameHead({ record: { fingerprint } }: TailedFile, bytes: Buffer): boolean {
-  return isSameBytes(fingerprint, bytes.subarray(0, fingerprint.length));
-}
-
-/** The head of the file, while it is short of its full length. Free: the bytes are in the chunk. */
-function takeFingerprint(
-  file: TailedFile,
-  bytes: Buffer,
-  { base, checkpoints }: { readonly base: number; readonly checkpoints: CheckpointStore },
-): void {
-  const { record } = file;
-  if (base !== 0 || record.fingerprint.length >= FINGERPRINT_BYTES) return;
-  if (bytes.byteLength > record.fingerprint.length) {
-    checkpoints.setFingerprint(record, hashOf(bytes.subarray(0, FINGERPRINT_BYTES)));
-  }
+  cursor.advance(spans.to, tail, position);
+  file.refresh();
 }

@@ -1,6 +1,6 @@
 import { textsOfFile, topicOfFile } from "../../rules/file-texts.ts";
 import type { SourceContext } from "../context/source-context.ts";
-import type { TailedFile } from "../held/tailed-file.ts";
+import type { Shipment, TailedFile } from "../held/tailed-file.ts";
 
 /** A delivery that waits so long gives its chunk back when others need one; at once when the sink knows why it waits. */
 export const STUCK_AFTER_MS = 2_000;
@@ -75,7 +75,7 @@ export class StuckTopic {
       this.#sayWhy(file);
       return false;
     }
-    if (this.#withoutTopic.delete(file.lanePath)) this.#context.problems.clear(file.lanePath);
+    if (this.#withoutTopic.delete(file.generation.lane)) this.#context.problems.clear(file.generation.lane);
     return !topic.isStuck || topic.shipping.values().next().value === file;
   }
 
@@ -97,9 +97,11 @@ export class StuckTopic {
     for (const [name, topic] of this.#topics) {
       if (topic.shipping.size === 0) continue;
       const isKnown = deps.sink.topic(name).kind === "waiting";
-      const holdsUpOthers = ({ deliveringSinceMs }: TailedFile) =>
+      const holdsUpOthers = ({ deliveringSinceMs }: Shipment) =>
         deliveringSinceMs !== undefined && (isKnown || nowMs - deliveringSinceMs >= STUCK_AFTER_MS);
-      const waiting = [...topic.shipping].filter(({ abort }) => !abort.signal.aborted);
+      const waiting = [...topic.shipping]
+        .flatMap(({ shipment }) => shipment ?? [])
+        .filter(({ abort }) => !abort.signal.aborted);
       if (!waiting.some(holdsUpOthers)) continue;
       topic.isStuck = true;
       // One for all of them: an error costs its stack trace.
@@ -126,7 +128,10 @@ export class StuckTopic {
       "problem" in found
         ? found.problem
         : `its topic ${found.texts.topic} would be one more than ${TOPICS_PER_ENTRY_MAX} of the entry`;
-    this.#withoutTopic.add(file.lanePath);
-    this.#context.problems.set(file.lanePath, `Cannot ship ${file.lanePath}, its lines wait: ${why}`);
+    this.#withoutTopic.add(file.generation.lane);
+    this.#context.problems.set(
+      file.generation.lane,
+      `Cannot ship ${file.generation.lane}, its lines wait: ${why}`,
+    );
   }
 }

@@ -4,7 +4,7 @@ import type { Entry } from "../../../conf/collect-config.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../conf/excluded-paths.ts";
 import { ENTRIES_MAX } from "../../../conf/parse-collect-config.ts";
 import { APPLIED_ENTRIES_MAX } from "../../checkpoint/applied-entries.ts";
-import { type CheckpointRecord, type FileIdentity, keyOf } from "../../checkpoint/record.ts";
+import { type CheckpointRecord, type FileIdentity, isParted, keyOf } from "../../checkpoint/record.ts";
 import { PatternIndex } from "./pattern-index.ts";
 
 interface Claim {
@@ -145,7 +145,10 @@ export class FileClaims {
 
   /** Does another task hold what a record is about, the file or what was unpacked? */
   isContentHeldByOther(record: CheckpointRecord, holder: object): boolean {
-    return this.#isTaken(record.id, { holder, birthtimeNs: undefined }) || this.isHeldByOther(record, holder);
+    return (
+      this.#isTaken(record.id, { holder, birthtimeNs: undefined }) ||
+      (!isParted(record) && this.isHeldByOther(record, holder))
+    );
   }
 
   /** Takes the file for `holder`; false when another holds it. */
@@ -153,8 +156,8 @@ export class FileClaims {
     return this.#take(keyOf(file), { holder, birthtimeNs: file.birthtimeNs });
   }
 
-  /** Takes what was unpacked, which has no name; its record stands for it. False when another holds it. */
-  takeUnpacked({ id }: CheckpointRecord, holder: object): boolean {
+  /** Takes a content that is unpacked, or waits for acknowledgements. False when another holds it. */
+  takeContent({ id }: CheckpointRecord, holder: object): boolean {
     return this.#take(id, { holder, birthtimeNs: undefined });
   }
 

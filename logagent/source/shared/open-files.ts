@@ -63,11 +63,6 @@ export class OpenFiles {
     return this.#limit;
   }
 
-  /** The kernel had no descriptor left a short time ago. */
-  get isLowered(): boolean {
-    return this.#loweredAtMs !== undefined;
-  }
-
   get held(): number {
     return this.#held.size;
   }

@@ -36,6 +36,13 @@ export interface DurableFile {
   readonly ino: string;
   readonly birthtimeNs: string;
   readonly offset: number;
+  readonly seen: number;
+}
+
+/** The agent's note that it reads a truncated file on in its copy. */
+export interface SaidCopy {
+  readonly file: string;
+  readonly bytes: number;
 }
 
 type Checkpoints = ReadonlyMap<string, DurableFile>;
@@ -111,6 +118,11 @@ export class AgentLives implements AsyncDisposable {
 
   lossesOfThisLife(): readonly SaidLoss[] {
     return lossesIn(this.#lives.at(-1)?.process.output() ?? "");
+  }
+
+  /** For each life. */
+  copies(): readonly (readonly SaidCopy[])[] {
+    return this.#lives.map(({ process }) => linesWith<SaidCopy>('"copy":"', process.output()));
   }
 
   async tasks(): Promise<string> {
@@ -189,6 +201,12 @@ export class AgentLives implements AsyncDisposable {
 }
 
 function lossesIn(output: string): readonly SaidLoss[] {
-  const lines = output.split("\n").filter((line) => line.includes('"loss":{') && line.endsWith("}"));
-  return lines.map((line) => (JSON.parse(line) as { readonly loss: SaidLoss }).loss);
+  return linesWith<{ readonly loss: SaidLoss }>('"loss":{', output).map(({ loss }) => loss);
+}
+
+function linesWith<Line>(text: string, output: string): readonly Line[] {
+  return output
+    .split("\n")
+    .filter((line) => line.includes(text) && line.endsWith("}"))
+    .map((line) => JSON.parse(line) as Line);
 }

@@ -1,5 +1,6 @@
 import { closeSync, fstatSync, openSync, readdirSync, readSync } from "node:fs";
 import path from "node:path";
+import type { DurableFile, SaidCopy } from "./agent-lives.ts";
 import type { WrittenContent } from "./journal.ts";
 
 /** The last bytes of a gzip file say how much is in it. */
@@ -27,19 +28,20 @@ function sizeOf(file: string): readonly [string, number] {
 }
 
 /**
- * Of a log that is copied and truncated: id → bytes, of the copies that the agent ships. It does so where an earlier life found no file
- * at the path, or died before it had written down that it did: the copies are then what was rotated before anybody looked.
+ * Of a log that is copied and truncated: id → bytes, of the contents that the agent has read in a copy. A copy may have been compressed
+ * since. Then the agent's word on its size counts, if a file of just that size is there.
  */
 export function copiesOf(
   contents: readonly WrittenContent[],
-  identities: ReadonlyMap<string, string>,
+  agent: { readonly files: readonly Omit<DurableFile, "offset">[]; readonly said: readonly SaidCopy[] },
   sizes: ReadonlyMap<string, number>,
 ): ReadonlyMap<string, number> {
   const own = new Set(contents.map(({ ino, birthtimeNs }) => `${ino}:${birthtimeNs}`));
   const copies = new Map<string, number>();
-  for (const [id, identity] of identities) {
-    const bytes = sizes.get(identity);
-    if (bytes !== undefined && !own.has(identity)) copies.set(id, bytes);
+  for (const { id, ino, birthtimeNs, seen } of agent.files) {
+    if (!own.has(`${ino}:${birthtimeNs}`)) copies.set(id, sizes.get(`${ino}:${birthtimeNs}`) ?? seen);
   }
-  return copies;
+  for (const { file, bytes } of agent.said) copies.set(file, bytes);
+  const present = new Set(sizes.values());
+  return new Map(copies.entries().filter(([, bytes]) => present.has(bytes)));
 }

@@ -55,7 +55,11 @@ function settle({ file, to = COPIED, without }: Shipped) {
     [identityOf(FILE), text.length - TRUNCATED],
     [identityOf(COPY), COPIED],
   ]);
-  const copies = copiesOf(contents, identities, present);
+  const files = [...identities].map(([id, identity]) => {
+    const [ino = "", birthtimeNs = ""] = identity.split(":");
+    return { id, ino, birthtimeNs, seen: 0 };
+  });
+  const copies = copiesOf(contents, { files, said: [] }, present);
   const { violations, figures } = account.settle({
     durableAt: () => undefined,
     mode: MODES.copytruncate,

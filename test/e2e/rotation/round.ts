@@ -223,7 +223,10 @@ function evidenceOf(account: LogAccount, agent: AgentLives, mode: Mode): Evidenc
     identities,
     losses: agent.losses().filter((loss) => path.basename(loss.path).startsWith(`${account.name}.log`)),
     present,
-    copies: mode.takes === "contents" ? copiesOf(account.contents, identities, present) : new Map(),
+    copies:
+      mode.takes === "contents"
+        ? copiesOf(account.contents, { files: [...agent.knownFiles()], said: agent.copies().flat() }, present)
+        : new Map(),
   };
 }
 
@@ -246,7 +249,7 @@ async function figuresHold(agent: AgentLives): Promise<string[]> {
     });
     const losses = agent.lossesOfThisLife();
     const known = losses.reduce((bytes, { from, to }) => bytes + (to === "unknown" ? 0 : to - from), 0);
-    const unknown = losses.filter(({ to }) => to === "unknown").length;
+    const unknown = losses.filter(({ to }) => to === "unknown").length + (agent.copies().at(-1)?.length ?? 0);
     const said = [
       await agent.metric("logagent_bytes_lost_total"),
       await agent.metric("logagent_losses_of_unknown_extent_total"),

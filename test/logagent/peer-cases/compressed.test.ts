@@ -70,10 +70,13 @@ suite("a file that is compressed after it was rotated", () => {
         rotate(bed, "app.log", 1);
         compress(bed.path("app.log.1"), "gz");
         happens(bed.path("app.log.1.gz"));
+        // A compressed file that was written a moment ago may not be complete yet.
+        bed.clock.wallMs = () => Date.now() + 60_000;
       });
       await bed.run(running, 2 * SETTLED_MS);
       assert.deepEqual(bed.sink.lines(), numbered("app", 0, 100));
-      assert.deepEqual(losses(bed), [[size, "unknown", "gone while nobody held it"]]);
+      const reason = what === "damaged" ? "compressed, and damaged" : "gone while nobody held it";
+      assert.deepEqual(losses(bed), [[size, "unknown", reason]]);
       await bed.stop(running);
     });
   }

@@ -74,7 +74,7 @@ suite("a file that is copied and truncated before it was read to its end", () =>
     await look(bed, running);
     bed.sink.openTopic("t");
     await bed.run(running, SETTLED_MS);
-    assert.deepEqual(bed.sink.lines(), [...numbered("app", 0, 30), ...numbered("app", 40, 10)]);
+    assert.deepEqual(bed.sink.lines(), numbered("app", 0, 50));
     await bed.stop(running);
   });
 
@@ -87,7 +87,9 @@ suite("a file that is copied and truncated before it was read to its end", () =>
     await look(bed, running);
     bed.sink.openTopic("t");
     await bed.run(running, SETTLED_MS);
-    assert.deepEqual(bed.sink.lines(), numbered("app", 0, 20));
+    // By its name and birth it is the copy of a later content.
+    assert.deepEqual(bed.sink.lines(), [...numbered("app", 0, 20), ...numbered("other", 0, 100)]);
+    assert.notEqual(bed.sink.arrived[20]?.fileId, bed.sink.arrived[0]?.fileId);
     assert.deepEqual(known(bed), [
       [text(numbered("app", 0, 20)).length, length, "truncated below what was read"],
     ]);

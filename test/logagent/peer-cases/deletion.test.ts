@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { appendFileSync, closeSync, openSync, unlinkSync, writeFileSync, writeSync } from "node:fs";
 import { suite, test } from "node:test";
-import { LINGER_MS } from "../../../logagent/source/held/rotation.ts";
-import { MOVED_SCAN_MS } from "../../../logagent/source/search/moved-search.ts";
+import { SEARCH_MS } from "../../../logagent/source/context/scan-timing.ts";
+import { LINGER_MS } from "../../../logagent/source/following/rotation.ts";
 import { losses, numbered, openCase, SETTLED_MS, text } from "./tail-case.ts";
 
 suite("a file that is deleted", () => {
@@ -42,7 +42,7 @@ suite("a file that is deleted", () => {
     unlinkSync(bed.path("app.log"));
     await bed.run(running, LINGER_MS + SETTLED_MS);
     assert.equal(running.source.openFiles, 0);
-    await bed.run(running, MOVED_SCAN_MS);
+    await bed.run(running, SEARCH_MS);
     assert.deepEqual([...bed.checkpoints.records()], []);
     await bed.stop(running);
   });

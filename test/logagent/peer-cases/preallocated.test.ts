@@ -9,7 +9,7 @@ import {
   writeSync,
 } from "node:fs";
 import { suite, test } from "node:test";
-import { ZEROS_PER_LOOK_BYTES } from "../../../logagent/source/content/written-end.ts";
+import { ZEROS_PER_LOOK_BYTES } from "../../../logagent/source/identity/written-end.ts";
 import type { SourceBed } from "../../support/source-bed.ts";
 import { linesAt, losses, numbered, openCase, SETTLED_MS, text, whileDown } from "./tail-case.ts";
 

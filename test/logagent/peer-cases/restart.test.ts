@@ -141,8 +141,12 @@ suite("while the agent is down", () => {
     });
     await bed.run(running, 1000);
     assert.deepEqual(bed.sink.lines(), ["before", "after, and longer than before"]);
-    // What was written behind the last look and cut off nobody knows.
-    assert.deepEqual(losses(bed), [[7, "unknown", "replaced while the agent was down"]]);
+    assert.deepEqual(losses(bed), []);
+    assert.equal(
+      running.context.totals.lossesUnknown,
+      1,
+      "nobody sees what came between copy and truncation",
+    );
     await bed.stop(running);
   });
 

@@ -124,6 +124,20 @@ export async function whileDown(
   return bed.start(running.context.entry);
 }
 
+/** As `whileDown`, of an agent that is killed: the next one knows what was on disk by then. */
+export async function afterKill(
+  bed: SourceBed,
+  running: Running,
+  happens?: () => void | Promise<void>,
+): Promise<Running> {
+  await bed.checkpoints.persisted();
+  await bed.stop(running);
+  await happens?.();
+  bed.sink.forget();
+  await bed.openCheckpoints();
+  return bed.start(running.context.entry);
+}
+
 /** Lines in the order of arrival, those of one path. */
 export function linesAt(bed: SourceBed, name: string): string[] {
   return bed.sink.arrived

@@ -69,7 +69,7 @@ suite("a file that is copied and truncated", () => {
     await bed.stop(running);
   });
 
-  test("into a name that the pattern matches: the copy is another file, and comes again", async () => {
+  test("into a name that the pattern matches: each line comes once, in order", async () => {
     await using bed = await openCase();
     writeFileSync(bed.path("app.log"), "1\n2\n");
     const running = bed.start({ path: bed.path("app.log*") });
@@ -78,7 +78,7 @@ suite("a file that is copied and truncated", () => {
     copyTruncate(bed.path("app.log"), bed.path("app.log.1"));
     appendFileSync(bed.path("app.log"), "3\n");
     await bed.run(running, SETTLED_MS);
-    assert.deepEqual(bed.sink.lines().sort(), ["1", "1", "2", "2", "3", "unread"]);
+    assert.deepEqual(bed.sink.lines(), ["1", "2", "unread", "3"]);
     await bed.stop(running);
   });
 });

@@ -64,7 +64,10 @@ suite("a generation that cannot be opened when it is found", () => {
     renameSync(bed.path("app.log.1.gz"), bed.path("old/app.log.1.gz"));
     const after = bed.start({ path: bed.path("app.log") });
     await bed.run(after, 2 * SETTLED_MS);
-    assert.match(after.context.problems.list().join(), /Cannot unpack .*expected a path that "allow" names/);
+    assert.match(
+      after.context.problems.list().join(),
+      /Cannot read .*app.log.1.gz: expected a path that "allow" names/,
+    );
     assert.deepEqual(losses(bed), []);
     renameSync(bed.path("old/app.log.1.gz"), bed.path("app.log.1.gz"));
     await bed.run(after, 4 * SETTLED_MS);

@@ -1,0 +1,89 @@
+import { closeSync, constants, openSync, rmSync, unlinkSync } from "node:fs";
+import { type FileHandle, open } from "node:fs/promises";
+import { join } from "node:path";
+import type { LossReason } from "../../checkpoint/record.ts";
+import { mayBecomePacked, packingOf } from "./packing.ts";
+import { DamagedFile, isReadable, unpackedChunks } from "./unpacked-chunks.ts";
+
+const NS_PER_SECOND = 1_000_000_000;
+
+interface Options {
+  readonly signal: AbortSignal;
+}
+
+/** Is the content of an open file compressed, or will it be? Then its bytes are no lines. */
+export function isCompressed(fd: number): boolean {
+  return packingOf(fd) !== undefined || mayBecomePacked(fd);
+}
+
+/** Why the content of a compressed file could not be unpacked. */
+export function whyUnreadable(fd: number): LossReason {
+  const packing = packingOf(fd);
+  return packing === undefined || isReadable(packing)
+    ? "compressed, and damaged"
+    : `compressed as ${packing}, which is not read`;
+}
+
+/**
+ * The content of a compressed file as an open file without a name, which the caller closes; it was changed last at `endedAtNs`.
+ * Undefined: it is not whole. Throws what the disk throws.
+ */
+export async function unpack(
+  fd: number,
+  options: Options & {
+    /** Where the content is kept for as long as it is open, and the name it has for a moment. */
+    readonly folder: string;
+    readonly name: string;
+    readonly endedAtNs: bigint;
+  },
+): Promise<number | undefined> {
+  const content = openNameless(join(options.folder, options.name));
+  let isWhole = false;
+  try {
+    // By a handle of its own, whose closing waits for what is being written.
+    const file = await open(`/proc/self/fd/${content}`, "r+");
+    try {
+      isWhole = await eachChunk(fd, options, (chunk) => writeAll(file, chunk));
+      const endedAtSeconds = Number(options.endedAtNs) / NS_PER_SECOND;
+      if (isWhole) await file.utimes(endedAtSeconds, endedAtSeconds);
+    } finally {
+      await file.close();
+    }
+  } finally {
+    if (!isWhole) closeSync(content);
+  }
+  return isWhole ? content : undefined;
+}
+
+/** A file that goes with its descriptor. In one turn: nobody else comes to it by its name. */
+function openNameless(path: string): number {
+  rmSync(path, { force: true });
+  const fd = openSync(path, constants.O_RDWR | constants.O_CREAT | constants.O_EXCL, 0o600);
+  unlinkSync(path);
+  return fd;
+}
+
+async function writeAll(file: FileHandle, chunk: Buffer): Promise<true> {
+  await file.writeFile(chunk);
+  return true;
+}
+
+/** Gives `take` the content until it says that it has enough. False: the file is not whole. */
+export async function eachChunk(
+  fd: number,
+  { signal }: Options,
+  take: (chunk: Buffer) => boolean | Promise<boolean>,
+): Promise<boolean> {
+  const packing = packingOf(fd);
+  if (packing === undefined) return false;
+  try {
+    for await (const chunk of unpackedChunks(fd, packing)) {
+      signal.throwIfAborted();
+      if (!(await take(chunk))) break;
+    }
+    return true;
+  } catch (error) {
+    if (error instanceof DamagedFile) return false;
+    throw error;
+  }
+}

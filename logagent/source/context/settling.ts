@@ -1,0 +1,71 @@
+import type { CheckpointRecord } from "../../checkpoint/record.ts";
+import type { ContentLedger } from "./content-ledger.ts";
+import type { TailDeps } from "./tail-deps.ts";
+
+/** Contents that are no longer read, and still wait for acknowledgements. No task reads on in such a content before they have come. */
+export class Settling {
+  readonly #deps: Pick<TailDeps, "checkpoints" | "claims">;
+  readonly #holder: object;
+  readonly #ledgers = new Map<CheckpointRecord, ContentLedger>();
+  readonly #writtenOff = new Set<CheckpointRecord>();
+
+  /** `holder` is the name under which the task claims its files. */
+  constructor(deps: Pick<TailDeps, "checkpoints" | "claims">, holder: object) {
+    this.#deps = deps;
+    this.#holder = holder;
+  }
+
+  get ledgers(): ReadonlyMap<CheckpointRecord, ContentLedger> {
+    return this.#ledgers;
+  }
+
+  add(ledger: ContentLedger): void {
+    if (ledger.isSettled) {
+      ledger.detach();
+      return;
+    }
+    this.#deps.claims.takeContent(ledger.record, this.#holder);
+    this.#ledgers.set(ledger.record, ledger);
+  }
+
+  /** The offset behind the last byte that is acknowledged or on its way. */
+  sentTo(record: CheckpointRecord): number {
+    return this.#ledgers.get(record)?.sentTo ?? record.offset;
+  }
+
+  /** Removes the record of a content that is written off. It stays while bytes are on their way: after a crash it says that they are lost. */
+  retire(record: CheckpointRecord): void {
+    const { checkpoints } = this.#deps;
+    if (!this.#ledgers.has(record)) {
+      checkpoints.remove(record);
+      return;
+    }
+    checkpoints.saw(record, this.sentTo(record));
+    checkpoints.setReplaced(record, true);
+    this.#writtenOff.add(record);
+  }
+
+  isRetired(record: CheckpointRecord): boolean {
+    return this.#writtenOff.has(record);
+  }
+
+  dropSettled(): void {
+    for (const ledger of this.#ledgers.values()) if (ledger.isSettled) this.#drop(ledger);
+  }
+
+  /** The task ends. Later acknowledgements move no checkpoint. */
+  close(): void {
+    for (const ledger of this.#ledgers.values()) this.#drop(ledger);
+  }
+
+  #drop(ledger: ContentLedger): void {
+    const { checkpoints, claims } = this.#deps;
+    const { record } = ledger;
+    ledger.detach();
+    claims.release(record.id, this.#holder);
+    this.#ledgers.delete(record);
+    if (!this.#writtenOff.delete(record)) return;
+    if (ledger.isSettled) checkpoints.remove(record);
+    else checkpoints.setReplaced(record, false);
+  }
+}

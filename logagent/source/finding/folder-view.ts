@@ -1,0 +1,145 @@
+import { basename, dirname, join } from "node:path";
+import type { GenerationName } from "../../../base/generation-name.ts";
+import {
+  isCompressedName,
+  keysOfLog,
+  namesBefore,
+  unmarkedNamesBefore,
+} from "../../../base/generation-name.ts";
+import { Slice } from "../../../base/slice.ts";
+import { foldersOf } from "../../checkpoint/gone-records.ts";
+import type { FolderInodes } from "../../checkpoint/inodes-in.ts";
+import type { CheckpointRecord, FileIdentity } from "../../checkpoint/record.ts";
+import { lastingKeyOf } from "../../checkpoint/record.ts";
+import type { SourceContext } from "../context/source-context.ts";
+import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
+import { targetOf } from "../disk/mount-table.ts";
+import { statOf } from "../disk/stat-of.ts";
+import type { NamedFile } from "../lanes/sighting.ts";
+import { fileKeyOf } from "../lanes/sighting.ts";
+
+/** A file whose name may be that of a log's generation. */
+export interface Namesake {
+  readonly path: string;
+  readonly identity: FileIdentity;
+  readonly name: GenerationName;
+}
+
+interface Names {
+  readonly all: ReadonlySet<string>;
+  /** By the name of the log that they may belong to, or by the gap in that name. */
+  readonly byLog: ReadonlyMap<string, readonly Namesake[]>;
+  readonly compressed: readonly Omit<Namesake, "name">[];
+}
+
+/** All tasks share the listing of a folder, and so this index of it. Entries and files then cost their sum, not their product. */
+const indexes = new WeakMap<FolderInodes, Names>();
+
+/** The folders as one search sees them. Each is listed once. */
+export class FolderView {
+  readonly #context: SourceContext;
+  readonly #listings = new Map<string, FolderInodes>();
+
+  constructor(context: SourceContext) {
+    this.#context = context;
+  }
+
+  /** Where rotated files of a path may be: in its folder, directly below, and where one of its records was found. */
+  async foldersFor(path: string, records: readonly CheckpointRecord[]): Promise<ReadonlySet<string>> {
+    const { folders } = await this.#list(dirname(path));
+    return new Set([dirname(path), ...records.flatMap(foldersOf), ...folders.slice(0, SUBFOLDERS_MAX)]);
+  }
+
+  /** Finds a file of a record under its present name. `moving`: it was there a moment ago. `unknown`: a folder can't be read. */
+  async locate(
+    record: CheckpointRecord,
+    identity: Omit<FileIdentity, "dev"> = record,
+  ): Promise<NamedFile | "gone" | "moving" | "unknown"> {
+    let isComplete = true;
+    for (const folder of await this.foldersFor(record.path, [record])) {
+      const listing = await this.#list(folder);
+      const file = listing.files.get(identity.ino);
+      if (file?.birthtimeNs === identity.birthtimeNs)
+        return this.stat({ path: file.path, identity }) ?? "moving";
+      isComplete &&= listing.isComplete;
+    }
+    return isComplete ? "gone" : "unknown";
+  }
+
+  /** Undefined: the file has lost this name since its folder was listed. */
+  stat({
+    path,
+    identity,
+  }: {
+    readonly path: string;
+    readonly identity: Omit<FileIdentity, "dev">;
+  }): NamedFile | undefined {
+    const stats = statOf(path);
+    if (stats !== undefined && lastingKeyOf(stats) === lastingKeyOf(identity)) return { path, stats };
+    this.#context.deps.scans.folders.forget(dirname(path));
+    return undefined;
+  }
+
+  /** The files that are named like generations of the log at `path`, each once. */
+  async namesakes(path: string, records: readonly CheckpointRecord[]): Promise<readonly Namesake[]> {
+    const found = new Map<string, Namesake>();
+    const keys = [...keysOfLog(path), ...this.#keysOfTarget(path)];
+    for (const folder of await this.foldersFor(path, records)) {
+      const { all, byLog } = await this.names(folder);
+      // Another folder may have its own log of this name.
+      const isOfOther = ({ before }: GenerationName) =>
+        folder !== dirname(path) &&
+        (all.has(before) || all.has(basename(path)) || this.#context.isForeign(join(folder, before)));
+      for (const one of keys.flatMap((key) => byLog.get(key) ?? [])) {
+        const key = fileKeyOf(one.identity);
+        if (one.path !== path && !found.has(key) && !isOfOther(one.name)) found.set(key, one);
+      }
+    }
+    return [...found.values()];
+  }
+
+  async names(folder: string): Promise<Names> {
+    const listing = await this.#list(folder);
+    const names = indexes.get(listing) ?? (await indexNames(listing, new Slice(this.#context.deps.clock)));
+    indexes.set(listing, names);
+    return names;
+  }
+
+  /** A link such as `current.log` leads to `app.7.log`. Its earlier targets differ from that in the mark. */
+  #keysOfTarget(path: string): readonly string[] {
+    const target =
+      this.#context.deps.scans.mounts.refusalBehind(path) === undefined ? targetOf(path) : undefined;
+    return target === undefined
+      ? []
+      : namesBefore(target)
+          .map(({ gap }) => gap)
+          .reverse();
+  }
+
+  async #list(folder: string): Promise<FolderInodes> {
+    const listing = this.#listings.get(folder) ?? (await this.#context.deps.scans.folders.look(folder));
+    this.#listings.set(folder, listing);
+    return listing;
+  }
+}
+
+async function indexNames({ files }: FolderInodes, slice: Slice): Promise<Names> {
+  const all = new Set<string>();
+  const byLog = new Map<string, Namesake[]>();
+  const compressed: Omit<Namesake, "name">[] = [];
+  for (const [ino, { path: first, otherPaths = [], dev, birthtimeNs }] of files) {
+    if (slice.isOver) await slice.giveTurn();
+    const identity = { dev, ino, birthtimeNs };
+    if (isCompressedName(first)) compressed.push({ path: first, identity });
+    for (const path of [first, ...otherPaths]) {
+      all.add(basename(path));
+      for (const name of [...namesBefore(path), ...unmarkedNamesBefore(path)]) {
+        const namesake = { path, identity, name };
+        for (const key of new Set([name.before, name.gap])) {
+          if (byLog.get(key)?.push(namesake) === undefined) byLog.set(key, [namesake]);
+        }
+      }
+    }
+  }
+  return { all, byLog, compressed };
+}

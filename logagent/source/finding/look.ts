@@ -1,0 +1,33 @@
+import type { CheckpointRecord } from "../../checkpoint/record.ts";
+import type { Verdict } from "../lanes/evidence.ts";
+import type { NamedFile, Sighting } from "../lanes/sighting.ts";
+import type { Origin } from "./origins.ts";
+
+/** A file without a record that may have lines of a log. */
+export interface Relative extends NamedFile {
+  readonly lane: string;
+  readonly origin: Origin;
+  /** Undefined: its origin settles what it is, or it was not born in a gap of the lane. */
+  readonly verdict: Verdict | undefined;
+}
+
+/** What a look at the disk has found. Taking it changes no record and no lane. */
+export interface Look {
+  /** By key. */
+  readonly sightings: Map<string, Sighting>;
+  readonly relatives: Relative[];
+  /** Files of these lanes changed their names during the look. It may have missed one. */
+  readonly unsureLanes: Set<string>;
+  /** The searched lanes that have compressed files. */
+  readonly packedLanes: Set<string>;
+}
+
+/** What the records and the pattern say of one path. */
+export interface PathFacts {
+  readonly path: string;
+  readonly records: readonly CheckpointRecord[];
+  readonly live: (Sighting & { readonly place: NamedFile }) | undefined;
+}
+
+/** Says which files were born late enough to be generations that no look has seen. Undefined: the path has no gap. */
+export type GapRule = (path: PathFacts) => ((file: NamedFile) => boolean) | undefined;

@@ -1,0 +1,222 @@
+import { closeSync, fstatSync } from "node:fs";
+import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { isCompressedName, isNamedAfter, uncompressedPath } from "../../../base/generation-name.ts";
+import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
+import { isDone, NO_BYTES } from "../../checkpoint/record.ts";
+import { mayBeGrowing, mayBeMadeOf, mayBeMadeOfGone } from "../compressed/packed-times.ts";
+import { bytesAt } from "../compressed/packing.ts";
+import { whyUnreadable } from "../compressed/unpack.ts";
+import type { SourceContext } from "../context/source-context.ts";
+import type { FileStamp } from "../disk/file-stamp.ts";
+import { KERNEL_TICK_MS, msOf } from "../disk/kernel-tick.ts";
+import type { OpenedFile } from "../disk/open-file.ts";
+import { openAgain, peek } from "../disk/open-file.ts";
+import { mayRenumber } from "../disk/renumbering.ts";
+import { mayBeCopyByTime } from "../identity/cut.ts";
+import type { Digest } from "../identity/digest.ts";
+import { beginsWith, digestOfFile, digestOfPacked, holdsRecord, packedHead } from "../identity/digest.ts";
+import { hashOf, holdsShipped } from "../identity/file-hash.ts";
+import { ageOf, compareAges } from "../lanes/age.ts";
+import type { NamedFile, Place } from "../lanes/sighting.ts";
+
+/** Logs of one program begin alike. A record that knows fewer bytes counts only for files that are named after its path. */
+export const KNOWN_BYTES_MIN = 64;
+
+/** What an unknown file was made of. */
+export type Origin =
+  /** `digest` is undefined if the file can't be unpacked, and only its name and times tell. */
+  | {
+      readonly kind: "copy";
+      readonly record: CheckpointRecord;
+      readonly digest: Digest | undefined;
+      readonly isOriginalGone: boolean;
+    }
+  /** No known content. `blank` is a record that knew no byte of a file that is gone; this may be that file. */
+  | { readonly kind: "new"; readonly head: BytesHash; readonly blank?: CheckpointRecord | undefined }
+  /** A program is copying or compressing a file that is still there, and that file is read. */
+  | { readonly kind: "being made" }
+  /** It was renamed or is still written: the next search knows more. */
+  | { readonly kind: "changing" }
+  | { readonly kind: "unreadable"; readonly problem: string };
+
+/** Where the content of a record is: in an open file, or where the search found it. */
+export type Whereabouts = Place | { readonly kind: "open"; readonly fd: number };
+
+/** The file to explain, and the log that it is named after. */
+interface Question extends NamedFile {
+  readonly lane: string;
+  /** False: the file is too old for a new generation, so only records that miss their file matter. */
+  readonly mayBeNew: boolean;
+}
+
+/**
+ * Finds the record whose content a compressed file or a copy has. Equal bytes are no proof, because a job may print the same each night:
+ * each record has one copy at most, and the times have to agree. In doubt a file is new. Its lines may then come twice, but are not lost.
+ */
+export class Origins {
+  readonly #context: SourceContext;
+  readonly #places: ReadonlyMap<CheckpointRecord, Whereabouts>;
+  readonly #options: { readonly signal: AbortSignal };
+  readonly #byPath: ReadonlyMap<string, readonly CheckpointRecord[]>;
+  readonly #byHash: ReadonlyMap<string, readonly CheckpointRecord[]>;
+  readonly #headLengths: ReadonlySet<number>;
+  readonly #explained = new Set<CheckpointRecord>();
+
+  constructor(
+    context: SourceContext,
+    places: ReadonlyMap<CheckpointRecord, Whereabouts>,
+    options: { readonly signal: AbortSignal },
+  ) {
+    this.#context = context;
+    this.#places = places;
+    this.#options = options;
+    const mayHaveCopy = (record: CheckpointRecord) =>
+      this.#isOrphan(record) ||
+      (places.get(record)?.kind !== "live" && record.isPacked !== true && record.packedAs === undefined);
+    const records = [...places.keys().filter(mayHaveCopy)];
+    this.#byPath = Map.groupBy(records, ({ path }) => path);
+    this.#byHash = Map.groupBy(records, ({ fingerprint }) => fingerprint.hash);
+    this.#headLengths = new Set(records.map(({ fingerprint }) => fingerprint.length));
+  }
+
+  /** The contents of a path that have lost their file too early, and whose copy is not found yet. */
+  orphansAt(path: string): readonly CheckpointRecord[] {
+    return (
+      this.#byPath.get(path)?.filter((record) => this.#isOrphan(record) && !this.#explained.has(record)) ?? []
+    );
+  }
+
+  /** `copytruncate` makes such a copy, and so does overlayfs at the first write. */
+  mayHavePlainCopy(record: CheckpointRecord): boolean {
+    const mount = this.#context.deps.scans.mounts.mountOf(record.path);
+    return (
+      record.cutBy !== undefined ||
+      (record.isPacked !== true && mount !== undefined && mayRenumber(mount, record))
+    );
+  }
+
+  /** Ask for the oldest file first. Rejects with the signal's reason. */
+  async of(question: Question): Promise<Origin> {
+    const opened = openAgain(question, this.#context.openLimits);
+    if (opened.kind === "gone") return { kind: "changing" };
+    if (opened.kind === "refused") return { kind: "unreadable", problem: opened.problem };
+    try {
+      const origin = isCompressedName(question.path)
+        ? await this.#ofPacked(opened, question)
+        : this.#ofPlain(opened, question);
+      if (origin.kind === "copy") this.#explained.add(origin.record);
+      if (origin.kind === "new" && origin.blank !== undefined) this.#explained.add(origin.blank);
+      return origin;
+    } catch (error) {
+      if (this.#options.signal.aborted || errorCode(error) === undefined) throw error;
+      return { kind: "unreadable", problem: `Cannot read ${question.path}: ${errorMessage(error)}` };
+    } finally {
+      closeSync(opened.fd);
+    }
+  }
+
+  #ofPlain({ fd, stats }: OpenedFile, { lane }: Question): Origin {
+    const digest = digestOfFile(fd, Number(stats.size));
+    const record = this.orphansAt(lane).find(
+      (one) => this.mayHavePlainCopy(one) && isMadeOfGone({ stats, digest }, one),
+    );
+    return record === undefined
+      ? { kind: "new", head: NO_BYTES }
+      : { kind: "copy", record, digest, isOriginalGone: true };
+  }
+
+  async #ofPacked({ fd, stats }: OpenedFile, { path, lane, mayBeNew }: Question): Promise<Origin> {
+    const { deps, openLimits } = this.#context;
+    const { head, isIntact } = await packedHead(fd, this.#options);
+    const isGrowing = mayBeGrowing(stats, deps.clock.wallMs());
+    const isSource = (test: (source: number) => boolean) =>
+      peek(uncompressedPath(path), openLimits, (file) => test(file.fd)) === true;
+    const isBesideSource = isSource((source) => bytesAt(source, 0, head.byteLength).equals(head));
+    if (isBesideSource && isGrowing) return { kind: "being made" };
+    const alike = isIntact ? this.#beginningLike(head, lane) : (this.#byPath.get(lane) ?? []);
+    const candidates = alike.filter(
+      (record) => !this.#explained.has(record) && (mayBeNew || this.#isOrphan(record)),
+    );
+    const mustCompare = !isIntact || isBesideSource || candidates.length > 0;
+    const digest = mustCompare ? await digestOfPacked(fd, candidates, this.#options) : undefined;
+    if (mustCompare && digest === undefined && isGrowing && whyUnreadable(fd) === "compressed, and damaged")
+      return { kind: "changing" };
+    if (isBesideSource && isSource((source) => isMadeOf({ stats, digest }, source)))
+      return { kind: "being made" };
+    for (const record of candidates) {
+      const place = this.#places.get(record);
+      if (place === undefined || place.kind === "taken" || place.kind === "unknown")
+        return { kind: "changing" };
+      if (this.#isCopyOf({ stats, digest }, record, place))
+        return { kind: "copy", record, digest, isOriginalGone: place.kind === "gone" };
+    }
+    const isBlank = (record: CheckpointRecord) =>
+      mayBeNew && record.fingerprint.length === 0 && mayBeMadeOfGone(stats, record, { hasMore: true });
+    return {
+      kind: "new",
+      head: isIntact ? hashOf(head) : NO_BYTES,
+      blank: this.orphansAt(lane).find(isBlank),
+    };
+  }
+
+  #isCopyOf(packed: Copy, record: CheckpointRecord, place: Whereabouts): boolean {
+    // The file may have been shredded or deleted since the search found it. Then its record has to tell.
+    const compare = ({ fd }: { readonly fd: number }) => {
+      try {
+        return isMadeOf(packed, fd) || (holdsShipped(fd, record) ? false : undefined);
+      } catch (error) {
+        // A compressor deletes its input. So an unreadable file that still has a name is another one.
+        if (errorCode(error) === undefined || fstatSync(fd).nlink === 0) throw error;
+        return false;
+      }
+    };
+    if (place.kind === "open") return compare(place) ?? isMadeOfGone(packed, record);
+    return (
+      ("path" in place ? peek(place.path, this.#context.openLimits, compare) : undefined) ??
+      isMadeOfGone(packed, record)
+    );
+  }
+
+  /** The records of the lane come first, each group with its oldest first. */
+  #beginningLike(head: Buffer, lane: string): readonly CheckpointRecord[] {
+    const lengths = [...this.#headLengths].filter((length) => length > 0 && length <= head.byteLength);
+    const alike = lengths.flatMap((length) => this.#byHash.get(hashOf(head.subarray(0, length)).hash) ?? []);
+    const isOfLane = ({ path }: CheckpointRecord) => path === lane || isNamedAfter(path, { log: lane });
+    const age = (record: CheckpointRecord) => ageOf({ record, place: { kind: "gone" } });
+    // An open file may have grown from nothing, or may have been rewritten, since its last look.
+    const open = this.#byPath.get(lane)?.filter((one) => this.#places.get(one)?.kind === "open") ?? [];
+    return [...new Set([...alike, ...open])]
+      .filter((record) => isOfLane(record) || record.fingerprint.length >= KNOWN_BYTES_MIN)
+      .sort((a, b) => Number(isOfLane(b)) - Number(isOfLane(a)) || compareAges(age(a), age(b)));
+  }
+
+  #isOrphan(record: CheckpointRecord): boolean {
+    const isExpected = !isDone(record) || (record.cutBy !== undefined && record.packedAs === undefined);
+    return isExpected && this.#places.get(record)?.kind === "gone";
+  }
+}
+
+interface Copy {
+  readonly stats: FileStamp;
+  readonly digest: Digest | undefined;
+}
+
+/** Was a compressed file made of this open one? A program may have gone on writing after the file was deleted. */
+function isMadeOf({ stats, digest }: Copy, fd: number): boolean {
+  const original = fstatSync(fd, { bigint: true });
+  if (digest === undefined) return mayBeMadeOf(stats, original, { hasGrown: false });
+  const hasGrown = digest.size < original.size;
+  if (hasGrown && (original.nlink > 0n || digest.size < KNOWN_BYTES_MIN)) return false;
+  return mayBeMadeOf(stats, original, { hasGrown }) && beginsWith(fd, digest);
+}
+
+function isMadeOfGone({ stats, digest }: Copy, record: CheckpointRecord): boolean {
+  const isCut = record.cutBy !== undefined;
+  const isInTime = isCut
+    ? mayBeCopyByTime(stats, record)
+    : mayBeMadeOfGone(stats, record, { hasMore: (digest?.size ?? 0) > record.seen });
+  // Less of a shorter copy can be compared, so it has to be younger than the record.
+  const mayBeShorter =
+    isCut && msOf(stats.birthtimeNs || stats.ctimeNs) >= (record.foundAtMs ?? 0) - KERNEL_TICK_MS;
+  return isInTime && (digest === undefined || holdsRecord(digest, record, { mayBeShorter }));
+}

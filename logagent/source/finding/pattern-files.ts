@@ -1,0 +1,104 @@
+import type { BigIntStats } from "node:fs";
+import { compileGlob, type Glob, matchesAny } from "../../../base/glob.ts";
+import { Slice } from "../../../base/slice.ts";
+import { type ExcludedPaths, excludedPaths } from "../../../conf/excluded-paths.ts";
+import type { SourceContext } from "../context/source-context.ts";
+import { fileAt } from "../disk/file-at.ts";
+import { findFiles } from "../disk/find-files.ts";
+import { literalNameProblem } from "../disk/literal-name.ts";
+import { fileKeyOf } from "../lanes/sighting.ts";
+import { LEFT_OUT } from "../shared/file-claims.ts";
+import { Overlaps } from "./overlaps.ts";
+
+/** A file that matches, with every path that leads to it. */
+export interface Present {
+  readonly paths: string[];
+  readonly stats: BigIntStats;
+}
+
+/** What the pattern of an entry leads to now. */
+export interface FoundByPattern {
+  /** By {@link fileKeyOf}. */
+  readonly present: ReadonlyMap<string, Present>;
+  /** The folders that would show a new file. */
+  readonly folders: readonly string[];
+  /** False: a folder could not be read, or a limit was reached. */
+  readonly isComplete: boolean;
+}
+
+/** Finds the files of an entry by their names, and says what keeps it from finding more. */
+export class PatternFiles {
+  readonly #context: SourceContext;
+  readonly #globs: readonly Glob[];
+  readonly #excluded: ExcludedPaths | undefined;
+  /** A folder that comes or goes may bring files. */
+  readonly #hasWildFolders: boolean;
+
+  constructor(context: SourceContext) {
+    this.#context = context;
+    this.#globs = compileGlob(context.entry.path);
+    this.#excluded = excludedPaths(context.entry);
+    this.#hasWildFolders = this.#globs.some((glob) =>
+      glob.segments.slice(0, -1).some((segment) => segment.kind !== "literal"),
+    );
+  }
+
+  /** May a name that came or went make a difference to what matches? */
+  mayMatch(path: string): boolean {
+    if (this.#excluded?.has(path) === true) return false;
+    return this.#hasWildFolders || matchesAny(this.#globs, path);
+  }
+
+  /** Rejects with the signal's reason. */
+  async look(options: { readonly signal: AbortSignal }): Promise<FoundByPattern> {
+    const { entry, deps } = this.#context;
+    const { mounts } = deps.scans;
+    const found = await findFiles(this.#globs, { ...options, mounts, excluded: this.#excluded });
+    const present = await this.#lookAt(found.paths, options);
+    const misspelled = found.paths.length === 0 ? literalNameProblem(entry.path, mounts) : undefined;
+    const slips = misspelled === undefined ? [] : [`Cannot find a file: ${misspelled}`];
+    this.#report([...found.problems, ...found.refusals, ...slips]);
+    return { present, folders: found.folders, isComplete: found.problems.length === 0 };
+  }
+
+  /** Which files are at these paths, but for those that other entries ship. */
+  async #lookAt(
+    paths: readonly string[],
+    options: { readonly signal: AbortSignal },
+  ): Promise<Map<string, Present>> {
+    const { deps, entry, problems } = this.#context;
+    const present = new Map<string, Present>();
+    const strange = new Set<string>();
+    const overlaps = new Overlaps();
+    const slice = new Slice(deps.clock);
+    for (const path of paths) {
+      if (slice.isOver) await slice.giveTurn(options);
+      const owner = deps.claims.ownerOf(path);
+      if (owner !== undefined && owner !== entry.path) {
+        if (owner !== LEFT_OUT) overlaps.add(path, owner);
+        continue;
+      }
+      const there = fileAt(path, this.#globs);
+      if (there.kind === "strange") {
+        strange.add(`look at ${path}`);
+        problems.set(`look at ${path}`, there.problem);
+      }
+      if (there.kind !== "file") continue;
+      const key = fileKeyOf(there.stats);
+      const known = present.get(key);
+      if (known === undefined) present.set(key, { paths: [path], stats: there.stats });
+      else known.paths.push(path);
+    }
+    overlaps.report(problems);
+    problems.clearOthers("look at ", strange);
+    return present;
+  }
+
+  /** `sentences`: all that keeps a scan from finding more, about folders, limits and mounts. */
+  #report(sentences: readonly string[]): void {
+    const { problems } = this.#context;
+    const about = new Set(sentences.map((sentence) => `folder: ${sentence}`));
+    for (const sentence of sentences) problems.set(`folder: ${sentence}`, sentence);
+    problems.clearOthers("folder: ", about);
+  }
+}

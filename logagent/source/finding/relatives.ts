@@ -1,0 +1,207 @@
+import { dirname, join } from "node:path";
+import type { GenerationName } from "../../../base/generation-name.ts";
+import { isCompressedName, namesBefore, uncompressedPath } from "../../../base/generation-name.ts";
+import type { CheckpointRecord, FileIdentity } from "../../checkpoint/record.ts";
+import { isUnjudged, lastingKeyOf, NO_BYTES } from "../../checkpoint/record.ts";
+import type { SourceContext } from "../context/source-context.ts";
+import { statOf } from "../disk/stat-of.ts";
+import { repeatsLiveFile } from "../identity/cut.ts";
+import { ageOf, compareAges } from "../lanes/age.ts";
+import type { Suspect, Verdict } from "../lanes/evidence.ts";
+import { judgeSuspects } from "../lanes/evidence.ts";
+import { isBornSince } from "../lanes/gap.ts";
+import type { NamedFile } from "../lanes/sighting.ts";
+import { fileKeyOf } from "../lanes/sighting.ts";
+import type { FolderView, Namesake } from "./folder-view.ts";
+import type { Look, PathFacts, Relative } from "./look.ts";
+import type { Origin, Whereabouts } from "./origins.ts";
+import { Origins } from "./origins.ts";
+
+const NEW: Origin = { kind: "new", head: NO_BYTES };
+const WAS_LIVE: Verdict = {
+  kind: "generation",
+  why: "the entry matches the name that it had before it was compressed",
+};
+
+interface Parts {
+  readonly look: Look;
+  readonly view: FolderView;
+  readonly places: ReadonlyMap<CheckpointRecord, Whereabouts>;
+  readonly paths: ReadonlyMap<string, PathFacts>;
+  readonly context: SourceContext;
+}
+
+type Found = NamedFile & Pick<Namesake, "name">;
+
+/** One search among the files that have no record. It adds what it finds to `look.relatives`. */
+export class Relatives {
+  readonly #parts: Parts;
+  readonly #origins: Origins;
+  /** By {@link lastingKeyOf}: the files that a record names as its copy, or that this search has explained. */
+  readonly #explained: Set<string>;
+
+  constructor(parts: Parts, options: { readonly signal: AbortSignal }) {
+    this.#parts = parts;
+    this.#origins = new Origins(parts.context, parts.places, options);
+    this.#explained = new Set([...parts.places.keys()].flatMap(({ packedAs }) => packedAs ?? []));
+  }
+
+  /** The files that are named like generations of a path. */
+  async findNamedAfter(facts: PathFacts, isInGap: (file: NamedFile) => boolean): Promise<void> {
+    const { look, context } = this.#parts;
+    const { path: lane, live } = facts;
+    const { knownNames, unknown } = await this.#namesakesOf(facts);
+    const suspects: (Found & Suspect & { readonly origin: Origin })[] = [];
+    for (const file of unknown) {
+      const mayBeNew =
+        !context.isForeign(file.path) &&
+        (isInGap(file) || context.deps.checkpoints.find(file.stats).length > 0);
+      const origin = await this.#originOf(file, facts, mayBeNew);
+      const isMatched = look.sightings.has(fileKeyOf(file.stats));
+      if (origin.kind === "copy") knownNames.push(file.name);
+      if (mayBeNew && (origin.kind === "new" || origin.kind === "unreadable"))
+        suspects.push({ ...file, origin, isMatched, isCompressed: isCompressedName(file.path) });
+      else this.#add({ ...file, lane, origin, verdict: undefined });
+    }
+    const liveBornNs = live?.place.stats.birthtimeNs || undefined;
+    const verdicts = judgeSuspects(suspects, {
+      knownNames,
+      liveBornNs,
+      isLiveKnown: live?.record !== undefined,
+    });
+    for (const [at, suspect] of suspects.entries()) this.#add({ ...suspect, lane, verdict: verdicts[at] });
+    if (unknown.length > 0 && this.#wasRotatedMeanwhile(facts)) look.unsureLanes.add(lane);
+    // Such a file must not begin a lane under its rotated name.
+    if (look.unsureLanes.has(lane)) for (const { path } of unknown) look.unsureLanes.add(path);
+  }
+
+  /**
+   * The other compressed files beside these paths. One may have the rest of a known content. Or it was written under a name of the
+   * pattern and compressed since the last search, as logs with a date in their name are.
+   */
+  async findOtherNames(searched: readonly string[], searchedAtMs: number): Promise<void> {
+    const { view, context, look } = this.#parts;
+    const folders = new Map<string, string[]>();
+    for (const path of searched) {
+      const orphans = this.#origins.orphansAt(path);
+      // An entry without wildcards has no other paths.
+      if (path !== context.entry.path && !folders.has(dirname(path))) folders.set(dirname(path), []);
+      for (const folder of orphans.length === 0 ? [] : await view.foldersFor(path, orphans))
+        if (folders.get(folder)?.push(path) === undefined) folders.set(folder, [path]);
+    }
+    for (const [folder, orphanLanes] of folders) {
+      const isSure = await this.#findCompressedIn(folder, {
+        hasOrphans: orphanLanes.length > 0,
+        searchedAtMs,
+      });
+      if (!isSure) for (const lane of orphanLanes) look.unsureLanes.add(lane);
+    }
+  }
+
+  /** False: one of them was renamed meanwhile, or is still being written. */
+  async #findCompressedIn(
+    folder: string,
+    { hasOrphans, searchedAtMs }: { readonly hasOrphans: boolean; readonly searchedAtMs: number },
+  ): Promise<boolean> {
+    const { view } = this.#parts;
+    const { compressed } = await view.names(folder);
+    const unknown = compressed.filter(
+      ({ path, identity }) => !this.#isKnown(identity) && (hasOrphans || this.#mayHaveBeenLive(path)),
+    );
+    const files = unknown.flatMap((one) => view.stat(one) ?? []).sort(byAge);
+    let isSure = files.length === unknown.length;
+    for (const file of files) {
+      const mayBeNew = this.#mayHaveBeenLive(file.path) && isBornSince(file, searchedAtMs);
+      if (!mayBeNew && !hasOrphans) continue;
+      const lane = uncompressedPath(file.path);
+      const origin = await this.#origins.of({ ...file, lane, mayBeNew });
+      isSure &&= origin.kind !== "changing";
+      if (mayBeNew || origin.kind === "copy")
+        this.#add({ ...file, lane, origin, verdict: mayBeNew ? WAS_LIVE : undefined });
+    }
+    return isSure;
+  }
+
+  /** The names of a path's known generations, and the unknown files that are named like them, the oldest first. */
+  async #namesakesOf({
+    path,
+    records,
+    live,
+  }: PathFacts): Promise<{ knownNames: GenerationName[]; unknown: Found[] }> {
+    const { look, view } = this.#parts;
+    const own = new Set(records.flatMap((record) => [lastingKeyOf(record), record.packedAs]));
+    const knownNames: GenerationName[] = [];
+    const unknown: Found[] = [];
+    for (const namesake of await view.namesakes(path, records)) {
+      const { identity, name } = namesake;
+      const isLive = fileKeyOf(identity) === live?.key;
+      if (isCompressedName(namesake.path)) look.packedLanes.add(path);
+      if (name.mark !== "" && (isLive || own.has(lastingKeyOf(identity)))) knownNames.push(name);
+      // `app.log.1.gz` belongs to `app.log`, also if the pattern has once found `app.log.1` as a log by itself.
+      if (isLive || this.#isKnown(identity) || (name.mark === "" && this.#isGenerationName(path))) continue;
+      const file = view.stat(namesake);
+      if (file === undefined) look.unsureLanes.add(path);
+      else unknown.push({ ...file, name });
+    }
+    return { knownNames, unknown: unknown.sort(byAge) };
+  }
+
+  async #originOf(file: Found, { path: lane, live }: PathFacts, mayBeNew: boolean): Promise<Origin> {
+    const orphans = this.#origins.orphansAt(lane);
+    const isPacked = isCompressedName(file.path);
+    const mustRead = isPacked
+      ? mayBeNew || orphans.length > 0
+      : orphans.some((record) => this.#origins.mayHavePlainCopy(record));
+    const origin = mustRead ? await this.#origins.of({ ...file, lane, mayBeNew }) : NEW;
+    const isCopying =
+      origin.kind === "new" &&
+      !isPacked &&
+      live !== undefined &&
+      repeatsLiveFile(file, live, this.#parts.context);
+    return isCopying ? { kind: "being made" } : origin;
+  }
+
+  /** Is another file at the path than the pattern has found there? */
+  #wasRotatedMeanwhile({ path, live }: PathFacts): boolean {
+    const now = statOf(path);
+    if (now?.isFile() !== true) return live !== undefined;
+    return live === undefined ? !this.#parts.look.sightings.has(fileKeyOf(now)) : live.key !== fileKeyOf(now);
+  }
+
+  #mayHaveBeenLive(packedPath: string): boolean {
+    const { paths, context } = this.#parts;
+    const path = uncompressedPath(packedPath);
+    return (
+      context.deps.claims.ownerOf(path) === context.entry.path &&
+      !paths.has(path) &&
+      !this.#isGenerationName(path)
+    );
+  }
+
+  #isGenerationName(path: string): boolean {
+    return namesBefore(path).some(({ before }) => this.#parts.paths.has(join(dirname(path), before)));
+  }
+
+  #isKnown(file: FileIdentity): boolean {
+    return (
+      this.#explained.has(lastingKeyOf(file)) ||
+      !this.#parts.context.deps.checkpoints.find(file).every(isUnjudged)
+    );
+  }
+
+  #add(relative: Relative): void {
+    const { origin, verdict, lane, stats } = relative;
+    if (origin.kind === "changing") this.#parts.look.unsureLanes.add(lane);
+    if (origin.kind !== "new" || verdict?.kind === "generation") this.#explained.add(lastingKeyOf(stats));
+    this.#parts.look.relatives.push(relative);
+  }
+}
+
+function byAge(a: NamedFile, b: NamedFile): number {
+  const age = (file: NamedFile) =>
+    ageOf({
+      place: { ...file, kind: isCompressedName(file.path) ? "compressed" : "moved" },
+      record: undefined,
+    });
+  return compareAges(age(a), age(b));
+}

@@ -1,0 +1,63 @@
+import { isCompressedName, keysOfLog, namesBefore } from "../../../base/generation-name.ts";
+import { Slice } from "../../../base/slice.ts";
+import type { CheckpointRecord } from "../../checkpoint/record.ts";
+import { isUnjudged } from "../../checkpoint/record.ts";
+import type { HeldFiles } from "../held/held-files.ts";
+import { FolderView } from "./folder-view.ts";
+import { locateRecords } from "./known-files.ts";
+import type { GapRule, Look, PathFacts } from "./look.ts";
+import { Relatives } from "./relatives.ts";
+
+export interface SearchOptions {
+  readonly signal: AbortSignal;
+  readonly gapOf: GapRule;
+  /** When a search last found all there was, in milliseconds since the Unix epoch. */
+  readonly searchedAtMs: number;
+}
+
+/**
+ * Adds to a look what the pattern does not find: known files that were moved, their copies, and generations that no look has seen.
+ * It only reads. Rejects with the signal's reason.
+ */
+export async function search(look: Look, held: HeldFiles, options: SearchOptions): Promise<void> {
+  const { context } = held;
+  const view = new FolderView(context);
+  const places = await locateRecords(look, held, view, options);
+  const paths = pathsOf(look, places.keys());
+  const relatives = new Relatives({ look, view, places, paths, context }, options);
+  const newNames = logsOfNewFiles(paths);
+  const slice = new Slice(context.deps.clock);
+  const searched: string[] = [];
+  for (const facts of paths.values()) {
+    if (slice.isOver) await slice.giveTurn(options);
+    if (context.isForeign(facts.path)) continue;
+    const isInGap = options.gapOf(facts);
+    const missesFile = facts.records.some(
+      (record) => places.get(record)?.kind === "gone" || isUnjudged(record),
+    );
+    const hasNewRelative =
+      facts.records.length > 0 && newNames.size > 0 && keysOfLog(facts.path).some((key) => newNames.has(key));
+    if (isInGap === undefined && !missesFile && !hasNewRelative) continue;
+    await relatives.findNamedAfter(facts, isInGap ?? (() => false));
+    searched.push(facts.path);
+  }
+  await relatives.findOtherNames(searched, options.searchedAtMs);
+}
+
+function pathsOf({ sightings }: Look, records: Iterable<CheckpointRecord>): ReadonlyMap<string, PathFacts> {
+  const paths = new Map<string, PathFacts>();
+  for (const [path, ofPath] of Map.groupBy(records, (record) => record.path))
+    paths.set(path, { path, records: ofPath, live: undefined });
+  for (const sighting of sightings.values()) {
+    const { lane: path, place } = sighting;
+    if (place.kind !== "live" || (isCompressedName(path) && !paths.has(path))) continue;
+    paths.set(path, { path, records: paths.get(path)?.records ?? [], live: { ...sighting, place } });
+  }
+  return paths;
+}
+
+/** The names of the logs that a new file of the pattern may be a generation of. */
+function logsOfNewFiles(paths: ReadonlyMap<string, PathFacts>): ReadonlySet<string> {
+  const news = paths.values().filter(({ live }) => live !== undefined && live.record === undefined);
+  return new Set(news.flatMap(({ path }) => namesBefore(path).flatMap(({ before, gap }) => [before, gap])));
+}

@@ -1,0 +1,35 @@
+import type { CheckpointRecord } from "../../checkpoint/record.ts";
+import type { ContentLedger } from "../context/content-ledger.ts";
+import type { HeldFiles } from "../held/held-files.ts";
+
+/** How far a task is behind its files. */
+export interface Backlog {
+  /** On disk, or read, and not acknowledged. */
+  readonly bytesBehind: number;
+  readonly heldDeletedBytes: number;
+  readonly oldestUnackedAgeMs: number;
+}
+
+export function backlogOf({ files, lanes, context }: HeldFiles): Backlog {
+  const { ledgers } = context.settling;
+  const nowMs = context.deps.clock.monotonicMs();
+  let bytesBehind = 0;
+  let heldDeletedBytes = 0;
+  let oldestReadAtMs = nowMs;
+  const count = ({ ackedTo, oldestReadAtMs: readAtMs = nowMs }: ContentLedger, size: number) => {
+    bytesBehind += Math.max(0, size - ackedTo);
+    oldestReadAtMs = Math.min(oldestReadAtMs, readAtMs);
+  };
+  const replaced = new Set<CheckpointRecord>();
+  for (const file of files.values()) {
+    count(file.cursor.ledger, file.replacement === undefined ? file.size : file.record.seen + file.size);
+    if (file.replacement !== undefined) replaced.add(file.record);
+    heldDeletedBytes += file.heldDeletedBytes;
+  }
+  for (const ledger of ledgers.values()) count(ledger, ledger.record.seen);
+  for (const { state, record } of lanes.generations) {
+    if (state !== "waiting" || record === undefined || ledgers.has(record) || replaced.has(record)) continue;
+    bytesBehind += Math.max(0, record.seen - record.offset);
+  }
+  return { bytesBehind, heldDeletedBytes, oldestUnackedAgeMs: Math.round(nowMs - oldestReadAtMs) };
+}

@@ -1,0 +1,234 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { Slice } from "../../../base/slice.ts";
+import type { Flush } from "../../framing/types.ts";
+import { FINAL_FLUSH, NO_FLUSH } from "../../framing/types.ts";
+import { topicOfFile } from "../../rules/file-texts.ts";
+import { flushDue, timeoutsOfFile } from "../../rules/flush-due.ts";
+import type { SourceContext } from "../context/source-context.ts";
+import type { HeldFiles } from "../held/held-files.ts";
+import type { Shipment } from "../held/tailed-file.ts";
+import { TailedFile } from "../held/tailed-file.ts";
+import { followContent, replaceContent, takeReplacement } from "../losses/content-change.ts";
+import { readFailed, readWorked } from "../losses/read-trouble.ts";
+import { rememberUnread } from "../losses/unread.ts";
+import type { ShipOptions } from "../reading/ship-file.ts";
+import { shipFile } from "../reading/ship-file.ts";
+import type { Shipping } from "../reading/shipping.ts";
+import { closeFile, giveUp, stepAside } from "./closing.ts";
+import { isOverdue, nextForRotated } from "./rotation.ts";
+
+/** How often an open file is looked at. */
+export const LOOK_MS = 250;
+/** The same for a file that has not grown for LOOK_IDLE_AFTER_MS. */
+export const LOOK_IDLE_MS = 1_000;
+const LOOK_IDLE_AFTER_MS = 30_000;
+
+/** Follows the open files of a task: looks at them, ships what they grow by, and closes them when they are done. */
+export class Following {
+  /** Monotonic milliseconds. */
+  lookedAtMs = 0;
+  readonly #context: SourceContext;
+  readonly #held: HeldFiles;
+  readonly #shipping: Shipping;
+  /** The task stops. */
+  readonly #signal: AbortSignal;
+  readonly #running = new Set<Promise<void>>();
+  readonly #warnedLate = new WeakSet<TailedFile>();
+
+  constructor(held: HeldFiles, shipping: Shipping, signal: AbortSignal) {
+    this.#context = held.context;
+    this.#held = held;
+    this.#shipping = shipping;
+    this.#signal = signal;
+  }
+
+  /** Looks at the files that are due, and touches no others: a task may hold thousands. */
+  async look(): Promise<void> {
+    const { clock, openFiles } = this.#context.deps;
+    const { looks } = this.#held;
+    const slice = new Slice(clock);
+    let nowMs = clock.monotonicMs();
+    this.lookedAtMs = nowMs;
+    if (this.#signal.aborted) return;
+    openFiles.makeRoom(nowMs);
+    this.#freeDisk();
+    for (const file of looks.due(nowMs)) {
+      if (this.#signal.aborted) return;
+      if (looks.isDue(file, nowMs)) this.#follow(file, nowMs);
+      // A shipment that has begun goes on first, so that its chunk is free for the next file.
+      if (file.shipment !== undefined) await Promise.resolve();
+      if (!slice.isOver) continue;
+      await slice.giveTurn();
+      nowMs = clock.monotonicMs();
+    }
+    this.#shipping.stuckTopic.free(nowMs);
+    this.#context.settling.dropSettled();
+  }
+
+  /** Starts to ship a file to its end. `flush` says whether an unfinished last line or record goes too. */
+  ship(file: TailedFile, flush: Flush): void {
+    if (this.#signal.aborted || !this.#shipping.stuckTopic.mayShip) return;
+    if (file.generation.state === "drained") this.#warnLate(file);
+    if (file.record.isResting === true) file.record.isResting = false;
+    const shipment = { abort: new AbortController(), chunkTo: 0, deliveringSinceMs: undefined };
+    file.shipment = shipment;
+    this.#shipping.stuckTopic.began(file);
+    const running = this.#shipToEnd(file, { shipment, flush }).finally(() => this.#running.delete(running));
+    this.#running.add(running);
+  }
+
+  /** Resolves when no file ships any more. */
+  async idle(): Promise<void> {
+    while (this.#running.size > 0) await Promise.all(this.#running);
+  }
+
+  /** Follows a file, and then the files of its series that have waited for it. */
+  #follow(first: TailedFile | undefined, nowMs: number): void {
+    for (let file = first; file !== undefined; file = this.#held.series.reachedEnd(file)) {
+      const isReadable = this.#lookAt(file, nowMs);
+      if (file.shipment !== undefined) this.#interrupt(file, file.shipment);
+      else if (this.#stepsAside(file)) return;
+      else if (isReadable) this.#moveOn(file, nowMs);
+      else if (isOverdue(file, nowMs)) this.#drain(file, nowMs);
+      if (file.hasUnread || file.shipment !== undefined) return;
+    }
+  }
+
+  /** False: the file can't be read. */
+  #lookAt(file: TailedFile, nowMs: number): boolean {
+    const context = this.#context;
+    try {
+      const look = file.look(nowMs);
+      file.lookAt(nowMs + (nowMs - file.grownAtMs > LOOK_IDLE_AFTER_MS ? LOOK_IDLE_MS : LOOK_MS));
+      context.deps.deletedFiles.note(file);
+      followContent(file, look, context);
+    } catch (error) {
+      file.doubt();
+      readFailed(file, error, context);
+      return false;
+    }
+    if (file.shipment === undefined) takeReplacement(file, this.#held);
+    if (file.shipment === undefined && file.failedReads > 0 && !file.hasUnread) readWorked(file, context);
+    if (file.shipment !== undefined || mustStepAside(file)) rememberUnread(file, context);
+    return true;
+  }
+
+  /** Ends a shipment that is in the way. One whose topic takes lines gives way by itself after its chunk. */
+  #interrupt(file: TailedFile, { abort }: Shipment): void {
+    const { entry, deps } = this.#context;
+    if (file.generation.isLeaving) abort.abort(new Error("another entry ships the file"));
+    if (file.givesWaySinceMs === undefined) return;
+    if (deps.sink.topic(topicOfFile(entry, file.record.path)).kind === "waiting")
+      abort.abort(new Error("another file waits to be opened"));
+  }
+
+  #stepsAside(file: TailedFile): boolean {
+    return mustStepAside(file) && stepAside(file, this.#held);
+  }
+
+  #moveOn(file: TailedFile, nowMs: number): void {
+    const held = this.#held;
+    const { generation, cursor } = file;
+    if (generation.isLeaving) {
+      // The next task has to find the oldest file first.
+      if (cursor.ledger.isSettled && held.at(generation.lane)[0] === file) closeFile(file, held);
+    } else if (file.hasUnread) {
+      if (isOverdue(file, nowMs)) this.#drain(file, nowMs);
+      if (held.mayShip(file, nowMs) && held.series.mayRead(file) && cursor.mayReadOn(nowMs))
+        this.ship(file, NO_FLUSH);
+      else rememberUnread(file, this.#context);
+    } else if (generation.isLive) {
+      if (held.series.isSucceeded(file)) this.#noteRest(file);
+      this.#flush(file, nowMs);
+    } else if (generation.state === "drained" || held.mayShip(file, nowMs)) this.#retire(file, nowMs);
+  }
+
+  /** Ships the unfinished line or record at the end of a live file when it has waited long enough. */
+  #flush(file: TailedFile, nowMs: number): void {
+    const { cursor, grownAtMs, flushed } = file;
+    if (file.size === cursor.offset || !this.#held.mayShip(file, nowMs)) return;
+    const flush = flushDue(timeoutsOfFile(this.#context.entry, file.record.path), nowMs - grownAtMs);
+    if (flush.partialLine === flushed.partialLine && flush.group === flushed.group) return;
+    this.ship(file, flush);
+    if (file.shipment !== undefined) cursor.flushed = { grownAtMs, flush };
+  }
+
+  #retire(file: TailedFile, nowMs: number): void {
+    const next = nextForRotated(file, nowMs);
+    if (next === "finish") this.ship(file, FINAL_FLUSH);
+    if (next === "drain") this.#drain(file, nowMs);
+    if (file.generation.state === "drained") this.#noteRest(file);
+    if (next === "close") closeFile(file, this.#held, file.stamp());
+  }
+
+  /** Gives the turn to the next generation. */
+  #drain(file: TailedFile, nowMs: number): void {
+    const { generation } = file;
+    if (generation.state !== "open" || generation.isLive || !this.#held.mayShip(file, nowMs)) return;
+    generation.become("drained", nowMs);
+    for (const other of this.#held.at(generation.lane)) other.lookAt(0);
+  }
+
+  /** No more bytes are expected in a file. If it is deleted while no agent runs, the next run reports no loss. */
+  #noteRest({ record }: TailedFile): void {
+    if (record.isResting === true) return;
+    record.isResting = true;
+    this.#context.deps.checkpoints.touch();
+  }
+
+  #warnLate(file: TailedFile): void {
+    const { record, generation } = file;
+    if (this.#warnedLate.has(file) || this.#held.at(generation.lane).at(-1) === file) return;
+    this.#warnedLate.add(file);
+    this.#context.logger.warn(
+      { path: record.path, file: record.id },
+      "rotated file grows again; order between it and its successor is no longer kept",
+    );
+  }
+
+  async #shipToEnd(file: TailedFile, options: ShipOptions): Promise<void> {
+    const context = this.#context;
+    const { clock } = context.deps;
+    const { cursor } = file;
+    const { offset } = cursor;
+    try {
+      const end = await shipFile(file, this.#shipping, options);
+      // A shipment may be stopped before its first read.
+      if (end !== "stopped" || cursor.offset > offset) readWorked(file, context);
+      if (end === "stopped") cursor.flushed = undefined;
+      if (end === "at end") cursor.caughtUp(clock.monotonicMs());
+      if (end === "at end" && options.flush.final) this.#drain(file, clock.monotonicMs());
+      if (end === "replaced" && file.replacement === undefined)
+        replaceContent(file, "rewritten in place", context);
+      takeReplacement(file, this.#held);
+    } catch (error) {
+      readFailed(file, error, context);
+    } finally {
+      file.shipment = undefined;
+      this.#shipping.stuckTopic.ended(file);
+    }
+    if (!file.hasUnread) await this.#passTurn(file);
+  }
+
+  /** Thousands of files of a series may wait for each other, so the next one is not left to its next look. */
+  async #passTurn(file: TailedFile): Promise<void> {
+    const next = this.#held.series.reachedEnd(file);
+    if (next === undefined) return;
+    await nextTurn();
+    const isHeld = this.#held.files.get(next.generation) === next;
+    if (isHeld && !this.#signal.aborted) this.#follow(next, this.#context.deps.clock.monotonicMs());
+  }
+
+  /** Gives up the deleted files of this task that are over the limit of held disk space. */
+  #freeDisk(): void {
+    for (const file of this.#context.deps.deletedFiles.mustGo()) {
+      if (!(file instanceof TailedFile) || this.#held.files.get(file.generation) !== file) continue;
+      if (file.shipment === undefined) giveUp(file, this.#held);
+      else file.shipment.abort.abort(new Error("the disk it takes up is needed"));
+    }
+  }
+}
+
+function mustStepAside({ givesWaySinceMs, isBehindCopies }: TailedFile): boolean {
+  return givesWaySinceMs !== undefined || isBehindCopies;
+}

@@ -1,0 +1,29 @@
+import type { TailedFile } from "../held/tailed-file.ts";
+import { ROTATE_QUIET_MS } from "../losses/overwritten.ts";
+import { ROTATE_WAIT_MAX_MS } from "../losses/read-trouble.ts";
+
+/** A drained file stays open this long, for late writes. */
+export const LINGER_MS = 60_000;
+
+/**
+ * What to do with a rotated file that has nothing unread. It is drained when it has been quiet for a moment, and closed a minute later.
+ * `finish`: ship its unfinished last line, which is complete now.
+ */
+export function nextForRotated(file: TailedFile, nowMs: number): "wait" | "finish" | "drain" | "close" {
+  const { state, sinceMs, movedAtMs = nowMs } = file.generation;
+  const hasUnfinishedLine = file.size > file.cursor.offset;
+  if (state === "drained") {
+    if (hasUnfinishedLine) return nowMs - file.grownAtMs >= ROTATE_QUIET_MS ? "finish" : "wait";
+    return file.isShipped && (file.isUnpacked || nowMs - sinceMs >= LINGER_MS) ? "close" : "wait";
+  }
+  const isQuiet = file.isUnpacked || nowMs - Math.max(file.grownAtMs, movedAtMs) >= ROTATE_QUIET_MS;
+  if (!isQuiet && nowMs - Math.max(movedAtMs, sinceMs) < ROTATE_WAIT_MAX_MS) return "wait";
+  return hasUnfinishedLine ? "finish" : "drain";
+}
+
+/** Has a rotated file kept its successor waiting for too long, because it goes on growing or can't be read? A backlog does not count. */
+export function isOverdue({ generation, cursor, failedReads }: TailedFile, nowMs: number): boolean {
+  const { movedAtMs } = generation;
+  if (movedAtMs === undefined || nowMs - movedAtMs < ROTATE_WAIT_MAX_MS) return false;
+  return failedReads > 0 || cursor.caughtUpAtMs >= movedAtMs;
+}

@@ -1,0 +1,94 @@
+import type { Dirent } from "node:fs";
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { errorCode } from "../../../base/errors.ts";
+import type { GenerationName } from "../../../base/generation-name.ts";
+import { isCompressedName, isDate, isNamedAfter } from "../../../base/generation-name.ts";
+import { foldersOf } from "../../checkpoint/gone-records.ts";
+import type { CheckpointRecord, LossReason } from "../../checkpoint/record.ts";
+import type { SourceContext } from "../context/source-context.ts";
+import type { FileStamp } from "../disk/file-stamp.ts";
+import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
+import { msOf } from "../disk/kernel-tick.ts";
+import { peek } from "../disk/open-file.ts";
+import { statOf } from "../disk/stat-of.ts";
+import { lastAtPathMs } from "../lanes/gap.ts";
+import type { NamedFile } from "../lanes/sighting.ts";
+import { beginsWith, digestOfFile, holdsRecord } from "./digest.ts";
+import { holdsShipped } from "./file-hash.ts";
+
+/** A copy is made right before its file is truncated. A large one takes this long at most. */
+export const COPY_TAKES_MS = 600_000;
+/** A file that repeats the live file is left alone for this long after its last change. By then the truncation has followed, or never will. */
+export const COPY_WAIT_MS = 60_000;
+/** A larger folder is not read here, because thousands of its files may be truncated at once. The next search reads it once for all. */
+const FOLDER_BYTES_MAX = 64n * 1024n;
+
+/**
+ * Parts a content from its file, which was truncated or overwritten. The next search finds the copy, and the content is read on there like
+ * any rotated file. Without a copy it is written off then. `successor` is the record of what the file has now.
+ */
+export function cut(
+  record: CheckpointRecord,
+  { reason, successor }: { readonly reason: LossReason; readonly successor: CheckpointRecord | undefined },
+  { deps, timing }: SourceContext,
+): void {
+  record.cutBy = reason;
+  // This opens a gap: the file may have had more contents since the last look.
+  if (successor !== undefined) successor.leftAtMs = record.leftAtMs ?? record.seenAtMs;
+  deps.checkpoints.touch();
+  timing.searchSoon();
+}
+
+/** Is it worth a search for a copy of this content? Only names and times are looked at. */
+export function mayHaveCopy(record: CheckpointRecord, { deps }: SourceContext): boolean {
+  const isCandidate = (path: string) => {
+    const stats = isNamedAfter(path, { log: record.path }) ? statOf(path) : undefined;
+    if (stats === undefined || !mayBeCopyByTime(stats, record)) return false;
+    return isCompressedName(path) || deps.checkpoints.find(stats).length === 0;
+  };
+  const hasCandidate = (folder: string, depth: number): boolean => {
+    if (deps.scans.mounts.refusalBehind(folder) !== undefined) return false;
+    if ((statOf(folder)?.size ?? 0n) > FOLDER_BYTES_MAX) return true;
+    const entries = entriesIn(folder);
+    if (entries.some((entry) => entry.isFile() && isCandidate(join(folder, entry.name)))) return true;
+    const below = depth === 0 ? [] : entries.filter((entry) => entry.isDirectory()).slice(0, SUBFOLDERS_MAX);
+    return below.some(({ name }) => hasCandidate(join(folder, name), depth - 1));
+  };
+  return foldersOf(record).some((folder) => hasCandidate(folder, 1));
+}
+
+/** Is this the copy of a `copytruncate` whose truncation has not happened, or was not noticed yet? */
+export function repeatsLiveFile(
+  { path, stats, name }: NamedFile & { readonly name: GenerationName },
+  { place, record }: { readonly place: NamedFile; readonly record: CheckpointRecord | undefined },
+  { deps, openLimits }: SourceContext,
+): boolean {
+  const isYounger = stats.birthtimeNs >= place.stats.birthtimeNs;
+  if (!isYounger || record === undefined || !(name.isAppended || isDate(name.mark))) return false;
+  // It may be the copy of any content since. The search after the cut puts them in order.
+  if (peek(place.path, openLimits, ({ fd }) => holdsShipped(fd, record)) === false) return true;
+  if (deps.clock.wallMs() - msOf(stats.ctimeNs) >= COPY_WAIT_MS) return false;
+  const repeats = peek(path, openLimits, ({ fd, stats: { size } }) => {
+    const digest = digestOfFile(fd, Number(size));
+    return (
+      holdsRecord(digest, record, { mayBeShorter: true }) ||
+      peek(place.path, openLimits, (file) => beginsWith(file.fd, digest))
+    );
+  });
+  return repeats === true;
+}
+
+/** An older copy is of an earlier content, even if it has the same bytes. */
+export function mayBeCopyByTime({ birthtimeNs, ctimeNs }: FileStamp, record: CheckpointRecord): boolean {
+  return msOf(birthtimeNs || ctimeNs) >= lastAtPathMs(record) - COPY_TAKES_MS;
+}
+
+function entriesIn(folder: string): readonly Dirent[] {
+  try {
+    return readdirSync(folder, { withFileTypes: true });
+  } catch (error) {
+    if (errorCode(error) === undefined) throw error;
+    return [];
+  }
+}

@@ -1,0 +1,95 @@
+import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
+import { eachChunk } from "../compressed/unpack.ts";
+import {
+  FINGERPRINT_BYTES,
+  hashBefore,
+  hashOf,
+  holdsFurthest,
+  isSameBytes,
+  TAIL_BYTES,
+} from "./file-hash.ts";
+
+/** What is compared of a content that may be a copy of another one. */
+export interface Digest {
+  readonly size: number;
+  /** Of its last bytes. */
+  readonly tail: BytesHash;
+  /** Do these bytes stand right before `to`? */
+  readonly holds: (expected: BytesHash, to: number) => boolean;
+}
+
+interface Options {
+  readonly signal: AbortSignal;
+}
+
+/** Of a plain file. It is valid while the file is open, and throws what `read` throws. */
+export function digestOfFile(fd: number, size: number): Digest {
+  return {
+    size,
+    tail: hashBefore(fd, size),
+    holds: (tail, to) => holdsFurthest(fd, { furthest: { to, tail } }),
+  };
+}
+
+/** The first bytes in a compressed file, as many as a fingerprint has. `isIntact`: the file has no damage up to there. */
+export async function packedHead(fd: number, options: Options): Promise<{ head: Buffer; isIntact: boolean }> {
+  let head = Buffer.alloc(0);
+  const isIntact = await eachChunk(fd, options, (chunk) => {
+    head = Buffer.concat([head, chunk.subarray(0, FINGERPRINT_BYTES - head.byteLength)]);
+    return head.byteLength < FINGERPRINT_BYTES;
+  });
+  return { head, isIntact };
+}
+
+/** Reads a compressed file through, and keeps only the bytes that these records have hashes of. Undefined: the file is not whole. */
+export async function digestOfPacked(
+  fd: number,
+  records: readonly CheckpointRecord[],
+  options: Options,
+): Promise<Digest | undefined> {
+  const ends = records.flatMap((record) => hashesOf(record).map(({ to }) => to));
+  const kept = new Map<number, Buffer>();
+  let window = Buffer.alloc(0);
+  let size = 0;
+  const isWhole = await eachChunk(fd, options, (chunk) => {
+    window = Buffer.concat([window.subarray(-TAIL_BYTES), chunk]);
+    const from = size;
+    size += chunk.byteLength;
+    for (const to of ends)
+      if (to > from && to <= size) kept.set(to, window.subarray(0, window.byteLength - (size - to)));
+    return true;
+  });
+  if (!isWhole) return undefined;
+  const holds = (expected: BytesHash, to: number) =>
+    isSameBytes(expected, kept.get(to)?.subarray(-expected.length) ?? Buffer.alloc(0));
+  return { size, tail: hashOf(window.subarray(-TAIL_BYTES)), holds };
+}
+
+/** Does a content have all bytes that a record knows? `mayBeShorter`: the file may have grown between the copy and its truncation. */
+export function holdsRecord(
+  digest: Digest,
+  record: CheckpointRecord,
+  { mayBeShorter }: { readonly mayBeShorter: boolean },
+): boolean {
+  const hashes = hashesOf(record).filter(({ to }) => !mayBeShorter || to <= digest.size);
+  return hashes.length > 0 && hashes.every(({ tail, to }) => digest.holds(tail, to));
+}
+
+/** Does an open file begin with this content? Throws what `read` throws. */
+export function beginsWith(fd: number, { size, tail }: Digest): boolean {
+  return holdsFurthest(fd, { furthest: { to: size, tail } });
+}
+
+function hashesOf({
+  fingerprint,
+  offset,
+  tail,
+  furthest,
+}: CheckpointRecord): { to: number; tail: BytesHash }[] {
+  const all = [
+    { to: fingerprint.length, tail: fingerprint },
+    { to: offset, tail },
+    ...(furthest === undefined ? [] : [furthest]),
+  ];
+  return all.filter((one) => one.tail.length > 0);
+}

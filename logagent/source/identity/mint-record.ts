@@ -1,0 +1,86 @@
+import { fstatSync, readSync } from "node:fs";
+import { dirname } from "node:path";
+import { type CheckpointRecord, type FileIdentity, identityOf, NO_BYTES } from "../../checkpoint/record.ts";
+import { topicOfFile } from "../../rules/file-texts.ts";
+import type { SourceContext } from "../context/source-context.ts";
+import { neverAtPathMs } from "../lanes/gap.ts";
+import type { NamedFile } from "../lanes/sighting.ts";
+import { hashBefore, hashHead } from "./file-hash.ts";
+import { noteWritten } from "./same-file.ts";
+import { writtenSize } from "./written-end.ts";
+
+/** How far back from the end of a file `from: end` looks for the start of a line that is being written. */
+const UNFINISHED_LINE_BYTES_MAX = 64 * 1024;
+
+/** A record for content that was never shipped. It is read from `offset`. While it cannot be read, it is known as an empty one is. */
+export function mintRecord(
+  file: { readonly path: string; readonly fd: number; readonly identity: FileIdentity },
+  { offset, isReadable = true }: { readonly offset: number; readonly isReadable?: boolean },
+  context: SourceContext,
+): CheckpointRecord {
+  const { checkpoints, claims, clock } = context.deps;
+  const { dev, ino, birthtimeNs } = file.identity;
+  const { path } = file;
+  const entry = context.entry.path;
+  const { size, mtimeMs } = fstatSync(file.fd);
+  const record = checkpoints.mint({
+    dev,
+    ino,
+    birthtimeNs,
+    path,
+    // The task may be on its way out.
+    entry: claims.heirOf({ path, entry }) ?? entry,
+    topic: topicOfFile(context.entry, path),
+    fingerprint: isReadable ? hashHead(file.fd) : NO_BYTES,
+    offset,
+    tail: hashBefore(file.fd, offset),
+    seen: Math.max(writtenSize(file.fd, size), offset),
+    seenAtMs: clock.wallMs(),
+  });
+  noteWritten(record, mtimeMs);
+  return record;
+}
+
+/** A record for content that has replaced another one in the same file. */
+export function mintSuccessor(
+  before: CheckpointRecord,
+  file: { readonly fd: number; readonly identity: FileIdentity },
+  context: SourceContext,
+): CheckpointRecord {
+  const record = mintRecord({ path: before.path, ...file }, { offset: 0 }, context);
+  // As far as its path goes nothing is new.
+  record.seenAtMs = before.seenAtMs;
+  if (before.leftAtMs !== undefined) record.leftAtMs = before.leftAtMs;
+  return record;
+}
+
+/** A record for a rotated file that is not open, and that no look saw at `lane`. The next search finds the file again by this record. */
+export function mintUnseen(
+  { path, stats, lane }: NamedFile & { readonly lane: string },
+  content: Pick<CheckpointRecord, "fingerprint" | "seen" | "isPacked">,
+  { entry, deps }: SourceContext,
+): CheckpointRecord {
+  const record = deps.checkpoints.mint({
+    ...identityOf(stats),
+    path: lane,
+    entry: entry.path,
+    topic: topicOfFile(entry, lane),
+    offset: 0,
+    tail: NO_BYTES,
+    seenAtMs: deps.clock.wallMs(),
+    leftAtMs: neverAtPathMs(stats),
+    ...content,
+  });
+  deps.checkpoints.foundIn(record, dirname(path));
+  return record;
+}
+
+/** Behind the last newline, so that a line which is being written is shipped whole; the end when there is none near. */
+export function lastLineStart(fd: number, size: number): number {
+  const bytes = Buffer.allocUnsafe(Math.min(size, UNFINISHED_LINE_BYTES_MAX));
+  const from = size - bytes.byteLength;
+  const read = readSync(fd, bytes, 0, bytes.byteLength, from);
+  const newline = bytes.subarray(0, read).lastIndexOf(10);
+  if (newline === -1) return from === 0 ? 0 : from + read;
+  return from + newline + 1;
+}

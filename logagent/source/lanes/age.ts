@@ -1,0 +1,48 @@
+import { compareMarks, namesBefore } from "../../../base/generation-name.ts";
+import { endedNs } from "../compressed/packed-times.ts";
+import { msOf } from "../disk/kernel-tick.ts";
+import { wasAtPath } from "./gap.ts";
+import type { Sighting } from "./sighting.ts";
+
+/** Times that went through a floating-point number differ by this much at most. */
+const ROUNDING_MS = 0.001;
+
+/** Breaks a tie: rotation compresses the oldest files first, and a file that the agent saw came before those it missed. */
+const RANK = { seen: 0, "unseen, compressed": 1, unseen: 2 } as const;
+
+/** The facts that put the files of one log in order. Times are milliseconds since the Unix epoch. */
+export interface Age {
+  /** 0: the file system keeps no births, or the file was compressed before the agent saw it. */
+  readonly bornMs: number;
+  /** The last write. */
+  readonly writtenMs: number;
+  readonly rank: number;
+  /** Where the file is, for the mark that rotation put into its name. */
+  readonly path: string;
+}
+
+export const UNKNOWN_AGE: Age = { bornMs: 0, writtenMs: 0, rank: RANK.seen, path: "" };
+
+/** The one answer to "which of these two files is older?". Negative: `a` is. 0: nothing tells. */
+export function compareAges(a: Age, b: Age): number {
+  if (a.bornMs !== 0 && b.bornMs !== 0 && a.bornMs !== b.bornMs) return a.bornMs - b.bornMs;
+  if (Math.abs(a.writtenMs - b.writtenMs) > ROUNDING_MS) return a.writtenMs - b.writtenMs;
+  return a.rank - b.rank || compareMarks(markOf(a.path), markOf(b.path));
+}
+
+export function ageOf({ place, record }: Pick<Sighting, "place" | "record">): Age {
+  const bornMs = record === undefined || record.isPacked === true ? 0 : msOf(record.birthtimeNs);
+  if (!("stats" in place)) return { ...UNKNOWN_AGE, bornMs };
+  const { kind, path, stats } = place;
+  const isSeen = kind === "live" || (record !== undefined && wasAtPath(record));
+  if (kind === "compressed") {
+    const rank = isSeen ? RANK.seen : RANK["unseen, compressed"];
+    return { bornMs, writtenMs: msOf(endedNs(stats)), rank, path };
+  }
+  const rank = isSeen ? RANK.seen : RANK.unseen;
+  return { bornMs: msOf(stats.birthtimeNs), writtenMs: msOf(stats.mtimeNs), rank, path };
+}
+
+function markOf(path: string): string {
+  return namesBefore(path).at(-1)?.mark ?? "";
+}

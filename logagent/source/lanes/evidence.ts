@@ -1,0 +1,131 @@
+import type { GenerationName } from "../../../base/generation-name.ts";
+import { isDate } from "../../../base/generation-name.ts";
+import type { FileStamp } from "../disk/file-stamp.ts";
+
+/** Two events this close may belong to one rotation: a service may open its next log late. */
+export const ROTATION_TAKES_NS = 10_000_000_000n;
+/** A number up to this counts generations. A larger one may be a port or a process id. */
+const SMALL_NUMBER_MAX = 99;
+/** A plain number. Times have more digits, and only counters are padded with zeros. */
+const NUMBER = /^[1-9]\d{0,6}$/;
+
+/** A file that has the name of a generation, and was born while no look saw the log's path. */
+export interface Suspect {
+  readonly name: GenerationName;
+  readonly stats: FileStamp;
+  readonly isCompressed: boolean;
+  /** The entry's pattern matches it. If it is no generation, it is shipped as a log by itself. */
+  readonly isMatched: boolean;
+}
+
+/** What is known of the log. */
+export interface LogFacts {
+  /** The names that its known generations have now. */
+  readonly knownNames: readonly GenerationName[];
+  /** The birth of the live file; undefined if there is none, or births are not kept. */
+  readonly liveBornNs: bigint | undefined;
+  /** The live file is a known one, so the log may be rotated by copies. */
+  readonly isLiveKnown: boolean;
+}
+
+export interface Verdict {
+  /** `unclear`: the file may be another program's log. It is not shipped, and a note says so. */
+  readonly kind: "generation" | "other" | "unclear";
+  /** For people. */
+  readonly why: string;
+}
+
+/** Says for each suspect whether it was written at the log's path. A name alone is no proof: `redis-6380.log` is not a rotated `redis.log`. */
+export function judgeSuspects(suspects: readonly Suspect[], facts: LogFacts): readonly Verdict[] {
+  // A compressed file is born when it is compressed, which says nothing of the rotation.
+  const births = suspects.filter(({ isCompressed }) => !isCompressed).map(({ stats }) => stats.birthtimeNs);
+  if (facts.liveBornNs !== undefined) births.push(facts.liveBornNs);
+  const rotated = suspects.filter((suspect) => showsRotation(suspect) && hasSuccessor(suspect, births));
+  const rotatedForms = new Set(rotated.map(({ name }) => name.form));
+  return suspects.map((suspect) =>
+    judge(suspect, facts, {
+      isFormKnown: facts.knownNames.some(({ form }) => form === suspect.name.form),
+      isFormRotated: rotatedForms.has(suspect.name.form),
+      isMarkInLine: isMarkInLine(suspect, suspects, facts),
+      hasEnded: showsRotation(suspect) || hasSuccessor(suspect, births),
+    }),
+  );
+}
+
+type Signs = Readonly<Record<"isFormKnown" | "isFormRotated" | "isMarkInLine" | "hasEnded", boolean>>;
+
+function judge(suspect: Suspect, { knownNames, liveBornNs, isLiveKnown }: LogFacts, signs: Signs): Verdict {
+  const { name, stats, isCompressed, isMatched } = suspect;
+  const isYounger = !isCompressed && liveBornNs !== undefined && stats.birthtimeNs > liveBornNs;
+  const mayBeCopy = name.isAppended
+    ? isLiveKnown || !isMatched
+    : isLiveKnown && signs.isFormKnown && isDate(name.mark);
+  if (isYounger && !mayBeCopy) return { kind: "other", why: "it is younger than the live file" };
+  if (isMatched && liveBornNs === undefined && !isCompressed && !wasRenamed(stats) && !signs.isFormKnown)
+    return { kind: "other", why: "it was written under the name that it has" };
+  if (name.mark === "" && !name.isAppended) {
+    const isPossible = !isMatched && signs.isFormRotated;
+    return { kind: isPossible ? "unclear" : "other", why: "its name has no number or date of a rotation" };
+  }
+  if (!signs.isMarkInLine) {
+    const isExcluded = knownNames.length > 0 && !signs.isFormKnown;
+    return {
+      kind: isExcluded ? "other" : "unclear",
+      why: "its number does not continue those of the rotated files",
+    };
+  }
+  if (name.isAppended) return { kind: "generation", why: "its name continues the whole name of the log" };
+  if (!signs.isFormKnown && knownNames.length > 0)
+    return {
+      kind: signs.isFormRotated ? "unclear" : "other",
+      why: "the log's rotated files have other names",
+    };
+  if (
+    !isCompressed &&
+    !isYounger &&
+    liveBornNs !== undefined &&
+    stats.mtimeNs > liveBornNs + ROTATION_TAKES_NS
+  )
+    return { kind: "unclear", why: "it went on growing beside the live file" };
+  if (signs.hasEnded && signs.isFormKnown)
+    return { kind: "generation", why: "it is named like the log's rotated files" };
+  if (signs.hasEnded && signs.isFormRotated)
+    return { kind: "generation", why: "it was renamed when the next file began" };
+  return { kind: "unclear", why: "its times show no rotation" };
+}
+
+function showsRotation({ name, stats, isCompressed }: Suspect): boolean {
+  // An empty file may belong to any program that is just starting.
+  return stats.size > 0n && (isCompressed || wasRenamed(stats) || isDate(name.mark));
+}
+
+/** A rename sets the change time, and leaves the time of the last write. */
+function wasRenamed({ mtimeNs, ctimeNs }: FileStamp): boolean {
+  return ctimeNs > mtimeNs;
+}
+
+/** Did another file begin when this one ended? */
+function hasSuccessor({ stats, isCompressed }: Suspect, births: readonly bigint[]): boolean {
+  if (isCompressed) return births.some((bornNs) => isNear(bornNs, stats.mtimeNs));
+  // Without a rename, a write after the next birth means that both files were in use.
+  const earliestNs = wasRenamed(stats) ? stats.birthtimeNs : stats.mtimeNs;
+  const others = births.toSpliced(births.indexOf(stats.birthtimeNs), 1);
+  return others.some((bornNs) => bornNs >= earliestNs && isNear(bornNs, stats.ctimeNs));
+}
+
+/** A large number counts only beside the numbers of other generations. */
+function isMarkInLine(suspect: Suspect, suspects: readonly Suspect[], { knownNames }: LogFacts): boolean {
+  const { mark, form } = suspect.name;
+  if (!NUMBER.test(mark) || isDate(mark) || Number(mark) <= SMALL_NUMBER_MAX) return true;
+  const rotated = suspects
+    .filter((other) => other !== suspect && showsRotation(other))
+    .map(({ name }) => name);
+  const neighbours = knownNames.length > 0 ? knownNames : rotated;
+  return neighbours.some(
+    (other) => other.form === form && Math.abs(Number(other.mark) - Number(mark)) <= suspects.length,
+  );
+}
+
+function isNear(a: bigint, b: bigint): boolean {
+  return a - b <= ROTATION_TAKES_NS && b - a <= ROTATION_TAKES_NS;
+}

@@ -1,0 +1,52 @@
+import { isCompressedName } from "../../../base/generation-name.ts";
+import type { CheckpointRecord, FileIdentity } from "../../checkpoint/record.ts";
+import { bornNs } from "../disk/file-stamp.ts";
+import { KERNEL_TICK_MS, msOf, NS_PER_MS } from "../disk/kernel-tick.ts";
+import type { NamedFile } from "./sighting.ts";
+
+/**
+ * Since when a path may have had files or contents that no look has seen, in milliseconds since the Unix epoch. Only a file that was
+ * born in this gap can be a generation that the agent has missed. Undefined: there is no gap.
+ *
+ * A gap begins with the last look that saw a known file at the path. It ends when a search has found all that was born since. It follows
+ * from the records alone, so it outlasts a crash.
+ */
+export function gapSinceMs(path: {
+  /** Of the files that were first found at the path. */
+  readonly records: readonly CheckpointRecord[];
+  /** Of the file that is there now, if it has a record. */
+  readonly live: CheckpointRecord | undefined;
+  readonly isLiveHeld: boolean;
+  /** Since when an entry has covered the path. */
+  readonly coveredSinceMs: () => number | undefined;
+}): number | undefined {
+  const { records, live, isLiveHeld } = path;
+  const seen = records.filter(wasAtPath);
+  // An empty file shows no trace of a truncation.
+  const mayBeTruncated = live?.seen === 0 && !isLiveHeld;
+  if (live !== undefined && seen.includes(live) && live.leftAtMs === undefined && !mayBeTruncated)
+    return undefined;
+  if (seen.length > 0) return seen.reduce((latestMs, record) => Math.max(latestMs, lastAtPathMs(record)), 0);
+  const coveredMs = path.coveredSinceMs();
+  return coveredMs === undefined ? undefined : Math.floor(coveredMs) - KERNEL_TICK_MS;
+}
+
+/** Did a look see the file at its path, and not only where it went? */
+export function wasAtPath(record: CheckpointRecord): boolean {
+  return record.isPacked !== true && (record.leftAtMs ?? record.seenAtMs) > neverAtPathMs(record);
+}
+
+/** The `leftAtMs` of a file that no look saw at its path: a time before its birth. */
+export function neverAtPathMs({ birthtimeNs }: FileIdentity): number {
+  return Number(birthtimeNs / NS_PER_MS) - 1;
+}
+
+/** The file has not left its path before this time, by the kernel's clock. */
+export function lastAtPathMs({ birthtimeNs, seenAtMs, leftAtMs }: CheckpointRecord): number {
+  return Math.max(Math.floor(leftAtMs ?? seenAtMs) - KERNEL_TICK_MS, msOf(birthtimeNs));
+}
+
+/** Was a file born at or after this time? A compressed file may be made late, so its last write has to be as recent. */
+export function isBornSince({ path, stats }: NamedFile, sinceMs: number): boolean {
+  return msOf(bornNs(stats)) >= sinceMs && (!isCompressedName(path) || msOf(stats.mtimeNs) >= sinceMs);
+}

@@ -1,0 +1,107 @@
+import type { LossReason } from "../../checkpoint/record.ts";
+import { NO_BYTES } from "../../checkpoint/record.ts";
+import type { SourceContext } from "../context/source-context.ts";
+import type { HeldFiles } from "../held/held-files.ts";
+import type { FileLook } from "../held/seen-file.ts";
+import type { TailedFile } from "../held/tailed-file.ts";
+import { cut, mayHaveCopy } from "../identity/cut.ts";
+import { hashBefore, holdsFurthest, holdsShipped } from "../identity/file-hash.ts";
+import { mintSuccessor } from "../identity/mint-record.ts";
+import { noteWritten } from "../identity/same-file.ts";
+import { isOverwritten, isRotated, isShredded, usageOf, wasAtRest } from "./overwritten.ts";
+import { noteSeen } from "./unread.ts";
+
+/** After a look: checks that the file still has its content, and reports bytes that were cut off unread. Throws what `read` throws. */
+export function followContent(file: TailedFile, look: FileLook, context: SourceContext): void {
+  if (file.usage === "overwritten" && !file.generation.isLive) {
+    if (look.touched) replaceContent(file, "rewritten in place", context);
+    return;
+  }
+  const change = contentChange(file, look, context);
+  if (change === undefined) file.usage = usageOf(file, look.atMs);
+  else replaceContent(file, change, context);
+  noteWritten(file.recordOnDisk, file.mtimeMs);
+}
+
+/**
+ * Gives the new content of a file a record with a new id. The unread rest of the old content is lost, unless a copy may have it.
+ * The new content waits in `file.replacement` until `takeReplacement`.
+ */
+export function replaceContent(file: TailedFile, reason: LossReason, context: SourceContext): void {
+  const { checkpoints } = context.deps;
+  const { recordOnDisk: before, replacement: pending } = file;
+  // All reads come first: one that fails must leave the old record as it is.
+  const isOver = reason === "rewritten in place" ? isOverwritten(file) : isShredded(file);
+  const noise = isOver ? hashBefore(file.fd, file.size) : undefined;
+  const record = mintSuccessor(before, { fd: file.fd, identity: before }, context);
+  if (noise !== undefined) checkpoints.passOver(record, record.seen === file.size ? noise : NO_BYTES);
+  const isCut = file.usage !== "overwritten" && mayHaveCopy(before, context);
+  if (isCut) {
+    // The copy of a file that no look saw a byte of counts as a generation by itself.
+    before.isResting = wasAtRest(file) || before.seen === 0;
+    cut(before, { reason, successor: record }, context);
+    file.isBehindCopies = true;
+  } else {
+    const from = pending === undefined ? file.deliverableTo : before.offset;
+    if (wasAtRest(file)) context.lostSeen(before, from, reason);
+    else context.lostRest(before, from, reason);
+    if (pending !== undefined) checkpoints.remove(before);
+  }
+  // `shred` empties a file in the end.
+  if (isOver || (record.seen === 0 && isRotated(file))) record.isResting = true;
+  file.usage = isOver ? "overwritten" : "in use";
+  file.replacement = { lostBy: isCut ? undefined : reason, ...pending, record };
+  file.generation.record = record;
+  file.size = record.seen;
+  file.lookAt(0);
+}
+
+/** Lets a file that is not shipping go on with its new content, if it has one. */
+export function takeReplacement(file: TailedFile, held: HeldFiles): void {
+  const { context } = held;
+  const { replacement, cursor, record } = file;
+  if (replacement === undefined) return;
+  context.settling.add(cursor.ledger);
+  if (replacement.lostBy !== undefined) {
+    context.lostSeen(record, cursor.offset, replacement.lostBy);
+    context.settling.retire(record);
+  }
+  held.startOver(file, replacement.record);
+}
+
+/** Undefined: the content is the same. */
+function contentChange(file: TailedFile, look: FileLook, context: SourceContext): LossReason | undefined {
+  const { checkpoints } = context.deps;
+  const { recordOnDisk: record, replacement, cursor } = file;
+  const { offset, tail, sentTo } =
+    replacement === undefined ? cursor : { offset: 0, tail: NO_BYTES, sentTo: 0 };
+  if (file.size < Math.max(offset, sentTo)) return "truncated below what was read";
+  if (look.touched) {
+    const isSame =
+      holdsUnread(file, offset) && holdsShipped(file.fd, { fingerprint: record.fingerprint, offset, tail });
+    const isShreddedUnseen = record.fingerprint.length === 0 && file.size > 0 && isShredded(file);
+    if (!isSame || isShreddedUnseen) return "rewritten in place";
+    // The unfinished line at the end may have been completed in place.
+    if (replacement === undefined && !file.hasUnread) cursor.rewind();
+  }
+  // A read may have seen more than the look before it.
+  if (file.size < Math.max(look.sizeBefore, record.seen)) {
+    checkpoints.saw(record, look.sizeBefore);
+    const paddedTo = file.size < look.sizeBefore && file.failedReads === 0 ? undefined : file.paddedTo;
+    context.shortened(record, file.size, { offset, tail, paddedTo });
+    return undefined;
+  }
+  try {
+    return noteSeen(file, record, checkpoints) ? undefined : "rewritten in place";
+  } catch (error) {
+    // The head can't be read, and nothing says that it has changed.
+    checkpoints.saw(record, file.size);
+    throw error;
+  }
+}
+
+/** Does the file still have the bytes that were seen behind `offset`? A shorter file is dealt with by its size. */
+function holdsUnread({ fd, size, recordOnDisk: record }: TailedFile, offset: number): boolean {
+  const { furthest } = record;
+  return furthest === undefined || furthest.to <= offset || furthest.to > size || holdsFurthest(fd, record);
+}

@@ -1,0 +1,45 @@
+import { clearPathsBefore, isNamedAfter } from "../../../base/generation-name.ts";
+import { presentPath } from "../disk/open-file.ts";
+import type { TailedFile, Usage } from "../held/tailed-file.ts";
+import { isNoise } from "../identity/noise.ts";
+
+/** A rotated file that is quiet for this long has no bytes that a look has missed. */
+export const ROTATE_QUIET_MS = 2_000;
+/** The same for a live file. Some programs truncate a log when its name comes round, a day or a week later. */
+const IDLE_MS = 3_600_000;
+
+/** After a look that found the content as it was. */
+export function usageOf(file: TailedFile, nowMs: number): Usage {
+  const quietMs = nowMs - file.grownAtMs;
+  if (!file.generation.isLive && hasRotatedName(file))
+    return quietMs >= ROTATE_QUIET_MS ? "at rest" : "rotated";
+  return quietMs >= IDLE_MS ? "idle" : "in use";
+}
+
+/** Was a file rotated before it was rewritten? Then it has no new lines: `shred` has filled it with noise, or a job has redacted it. */
+export function isOverwritten(file: TailedFile): boolean {
+  const wasRotated = file.usage !== "in use" && file.usage !== "idle";
+  return (wasRotated && isRotated(file)) || isShredded(file);
+}
+
+/** Is it a rotated file with noise in it? A pattern may have found it first under its rotated name. */
+export function isShredded(file: TailedFile): boolean {
+  return isNoise(file.fd) && (isRotated(file) || clearPathsBefore(presentPath(file.fd) ?? "").length > 0);
+}
+
+/** Did the last look see all that the file had before it changed? */
+export function wasAtRest(file: TailedFile): boolean {
+  return (
+    file.usage === "idle" || file.usage === "overwritten" || (file.usage === "at rest" && isRotated(file))
+  );
+}
+
+/** Asks the kernel: the file may have gone back to its path since the last scan. */
+export function isRotated(file: TailedFile): boolean {
+  return file.isDeleted || hasRotatedName(file);
+}
+
+function hasRotatedName({ fd, generation, isUnpacked }: TailedFile): boolean {
+  const path = isUnpacked ? undefined : presentPath(fd);
+  return path !== undefined && isNamedAfter(path, { log: generation.lane });
+}

@@ -1,0 +1,95 @@
+import { read, readSync } from "node:fs";
+import type { SourceContext } from "../context/source-context.ts";
+import type { TailedFile } from "../held/tailed-file.ts";
+import { FINGERPRINT_BYTES, hashOf, holdsRead, isSameBytes, TAIL_BYTES } from "../identity/file-hash.ts";
+import { SMALL_CHUNK_BYTES } from "../shared/chunk-pool.ts";
+
+interface ReadBytes {
+  /** How many bytes of the buffer are filled. */
+  readonly end: number;
+  /** Why the bytes behind them can't be read. */
+  readonly failure?: unknown;
+}
+
+export interface ChunkRead extends ReadBytes {
+  /** The offset in the file of the buffer's first byte. */
+  readonly base: number;
+  /** Milliseconds since the Unix epoch. Bytes that the read did not find were written later. */
+  readonly readAtMs: number;
+}
+
+/**
+ * Reads on at the file's cursor, and enters what it saw in the record. The read starts a little before the cursor, and compares these
+ * bytes with what they were. So a file that was truncated and has grown again is never taken for its own continuation.
+ */
+export async function readChunk(
+  file: TailedFile,
+  buffer: Buffer,
+  context: SourceContext,
+): Promise<ChunkRead | "replaced"> {
+  const { checkpoints, clock } = context.deps;
+  const { cursor, record, size: sizeBefore } = file;
+  const base = cursor.offset - cursor.tail.length;
+  const readAtMs = clock.wallMs();
+  const { end: readEnd, failure } = await readInto(file, buffer, base);
+  if (file.replacement !== undefined) return "replaced";
+  const end = writtenEnd(file, buffer.subarray(0, readEnd), base);
+  const bytes = buffer.subarray(0, end);
+  const expected = base === 0 ? [cursor.tail, record.fingerprint] : [cursor.tail];
+  if (failure !== undefined && expected.some(({ length }) => end < length)) throw failure;
+  if (!expected.every((hash) => isSameBytes(hash, bytes.subarray(0, hash.length)))) return "replaced";
+  // The kernel reads page by page. If the first bytes have changed by now, the last ones may belong to the next content.
+  if (!holdsRead(file.fd, bytes, base)) return "replaced";
+  const isAtEnd = end < buffer.byteLength && failure === undefined;
+  if (isAtEnd && base + end < cursor.sentTo) return "replaced";
+  // A look during the read may have found the file longer, or may have reported already that it is shorter.
+  if (isAtEnd && base + end < Math.min(sizeBefore, file.size)) {
+    context.shortened(record, base + end, cursor);
+    file.size = base + end;
+  }
+  checkpoints.saw(record, base + end);
+  checkpoints.reached(record, base + end, hashOf(bytes.subarray(-TAIL_BYTES)));
+  if (base === 0 && record.fingerprint.length < Math.min(end, FINGERPRINT_BYTES))
+    checkpoints.setFingerprint(record, hashOf(bytes.subarray(0, FINGERPRINT_BYTES)));
+  return { base, end, failure, readAtMs };
+}
+
+/** How many of the bytes at `base` are written. In a preallocated file, new text counts only up to its first zero. */
+function writtenEnd({ size, paddedTo }: TailedFile, bytes: Buffer, base: number): number {
+  const known = Math.max(0, size - base);
+  if (bytes.byteLength <= known || (paddedTo === undefined && bytes.at(-1) !== 0)) return bytes.byteLength;
+  const zero = bytes.indexOf(0, known);
+  return zero === -1 ? bytes.byteLength : zero;
+}
+
+/**
+ * Reads a whole buffer, or to the end of the file. A read that stops short of what is known to be there may have come to a page
+ * that cannot be read: only the next one tells that from a file that was cut off. Rejects when there is nothing before that.
+ */
+async function readInto(file: TailedFile, bytes: Buffer, position: number): Promise<ReadBytes> {
+  const { size } = file;
+  let end = 0;
+  try {
+    for (let got = -1; got !== 0 && end < bytes.byteLength && (got === -1 || position + end < size); ) {
+      got = await readOnce(file, bytes.subarray(end), position + end);
+      end += got;
+    }
+  } catch (error) {
+    if (end === 0) throw error;
+    return { end, failure: error };
+  }
+  return { end };
+}
+
+/** A large read would hold up the event loop, and so would one from a disk that tries again and again. */
+export function readOnce(
+  { fd, failedReads }: TailedFile,
+  bytes: Buffer,
+  position: number,
+): number | Promise<number> {
+  const isQuick = bytes.byteLength <= SMALL_CHUNK_BYTES && failedReads === 0;
+  if (isQuick) return readSync(fd, bytes, 0, bytes.byteLength, position);
+  return new Promise((resolve, reject) => {
+    read(fd, bytes, 0, bytes.byteLength, position, (error, got) => (error ? reject(error) : resolve(got)));
+  });
+}

@@ -1,0 +1,57 @@
+import type { CheckpointRecord } from "../../checkpoint/record.ts";
+import { isDone } from "../../checkpoint/record.ts";
+import { msOf } from "../disk/kernel-tick.ts";
+import type { HeldFiles } from "../held/held-files.ts";
+import type { NamedFile } from "../lanes/sighting.ts";
+import { ROTATE_QUIET_MS } from "../losses/overwritten.ts";
+import type { ScanPlan } from "./survey.ts";
+
+/** An entry keeps the records of so many files that are shipped and deleted. With more, the oldest are forgotten early. */
+export const FINISHED_KEPT_MAX = 1_000;
+
+/** After a search: writes into the records where their files were. This ends the gap of each lane that the search was sure of. */
+export function noteSightings({ look, atMs }: ScanPlan, { lanes, context }: HeldFiles): void {
+  for (const { key, lane, record, isHeld } of lanes.generations) {
+    if (record === undefined || look.unsureLanes.has(lane)) continue;
+    const { place, isMatched = false, record: sighted } = look.sightings.get(key) ?? {};
+    // The file was truncated during the scan, which opens another gap.
+    if (sighted !== undefined && sighted !== record) continue;
+    if (place?.kind === "moved" && isAtRest(record, place, atMs)) record.isResting = true;
+    if (!isHeld && !isMatched && (isDone(record) || place?.kind !== "compressed")) continue;
+    if (place?.kind !== "live" || lane !== record.path) record.leftAtMs ??= record.seenAtMs;
+    else if (record.leftAtMs !== undefined) {
+      delete record.leftAtMs;
+      context.deps.checkpoints.touch();
+    }
+    record.seenAtMs = atMs;
+  }
+}
+
+/**
+ * Removes the records of contents that were shipped and deleted. A record stays while it marks the start of a gap, and if a compressed
+ * file may be made of it: that file would count as a generation that was missed. The checkpoints drop such a record after a day.
+ */
+export function forgetFinished({ look, steps }: ScanPlan, held: HeldFiles): void {
+  const finished = steps.flatMap(({ sighting: { place, record, lane } }) => {
+    const isDeleted = place.kind === "gone" || (place.kind === "compressed" && record?.isPacked !== true);
+    if (record === undefined || !isDeleted || !isDone(record) || look.unsureLanes.has(lane)) return [];
+    return held.context.owns(record) && !held.isInFlight(record) ? record : [];
+  });
+  finished.sort((a, b) => b.seenAtMs - a.seenAtMs);
+  for (const [newer, record] of finished.entries()) {
+    const generations = held.lanes.at(record.path)?.generations ?? [];
+    const marksGap = generations.length > 1 && generations.at(-1)?.isLive !== true;
+    // A file that no look saw being deleted may have been moved far away, and may come back.
+    const wasDeleted = record.isGone === true && record.account.lossesUnknown === 0;
+    const isNeeded =
+      record.cutBy === undefined && (!wasDeleted || marksGap || look.packedLanes.has(record.path));
+    if (newer >= FINISHED_KEPT_MAX || (!isNeeded && record.packedAs === undefined))
+      held.context.deps.checkpoints.remove(record);
+  }
+}
+
+/** Is a rotated file shipped to its end, and quiet? Then nothing is lost when it is deleted. */
+function isAtRest(record: CheckpointRecord, { path, stats }: NamedFile, nowMs: number): boolean {
+  const isShipped = Number(stats.size) === record.offset && record.seen <= record.offset;
+  return path !== record.path && isShipped && nowMs - msOf(stats.mtimeNs) >= ROTATE_QUIET_MS;
+}

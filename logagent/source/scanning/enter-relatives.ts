@@ -1,0 +1,144 @@
+import { isCompressedName } from "../../../base/generation-name.ts";
+import type { CheckpointRecord } from "../../checkpoint/record.ts";
+import { lastingKeyOf, NO_BYTES } from "../../checkpoint/record.ts";
+import type { SourceContext } from "../context/source-context.ts";
+import type { Look, Relative } from "../finding/look.ts";
+import type { Origin } from "../finding/origins.ts";
+import type { HeldFiles } from "../held/held-files.ts";
+import { mintUnseen } from "../identity/mint-record.ts";
+import { neverAtPathMs } from "../lanes/gap.ts";
+import type { Place } from "../lanes/sighting.ts";
+import { fileKeyOf } from "../lanes/sighting.ts";
+import { endWithCopy } from "../losses/write-off.ts";
+
+/** With the path of a file: what a problem is about. */
+const UNREADABLE = "relative ";
+
+/** Enters into the records what a search has learned of files that had none, and gives each generation among them its sighting. */
+export function enterRelatives(look: Look, held: HeldFiles): void {
+  const { context } = held;
+  for (const relative of look.relatives) {
+    const { origin, verdict, path, stats } = relative;
+    if (origin.kind === "copy") enterCopy(relative, origin, look, held);
+    else if (origin.kind === "being made") {
+      const match = isCompressedName(path) ? undefined : look.sightings.get(fileKeyOf(stats));
+      if (match !== undefined)
+        look.sightings.set(match.key, { ...match, place: { kind: "copying", path, stats } });
+    } else if (origin.kind !== "changing" && verdict?.kind === "generation")
+      enterUnseen(relative, look, context);
+  }
+  reportUnreadable(look, context);
+}
+
+function reportUnreadable({ relatives, sightings }: Look, { problems }: SourceContext): void {
+  const about = new Set<string>();
+  const lanes = new Set<string>();
+  for (const { origin, verdict, path, lane } of relatives) {
+    if (origin.kind !== "unreadable" || verdict?.kind === "other") continue;
+    problems.set(`${UNREADABLE}${path}`, origin.problem);
+    about.add(`${UNREADABLE}${path}`);
+    lanes.add(lane);
+  }
+  problems.clearOthers(UNREADABLE, about);
+  // A content that is gone may be in the file that can't be read.
+  for (const sighting of sightings.values()) {
+    if (sighting.place.kind === "gone" && lanes.has(sighting.lane))
+      sightings.set(sighting.key, { ...sighting, place: { kind: "unknown" } });
+  }
+}
+
+function enterUnseen(relative: Relative, look: Look, context: SourceContext): void {
+  const { checkpoints } = context.deps;
+  const { path, stats, origin } = relative;
+  if (!isCompressedName(path)) {
+    sightPlain(relative, undefined, look);
+    return;
+  }
+  const record =
+    checkpoints.find(stats)[0] ??
+    mintUnseen(relative, { isPacked: true, fingerprint: NO_BYTES, seen: 0 }, context);
+  if (origin.kind === "new") {
+    checkpoints.setFingerprint(record, origin.head);
+    checkpoints.saw(record, origin.head.length);
+    if (origin.blank !== undefined) drop(origin.blank, look, context);
+  }
+  sightContent(
+    record,
+    origin.kind === "new" ? { kind: "compressed", path, stats } : { kind: "unknown" },
+    look,
+  );
+}
+
+function enterCopy(
+  copy: Relative,
+  { record, digest, isOriginalGone }: Extract<Origin, { kind: "copy" }>,
+  look: Look,
+  held: HeldFiles,
+): void {
+  const { context } = held;
+  const { checkpoints } = context.deps;
+  const { path, stats } = copy;
+  for (const unjudged of checkpoints.find(stats)) drop(unjudged, look, context);
+  if (record.cutBy !== undefined && record.isResting !== true)
+    noteTruncation(record, { copy: path, bytes: digest?.size }, context);
+  // The agent may have read lines that were written after the copy was made.
+  const isBehind = digest !== undefined && digest.size < held.sentTo(record);
+  if (isOriginalGone && digest !== undefined) {
+    if (!isBehind) endWithCopy(record, digest, context);
+    record.isResting = true;
+  }
+  if (isCompressedName(path)) {
+    context.logger.info({ path, file: record.id }, "compressed file is made of one that is known");
+    record.packedAs = lastingKeyOf(stats);
+    if (isOriginalGone) sightContent(record, { kind: "compressed", path, stats }, look);
+  } else if (isBehind) {
+    const own = mintUnseen(copy, { fingerprint: record.fingerprint, seen: digest.size }, context);
+    endWithCopy(own, digest, context);
+    checkpoints.passOver(own, digest.tail);
+    own.isResting = true;
+    sightPlain(copy, own, look);
+  } else {
+    checkpoints.reidentify(record, stats);
+    record.leftAtMs = neverAtPathMs(stats);
+    record.seenAtMs = context.deps.clock.wallMs();
+    look.sightings.delete(record.id);
+    sightPlain(copy, record, look);
+  }
+  checkpoints.touch();
+}
+
+/** No tool can see the lines between a copy and the truncation. Mostly there are none, so this is counted, and is no loss record. */
+function noteTruncation(
+  record: CheckpointRecord,
+  found: { readonly copy: string; readonly bytes: number | undefined },
+  { totals, logger }: SourceContext,
+): void {
+  totals.lossesUnknown += 1;
+  logger.info({ path: record.path, file: record.id, ...found }, "truncated file is read on in its copy");
+}
+
+function sightPlain(
+  { path, stats, lane }: Relative,
+  record: CheckpointRecord | undefined,
+  { sightings }: Look,
+): void {
+  const key = fileKeyOf(stats);
+  sightings.set(key, {
+    key,
+    lane,
+    record,
+    place: { kind: "moved", path, stats },
+    isMatched: sightings.has(key),
+  });
+}
+
+function sightContent(record: CheckpointRecord, place: Place, { sightings }: Look): void {
+  sightings.set(record.id, { key: record.id, lane: record.path, record, place, isMatched: false });
+}
+
+/** Removes a record that knew no bytes. Another one stands for its content now. */
+function drop(record: CheckpointRecord, { sightings }: Look, { deps }: SourceContext): void {
+  deps.checkpoints.unwritten(record, record.offset);
+  deps.checkpoints.remove(record);
+  sightings.delete(record.id);
+}

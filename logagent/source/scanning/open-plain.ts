@@ -1,0 +1,126 @@
+import { closeSync, fstatSync } from "node:fs";
+import { dirname } from "node:path";
+import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { statOpenFile } from "../../../base/file-stats.ts";
+import { clearPathsBefore } from "../../../base/generation-name.ts";
+import type { CheckpointRecord } from "../../checkpoint/record.ts";
+import { isCompressed } from "../compressed/unpack.ts";
+import type { SourceContext } from "../context/source-context.ts";
+import type { OpenedFile } from "../disk/open-file.ts";
+import type { HeldFiles } from "../held/held-files.ts";
+import { recognize, resume } from "../identity/record-of-file.ts";
+import { writtenSize } from "../identity/written-end.ts";
+import { neverAtPathMs } from "../lanes/gap.ts";
+import type { Sighting } from "../lanes/sighting.ts";
+import { fileKeyOf } from "../lanes/sighting.ts";
+import { noteWaiting } from "../losses/unread.ts";
+import type { LeftFile } from "../shared/left-files.ts";
+import type { Opening, StepResult } from "./opening.ts";
+import { aboutOf, openSighted } from "./opening.ts";
+
+/** Opens a plain file, and finds or makes its record. */
+export function openPlain(opening: Opening, held: HeldFiles): StepResult {
+  const { context } = held;
+  const { checkpoints } = context.deps;
+  const { generation, file } = opening;
+  const opened = openSighted(opening, context);
+  if (typeof opened === "string") return opened;
+  try {
+    if (isTaken(opening, context)) return "found";
+    const result = take(opened, opening, held);
+    context.problems.clear(aboutOf(opening));
+    return result;
+  } catch (error) {
+    if (errorCode(error) === undefined) throw error;
+    const last = checkpoints.find(opened.stats).at(-1);
+    if (last !== undefined) checkpoints.doubted(last, Number(opened.stats.size));
+    context.problems.set(aboutOf(opening), `Cannot read ${file.path}: ${errorMessage(error)}`);
+    return "found";
+  } finally {
+    if (!generation.isHeld) closeSync(opened.fd);
+  }
+}
+
+/** Goes on with a deleted file that another task has left. */
+export function openLeft({ fd, record, lanePath: lane }: LeftFile, held: HeldFiles): void {
+  const { context } = held;
+  const stats = statOpenFile(fd);
+  const sighting: Sighting = {
+    key: fileKeyOf(stats),
+    lane,
+    record,
+    place: { kind: "moved", path: lane, stats },
+    isMatched: false,
+  };
+  resume(record, context);
+  held.hold(held.lanes.enter(sighting, context.deps.clock.monotonicMs()), { fd, record }).isDeleted = true;
+}
+
+function isTaken({ file: { path, stats }, generation }: Opening, context: SourceContext): boolean {
+  const { checkpoints, claims } = context.deps;
+  const isHeld =
+    claims.isHeldByOther(stats, context) ||
+    checkpoints.find(stats).some((record) => claims.isContentHeldByOther(record, context));
+  if (isHeld && generation.isMatched)
+    context.problems.set(path, `Cannot ship ${path}: another entry ships the same file under another name`);
+  return isHeld;
+}
+
+function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held: HeldFiles): StepResult {
+  const { context } = held;
+  const { checkpoints } = context.deps;
+  const { generation, file, hasTurn, isUnsure } = opening;
+  const before = checkpoints.find(stats);
+  const lane = laneOfNewContent(opening);
+  const { record, isKnown, isCompared } = recognize(
+    { fd, stats, path: file.path, lane, startsAtEnd: generation.startsAtEnd },
+    context,
+  );
+  const wasCut = before.some(({ cutBy }) => cutBy !== undefined);
+  generation.startsAtEnd = false;
+  if (record === undefined) {
+    if (isCompressed(fd)) context.logger.info({ path: file.path }, "compressed file is not shipped as lines");
+    generation.lastClose = { stamp: stats, grownAtMs: 0, flushAtMs: Number.POSITIVE_INFINITY };
+    // The lines of a shredded file may be in a compressed file that the look has passed over.
+    return wasCut || !generation.isLive ? "changed" : "closed";
+  }
+  checkpoints.foundIn(record, dirname(realPath));
+  if (before.length === 0 && (isUnsure || !generation.isLive)) record.leftAtMs = neverAtPathMs(record);
+  const sizeSeen = Math.max(Number(file.stats.size), Number(stats.size), record.doubted ?? 0);
+  delete record.doubted;
+  if (isCompared) noteSize({ fd, record, sizeSeen: isKnown ? sizeSeen : 0 }, context);
+  const isInWrongLane = !isKnown && lane !== generation.lane;
+  if (isInWrongLane) held.lanes.remove(generation);
+  if (hasTurn && !wasCut && !isInWrongLane && !held.isInFlight(record)) {
+    held.hold(generation, { fd, record }).doubtedSize = isCompared ? 0 : sizeSeen;
+    return "open";
+  }
+  if (!isCompared) checkpoints.doubted(record, sizeSeen);
+  noteWaiting({ fd, size: Number(stats.size) }, record, checkpoints);
+  return wasCut || isInWrongLane ? "changed" : "waiting";
+}
+
+/** Without births a stranger's file may have the inode number of a known one. Then only its name says where a new content belongs. */
+function laneOfNewContent({ generation, file: { path, stats } }: Opening): string | undefined {
+  const { lane, isLive, isMatched, record } = generation;
+  if (isLive || record === undefined || stats.birthtimeNs !== 0n || clearPathsBefore(path).includes(lane))
+    return lane;
+  return isMatched ? path : undefined;
+}
+
+/** Enters how much of a file is written, and reports the bytes that it has lost since it was seen with `sizeSeen`. */
+function noteSize(
+  {
+    fd,
+    record,
+    sizeSeen,
+  }: { readonly fd: number; readonly record: CheckpointRecord; readonly sizeSeen: number },
+  context: SourceContext,
+): void {
+  const fileSize = fstatSync(fd).size;
+  const size = writtenSize(fd, fileSize);
+  context.deps.checkpoints.saw(record, Math.max(size, sizeSeen));
+  // A file that was cut within the bytes that were sent has another content. Its first look says so.
+  if (size >= record.seen || size < Math.max(record.offset, record.furthest?.to ?? 0)) return;
+  context.shortened(record, size, { ...record, paddedTo: size < fileSize ? fileSize : undefined });
+}

@@ -1,0 +1,165 @@
+import { invariant } from "../../../base/invariant.ts";
+import { Slice } from "../../../base/slice.ts";
+import type { SourceContext } from "../context/source-context.ts";
+import type { HeldFiles } from "../held/held-files.ts";
+import type { Generation } from "../lanes/generation.ts";
+import type { Step } from "../lanes/plan.ts";
+import { writeOff } from "../losses/write-off.ts";
+import { forgetFinished, noteSightings } from "./bookkeeping.ts";
+import { openPacked } from "./open-packed.ts";
+import { openLeft, openPlain } from "./open-plain.ts";
+import type { Opening, StepResult } from "./opening.ts";
+import { ABOUT_ROTATED } from "./opening.ts";
+import type { ScanPlan } from "./survey.ts";
+import { Survey } from "./survey.ts";
+import { reportUnclear } from "./unclear-files.ts";
+
+/** Compressed files of one entry that are unpacked at a time. Each takes disk space until it is shipped. */
+export const UNPACKED_MAX = 64;
+/** One scan looks into so many waiting files that have changed. Of the others it notes only the size. */
+const VISITS_MAX = 1_000;
+/** A lane whose files keep changing their names is put off for so many scans in a row. */
+const UNSURE_SCANS_MAX = 8;
+
+interface Options {
+  readonly signal: AbortSignal;
+}
+
+/** Scans for the files of one entry: takes a survey, and carries out its plan. */
+export class Scanner {
+  readonly survey: Survey;
+  readonly #context: SourceContext;
+  readonly #held: HeldFiles;
+  /** By lane: in how many scans in a row it was unsure. */
+  #unsureScans: ReadonlyMap<string, number> = new Map();
+  #visitsLeft = 0;
+  #isFirst = true;
+
+  constructor(held: HeldFiles) {
+    this.#context = held.context;
+    this.#held = held;
+    this.survey = new Survey(held);
+  }
+
+  /** Files changed their names during the last scan, so the next one is to come soon. */
+  get isStale(): boolean {
+    return this.#unsureScans.values().some((scans) => scans <= UNSURE_SCANS_MAX);
+  }
+
+  /** Rejects with the signal's reason. */
+  async scan(options: Options): Promise<void> {
+    const { entry, deps, timing, settling } = this.#context;
+    settling.dropSettled();
+    for (const left of deps.leftFiles?.takeFor(entry.path) ?? []) openLeft(left, this.#held);
+    const plan = await this.survey.take(options);
+    this.#clearProblems(plan);
+    await this.#act(plan, options);
+    this.#held.series.link();
+    if (this.#isFirst) deps.checkpoints.markApplied(entry.path);
+    this.#isFirst = false;
+    const { unsureLanes } = plan.look;
+    this.#unsureScans = new Map(
+      unsureLanes.values().map((lane) => [lane, (this.#unsureScans.get(lane) ?? 0) + 1]),
+    );
+    if (unsureLanes.size > 0) timing.nextSearchMs = 0;
+    if (!plan.hasSearched) return;
+    reportUnclear(plan.look, this.#held);
+    noteSightings(plan, this.#held);
+    forgetFinished(plan, this.#held);
+  }
+
+  async #act({ steps, look: { unsureLanes } }: ScanPlan, options: Options): Promise<void> {
+    const { clock, openFiles } = this.#context.deps;
+    const slice = new Slice(clock);
+    this.#visitsLeft = VISITS_MAX;
+    for (const step of steps) {
+      if (slice.isOver) await slice.giveTurn(options);
+      const { generation } = step;
+      const isUnsure = unsureLanes.has(generation.lane);
+      if (isUnsure && (this.#unsureScans.get(generation.lane) ?? 0) < UNSURE_SCANS_MAX) continue;
+      const result = await this.#carryOut(step, { ...options, isUnsure });
+      if (result === "changed") unsureLanes.add(generation.lane);
+      generation.become(result === "changed" ? "found" : result, clock.monotonicMs());
+      if (result !== "waiting") openFiles.withdraw(generation.key);
+    }
+    if (openFiles.isNews())
+      this.#context.logger.warn(
+        { limit: openFiles.limit },
+        "more files have something to ship than may be open: they take turns (said once)",
+      );
+  }
+
+  async #carryOut(
+    { action, generation, sighting }: Step,
+    options: Options & { readonly isUnsure: boolean },
+  ): Promise<StepResult> {
+    const context = this.#context;
+    const { place, record, isMatched } = sighting;
+    // A config may have come since the look.
+    if (isMatched || record === undefined ? context.isForeign(generation.lane) : !context.owns(record))
+      return "found";
+    switch (action) {
+      case "leave":
+        return "found";
+      case "rest":
+        return generation.state === "written off" ? "written off" : "closed";
+      case "write off":
+        invariant(record !== undefined, "a generation that is written off has a record");
+        // A compressed file that is still being written may have its rest.
+        if (options.isUnsure) return "found";
+        writeOff(record, record.cutBy ?? "gone while nobody held it", context);
+        record.isGone = true;
+        return "written off";
+      case "open": {
+        invariant("stats" in place, "a generation that is opened has a file");
+        const isPacked = place.kind === "compressed" && record !== undefined;
+        const opening = {
+          generation,
+          file: place,
+          hasTurn: this.#hasTurn(generation, isPacked),
+          isUnsure: options.isUnsure,
+        };
+        if (isPacked)
+          return opening.hasTurn ? await openPacked(opening, record, this.#held, options) : "waiting";
+        return opening.hasTurn || this.#needsVisit(opening) ? openPlain(opening, this.#held) : "waiting";
+      }
+      default:
+        return action satisfies never;
+    }
+  }
+
+  /** Asks for a descriptor only if nothing else keeps the generation waiting. */
+  #hasTurn(generation: Generation, isPacked: boolean): boolean {
+    const held = this.#held;
+    const { clock, openFiles } = this.#context.deps;
+    const { key, record } = generation;
+    const isInFlight = record !== undefined && held.isInFlight(record);
+    if (
+      !isInFlight &&
+      held.lanes.of(generation).mayOpen(generation) &&
+      (!isPacked || held.unpacked < UNPACKED_MAX)
+    )
+      return openFiles.hasRoomFor(1) || openFiles.mayOpen(key, clock.monotonicMs());
+    openFiles.withdraw(key);
+    return false;
+  }
+
+  /** Has a waiting file changed in a way that its record does not know? */
+  #needsVisit({ generation: { record }, file }: Opening): boolean {
+    const size = Number(file.stats.size);
+    if (record === undefined) return true;
+    if (record.seen === size) return false;
+    this.#visitsLeft -= 1;
+    if (this.#visitsLeft < 0) this.#context.deps.checkpoints.saw(record, size);
+    return this.#visitsLeft >= 0;
+  }
+
+  /** Problems with files that are neither there nor open are over. */
+  #clearProblems({ steps, hasSearched }: ScanPlan): void {
+    const { problems } = this.#context;
+    const paths = steps.flatMap(({ sighting: { place } }) => ("path" in place ? place.path : []));
+    problems.clearOthers("/", new Set([...paths, ...this.#held.files.keys().map(({ lane }) => lane)]));
+    if (hasSearched)
+      problems.clearOthers(ABOUT_ROTATED, new Set(paths.map((path) => `${ABOUT_ROTATED}${path}`)));
+  }
+}

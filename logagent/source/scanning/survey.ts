@@ -1,0 +1,128 @@
+import { Slice } from "../../../base/slice.ts";
+import { SEARCH_MS } from "../context/scan-timing.ts";
+import type { SourceContext } from "../context/source-context.ts";
+import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
+import { sightMatch } from "../finding/known-files.ts";
+import type { GapRule, Look, PathFacts } from "../finding/look.ts";
+import { LookingSince } from "../finding/looking-since.ts";
+import { PatternFiles } from "../finding/pattern-files.ts";
+import { renewIdentities } from "../finding/renumbered.ts";
+import type { SearchOptions } from "../finding/search.ts";
+import { search } from "../finding/search.ts";
+import type { HeldFiles } from "../held/held-files.ts";
+import { gapSinceMs, isBornSince } from "../lanes/gap.ts";
+import type { Generation } from "../lanes/generation.ts";
+import type { Circumstances, Step } from "../lanes/plan.ts";
+import { planLane } from "../lanes/plan.ts";
+import type { Sighting } from "../lanes/sighting.ts";
+import { enterRelatives } from "./enter-relatives.ts";
+import { enterSightings } from "./enter-sightings.ts";
+
+/** A look at the disk, and what is to be done about it. */
+export interface ScanPlan {
+  readonly look: Look;
+  /** Lane by lane, the oldest generation first. */
+  readonly steps: readonly Step[];
+  /** The look went beyond the pattern. */
+  readonly hasSearched: boolean;
+  /** When the look began, in milliseconds since the Unix epoch. */
+  readonly atMs: number;
+}
+
+/** The first half of a scan: look at the disk, enter what was seen, and plan. It opens no generation. */
+export class Survey {
+  readonly pattern: PatternFiles;
+  /** The folders that would show a new file, as of the last look. */
+  folders: readonly string[] = [];
+  readonly #context: SourceContext;
+  readonly #held: HeldFiles;
+  readonly #lookingSince: LookingSince;
+  /** Which order of the entries the last search saw. */
+  #orders = -1;
+  #searchedAtMs: number | undefined;
+
+  constructor(held: HeldFiles) {
+    this.#context = held.context;
+    this.#held = held;
+    this.pattern = new PatternFiles(held.context);
+    this.#lookingSince = new LookingSince(held.context);
+  }
+
+  /** `gapOf` replaces the agent's rule for gaps. Rejects with the signal's reason. */
+  async take(options: { readonly signal: AbortSignal; readonly gapOf?: GapRule }): Promise<ScanPlan> {
+    const held = this.#held;
+    const { clock } = this.#context.deps;
+    const atMs = clock.wallMs();
+    const { present, folders, isComplete } = await this.pattern.look(options);
+    this.folders = folders;
+    await renewIdentities(present, held, options);
+    const look: Look = {
+      sightings: new Map(),
+      relatives: [],
+      unsureLanes: new Set(),
+      packedLanes: new Set(),
+    };
+    const slice = new Slice(clock);
+    for (const [key, file] of present) {
+      look.sightings.set(key, sightMatch(key, file, held));
+      if (slice.isOver) await slice.giveTurn(options);
+    }
+    const hasSearched = this.#needsSearch(look);
+    if (hasSearched) await this.#search(look, { atMs, gapOf: (facts) => this.#gapOf(facts), ...options });
+    const lanes = await enterSightings(look, held, { ...options, hasSearched, isComplete });
+    const circumstances: Circumstances = {
+      entry: this.#context.entry,
+      monotonicMs: clock.monotonicMs(),
+      wallMs: clock.wallMs(),
+      isInFlight: (record) => held.isInFlight(record),
+    };
+    return {
+      look,
+      steps: [...lanes].flatMap((lane) => planLane(lane, look.sightings, circumstances)),
+      hasSearched,
+      atMs,
+    };
+  }
+
+  /** A search is due from time to time, and whenever the pattern shows other files than the lanes have. */
+  #needsSearch({ sightings }: Look): boolean {
+    const { timing, deps } = this.#context;
+    const { lanes } = this.#held;
+    if (deps.clock.monotonicMs() >= timing.nextSearchMs || deps.claims.orders !== this.#orders) return true;
+    const hasChanged = ({ key, place }: Sighting) => lanes.get(key)?.isLive !== (place.kind === "live");
+    const isMissing = ({ key, isMatched, state }: Generation) =>
+      (isMatched || state === "waiting") && !sightings.has(key);
+    return sightings.values().some(hasChanged) || lanes.generations.some(isMissing);
+  }
+
+  async #search(
+    look: Look,
+    options: Omit<SearchOptions, "searchedAtMs"> & { readonly atMs: number },
+  ): Promise<void> {
+    const { timing, deps, entry } = this.#context;
+    const { orders } = deps.claims;
+    // If the search fails, the next scan repeats it.
+    this.#orders = -1;
+    timing.nextSearchMs = deps.clock.monotonicMs() + SEARCH_MS;
+    this.#searchedAtMs ??= [...deps.checkpoints.recordsOf(entry.path)].reduce(
+      (latestMs, { seenAtMs }) => Math.max(latestMs, seenAtMs),
+      deps.checkpoints.appliedAtMs(entry.path) ?? options.atMs,
+    );
+    await search(look, this.#held, { ...options, searchedAtMs: this.#searchedAtMs - KERNEL_TICK_MS });
+    options.signal.throwIfAborted();
+    enterRelatives(look, this.#held);
+    if (look.unsureLanes.size === 0) this.#searchedAtMs = options.atMs;
+    this.#orders = orders;
+  }
+
+  #gapOf({ path, records, live }: PathFacts): ReturnType<GapRule> {
+    const isLiveHeld = live !== undefined && this.#held.lanes.get(live.key)?.isHeld === true;
+    const sinceMs = gapSinceMs({
+      records,
+      live: live?.record,
+      isLiveHeld,
+      coveredSinceMs: () => this.#lookingSince.at(path),
+    });
+    return sinceMs === undefined ? undefined : (file) => isBornSince(file, sinceMs);
+  }
+}
