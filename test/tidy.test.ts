@@ -11,6 +11,7 @@ import {
   noteViolations,
   sizeViolations,
 } from "./support/tidy/habits.ts";
+import { importRings } from "./support/tidy/import-rings.ts";
 import { hiddenImpurities, importViolations, pureEntries, purityViolations } from "./support/tidy/layers.ts";
 import { importsOf, runtimeImportsOf, type SourceText, sourceText } from "./support/tidy/source-text.ts";
 
@@ -35,6 +36,9 @@ suite("the project", () => {
   });
 
   test("imports downward only", () => none(sources.flatMap(importViolations)));
+
+  test("has no ring of imports in the agent", () =>
+    none(importRings(sources.filter(({ path }) => path.startsWith("logagent/")))));
 
   test("imports only files and packages that are there", () => none(sources.flatMap(missingImports)));
 
@@ -150,6 +154,20 @@ suite("the rules find what they forbid", () => {
     const raft = all.get("store/raft/a.ts") ?? assert.fail();
     assert.deepEqual(hiddenImpurities(raft, all), [
       "store/raft/a.ts is pure, and imports node:fs by way of base/b.ts → base/c.ts",
+    ]);
+  });
+
+  test("importRings() finds a ring that a type closes, and takes two ways to one file for none", () => {
+    const ringsWith = (last: string): string[] =>
+      importRings([
+        sourceText("x/a.ts", 'import "./b.ts";\nimport "./d.ts";'),
+        sourceText("x/b.ts", 'export * from "../y/c.ts";'),
+        sourceText("y/c.ts", 'import { d } from "../x/d.ts";'),
+        sourceText("x/d.ts", last),
+      ]);
+    assert.deepEqual(ringsWith('import "../base/outside.ts";'), []);
+    assert.deepEqual(ringsWith('import type { B } from "./b.ts";'), [
+      "imports go in a ring: x/b.ts → y/c.ts → x/d.ts → x/b.ts",
     ]);
   });
 

@@ -9,7 +9,7 @@ import type { CheckpointContent } from "./checkpoint-codec.ts";
 import { decodeJournal, type JournalFile } from "./decode-journal.ts";
 import { type Loss, type LossRecord, lostBytes } from "./loss.ts";
 import { encodeLoss, type JournaledLoss, type LossTotals, weightOf } from "./loss-line.ts";
-import { lossState } from "./loss-state.ts";
+import { type LossState, lossState } from "./loss-state.ts";
 import type { CheckpointRecord } from "./record.ts";
 
 export const LOSSES_FILE = "losses.jsonl";
@@ -26,13 +26,6 @@ export interface LossJournalOptions {
   readonly disk: Disk;
   readonly logger: Logger;
   readonly bytesMax?: number;
-}
-
-/** What the checkpoints say of the losses so far. */
-export interface LossState {
-  /** Number of the last one. */
-  readonly last: number;
-  readonly totals: LossTotals;
 }
 
 /**

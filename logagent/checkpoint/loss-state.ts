@@ -1,5 +1,12 @@
 import type { CheckpointContent } from "./checkpoint-codec.ts";
-import type { LossState } from "./loss-journal.ts";
+import type { LossTotals } from "./loss-line.ts";
+
+/** What the checkpoints say of the losses so far. */
+export interface LossState {
+  /** Number of the last one. */
+  readonly last: number;
+  readonly totals: LossTotals;
+}
 
 /** What the accounts of the checkpoints say is lost: the loss record they know last says the same. */
 export function lossState({ records, removed, losses }: CheckpointContent): LossState {

@@ -1,8 +1,15 @@
 import type { StreamName } from "./runtime-stamps.ts";
-import type { LinePosition } from "./types.ts";
+
+/** What stands at a place in a text: in a plain file, or in one stream of a container's log. */
+export interface TextPosition {
+  /** 1: a line; otherwise what comes is the so many-th part of one. */
+  readonly part: number;
+  /** - `line`: its parts are marked. - `group`: lines that belong together. - `skipped`: the rest of a truncated line. */
+  readonly within: "line" | "group" | "skipped";
+}
 
 /** What stands in one stream of a container's log where a run ends. */
-export interface StreamPosition extends Pick<LinePosition, "part" | "within"> {
+export interface StreamPosition extends TextPosition {
   /** Offset in the file: what the stream has before it belongs to records that are shipped, though it stands behind the run's end. */
   readonly from?: number;
   /** So many bytes of the text that comes next belong to the part before: they end its last character. */

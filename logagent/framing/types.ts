@@ -1,4 +1,4 @@
-import type { LogPosition } from "./log-position.ts";
+import type { LogPosition, TextPosition } from "./log-position.ts";
 import type { RuntimeStamps } from "./runtime-stamps.ts";
 
 /**
@@ -39,11 +39,7 @@ export interface PartMark {
 }
 
 /** What stands where a search for lines starts. */
-export interface LinePosition {
-  /** 1: a line; otherwise what comes is the so many-th part of one. */
-  readonly part: number;
-  /** - `line`: its parts are marked. - `group`: lines that belong together. - `skipped`: the rest of a truncated line. */
-  readonly within: "line" | "group" | "skipped";
+export interface LinePosition extends TextPosition {
   /** In the log of a container, what stands there in each stream. */
   readonly log?: LogPosition;
 }

@@ -5,9 +5,9 @@ import { type LogRules, readLog } from "../container/read-log.ts";
 import type { FramingRules } from "../framing/line-framing.ts";
 import { LINE_START, type LineSpans } from "../framing/types.ts";
 import { CONTAINER_LINE_TIMEOUT_MS } from "./flush-due.ts";
-import type { PipelineInput, PipelineOutput } from "./line-pipeline.ts";
 import { keyOfAll, type RecordKeys } from "./record-key.ts";
 import { movedParts, type RecordRules } from "./record-rules.ts";
+import type { PipelineInput, PipelineOutput } from "./types.ts";
 
 /** Runtimes write no longer rows but for what has hardly any line ends; of a longer one the beginning is read, then the rest. */
 const ROW_BYTES_MAX = 512 * 1024;
