@@ -1,10 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { outcomeOf, type Patch, type PatchedOutcome } from "../support/patched-source.ts";
 import { Violation } from "../support/violation.ts";
 import { outsideOfMicrotasks } from "./drain.ts";
 import { MUTATIONS } from "./mutations.ts";
-import type { PatchedRun } from "./patched-worker.ts";
 import { type Plan, planOf } from "./plan.ts";
 import { runSeed } from "./run-seed.ts";
 import type { Mutation } from "./watchers.ts";
@@ -13,7 +11,14 @@ import type { Mutation } from "./watchers.ts";
 const SEEDS_MAX = 1000;
 
 /** What comes of half an entry. */
-const HALVES = /^(equal state|watch atomic|watch complete|linearizable|history|no reason to end)$/;
+const HALVES = [
+  "equal state",
+  "watch atomic",
+  "watch complete",
+  "linearizable",
+  "history",
+  "no reason to end",
+];
 
 suite("the simulator finds", () => {
   test("a vote that is not persisted", async () => {
@@ -27,15 +32,12 @@ suite("the simulator finds", () => {
     await assertFound(MUTATIONS.voteNotPersisted, laws, ({ theme }) => theme === "elections");
   });
 
-  test("a commit of an earlier term's entry by counting replicas (Raft §5.4.2)", async () => {
-    const patch = {
-      file: "store/raft/leader.ts",
-      find: "if (index <= before || log.term(index) !== node.term) return false;",
-      replace: "if (index <= before) return false;",
-    };
-    const { law } = await firstFound(patch, { onlyElections: true });
-    assert.match(law, /leader completeness|state machine safety/);
-  });
+  test("a commit of an earlier term's entry by counting replicas (Raft §5.4.2)", () =>
+    assertFound(
+      MUTATIONS.earlierTermCommitted,
+      ["leader completeness", "state machine safety"],
+      ({ theme }) => theme === "elections",
+    ));
 
   test("a read that is served without a quorum", () =>
     assertFound(
@@ -49,29 +51,10 @@ suite("the simulator finds", () => {
   test("a WAL that is cut above the flushed index", () =>
     assertFound(MUTATIONS.walCutTooFar, ["no reason to end"]));
 
-  test("a flush in the middle of an entry", async () => {
-    const patch = {
-      file: "store/apply/state-flusher.ts",
-      find: "while (!this.#boundary.isBetweenEntries) await this.#boundary.next();",
-      replace: "",
-    };
-    const { law } = await firstFound(patch, { onlyElections: false });
-    assert.match(law, HALVES);
-  });
+  test("a flush in the middle of an entry", () => assertFound(MUTATIONS.flushWithinEntry, HALVES));
 
-  test("an applied index that is durable with half of its entry", async () => {
-    const patch = {
-      file: "store/apply/state-machine.ts",
-      find: `const applied = yield* this.#applyNext(entry, configure);
-      this.#applied.advance(entry.index, entry.term);
-      this.#boundary.leave();`,
-      replace: `this.#applied.advance(entry.index, entry.term);
-      this.#boundary.leave();
-      const applied = yield* this.#applyNext(entry, configure);`,
-    };
-    const { law } = await firstFound(patch, { onlyElections: false });
-    assert.match(law, HALVES);
-  });
+  test("an applied index that is durable with half of its entry", () =>
+    assertFound(MUTATIONS.appliedIndexTooEarly, HALVES));
 });
 
 async function assertFound(
@@ -87,15 +70,4 @@ async function assertFound(
     return;
   }
   assert.fail(`${SEEDS_MAX} seeds found nothing`);
-}
-
-/** In a thread of its own, whose sources have the bug. */
-async function firstFound(
-  patch: Patch,
-  { onlyElections }: { readonly onlyElections: boolean },
-): Promise<PatchedOutcome> {
-  const run: PatchedRun = { onlyElections, patch, toSeed: SEEDS_MAX };
-  const outcome = await outcomeOf(new URL("./patched-worker.ts", import.meta.url), run);
-  assert.notEqual(outcome.seed, undefined, `${SEEDS_MAX} seeds found nothing`);
-  return outcome;
 }

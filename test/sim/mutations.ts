@@ -1,3 +1,10 @@
+import { AppliedIndex } from "../../store/apply/applied-index.ts";
+import { EntryBoundary } from "../../store/apply/entry-boundary.ts";
+import type { StateMachine } from "../../store/apply/types.ts";
+import type { Backend } from "../../store/backend/port.ts";
+import { RaftNode } from "../../store/raft/raft-node.ts";
+import { broadcastAppend } from "../../store/raft/replication.ts";
+import { ProgressTracker } from "../../store/raft/tracker.ts";
 import {
   type KeptEntries,
   NONE,
@@ -20,7 +27,55 @@ export const MUTATIONS = {
   eventSentTwice: { hub: (hub) => beginsTooEarly(hub) },
   /** Segments go whose entries the backend has not flushed. */
   walCutTooFar: { core: (core) => new ForgetsAll(core) },
+  /** A leader commits an entry of an earlier term because a quorum holds it (Raft §5.4.2). */
+  earlierTermCommitted: { classes: countsReplicasOfAnyTerm },
+  /** A flush does not wait for the end of an entry: after a crash, its first half is applied twice. */
+  flushWithinEntry: { classes: ignoresEntryBoundaries },
+  /** Such a flush says that the entry is applied: after a crash, its second half never is. */
+  appliedIndexTooEarly: { classes: ignoresEntryBoundaries, state: recordsIndexFirst },
 } as const satisfies Record<string, Mutation>;
+
+/** A core hides its node. Each leader shows it by `respond()`, when it acknowledges the entry that opens its term. */
+function countsReplicasOfAnyTerm(): Disposable {
+  const { respond } = RaftNode.prototype;
+  return replaceMethod(RaftNode.prototype, "respond", function (this: RaftNode, message) {
+    this.tracker.committed = () => {
+      const index = ProgressTracker.prototype.committed.call(this.tracker);
+      if (index > this.log.committed && this.log.term(index) !== this.term) {
+        this.log.commitTo(index);
+        broadcastAppend(this);
+      }
+      return index;
+    };
+    respond.call(this, message);
+  });
+}
+
+function ignoresEntryBoundaries(): Disposable {
+  return replaceMethod(EntryBoundary.prototype, "enter", () => undefined);
+}
+
+function recordsIndexFirst(state: StateMachine, backend: Backend): void {
+  const apply = state.apply.bind(state);
+  state.apply = function* (entry, configure) {
+    if (entry.index > state.appliedIndex) new AppliedIndex(backend).advance(entry.index, entry.term);
+    return yield* apply(entry, configure);
+  };
+}
+
+function replaceMethod<Part, Name extends keyof Part>(
+  prototype: Part,
+  name: Name,
+  faulty: Part[Name],
+): Disposable {
+  const sound = prototype[name];
+  prototype[name] = faulty;
+  return {
+    [Symbol.dispose]: () => {
+      prototype[name] = sound;
+    },
+  };
+}
 
 function beginsTooEarly(hub: WatchHub): WatchHub {
   return {

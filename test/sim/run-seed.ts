@@ -41,6 +41,7 @@ export function runSeed(
     readonly logger?: (name: string, timeline: Timeline) => Logger;
   } = {},
 ): Outcome {
+  using _changed = options.mutation?.classes?.();
   const world = new World({ plan: planOf(seed), ...options });
   try {
     live(world);

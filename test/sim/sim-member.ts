@@ -91,7 +91,7 @@ export class SimMember {
       logger,
     });
     const { opened, walStart } = memberState;
-    watchers.state(machine, opened);
+    watchers.state(machine, opened, backend);
     let services: MemberServices | undefined;
     const peers = new MemberPeers({
       state: opened.state,

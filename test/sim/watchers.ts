@@ -1,5 +1,6 @@
 import type { Logger } from "pino";
 import type { Applied, OpenedStateMachine, StateMachine } from "../../store/apply/types.ts";
+import type { Backend } from "../../store/backend/port.ts";
 import { Raft } from "../../store/raft/raft.ts";
 import type { Entry, RaftCore } from "../../store/raft/types.ts";
 import type { CreateCore } from "../../store/replica/open-replica.ts";
@@ -18,7 +19,9 @@ const FROM_FIRST_KEY = Buffer.from([0]);
 export interface Mutation {
   core?(core: RaftCore): RaftCore;
   hub?(hub: WatchHub): WatchHub;
-  state?(state: StateMachine): void;
+  state?(state: StateMachine, backend: Backend): void;
+  /** For parts that a member keeps to itself: changes their class, until what it returns is disposed of. */
+  classes?(): Disposable;
 }
 
 /** The eyes of the simulation inside the members: every core, every state and every hub is held to the laws. */
@@ -62,7 +65,11 @@ export class Watchers {
   }
 
   /** Of each entry that this state applies, the outcome is held against the other members'. */
-  state({ id, name }: Pick<SimMachine, "id" | "name">, { state, watchHub }: OpenedStateMachine): void {
+  state(
+    { id, name }: Pick<SimMachine, "id" | "name">,
+    { state, watchHub }: OpenedStateMachine,
+    backend: Backend,
+  ): void {
     const { ledger, mutation } = this.#parts;
     const apply = state.apply.bind(state);
     const noticed = (steps: Generator<undefined, Applied>) => this.#noticed(id, steps);
@@ -72,7 +79,7 @@ export class Watchers {
       if (isNew) ledger.applied(name, entry, applied);
       return applied;
     };
-    mutation.state?.(state);
+    mutation.state?.(state, backend);
     this.#record(name, watchHub, state.revision + 1);
   }
 
