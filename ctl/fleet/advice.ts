@@ -100,6 +100,11 @@ const ADVICE: readonly Row[] = [
   [/^topic-waiting:/, "error", "see what its tasks say: the topic takes nothing"],
 
   // Files.
+  [
+    /, its lines wait: /,
+    "error",
+    "change the entry's pathPattern or topic, or leave the file out by excludePaths",
+  ],
   [/too many open files|^Cannot hold every file open/, "warning", "raise openFilesMax and LimitNOFILE="],
   [/permission denied|EACCES|EPERM/, "error", "let the agent's user read it, by a group or an ACL"],
   [/path that "allow" names/, "error", "add the path to allow: in the agent's config, or take the entry out"],

@@ -84,7 +84,7 @@ function lossFinding(loss: StatusLoss, { asOf }: AgentStatus): Finding {
 function taskFindings({ worst }: AgentStatus): Finding[] {
   const paths = new Map<string, string[]>();
   for (const { path, problems } of worst) {
-    for (const problem of problems) paths.set(problem, [...(paths.get(problem) ?? []), path]);
+    for (const problem of new Set(problems)) paths.set(problem, [...(paths.get(problem) ?? []), path]);
   }
   return [...paths].map(([problem, among]) => {
     const isNamed = among.length === 1 && problem.includes(`${among[0]}`);

@@ -62,6 +62,8 @@ suite("adviceFor()", () => {
       "Cannot open /a.log: too many open files; raise the limit of the agent": /LimitNOFILE/,
       'Cannot read /a.log: expected a path that "allow" names: /var/log/**': /allow:/,
       "Cannot ship /a.log: the entry /*.log comes first and ships it": /narrow/,
+      "Cannot ship /a.log, its lines wait: its topic a would be one more than 256 of the entry":
+        /pathPattern/,
       "Cannot connect to Kafka broker k:9092: connect ECONNREFUSED 10.0.0.2:9092": /brokers run/,
       "Topic t does not exist on k:9092 and sink.createTopics is false: create it": /create the topic/,
       "Cannot write to topic t: TOPIC_AUTHORIZATION_FAILED": /grant it the topic/,
@@ -77,6 +79,11 @@ suite("adviceFor()", () => {
 });
 
 suite("statusFindings()", () => {
+  test("names a task once whose topics all have the same problem", () => {
+    const worst = [task({ problems: ["Cannot log in", "Cannot log in"] })];
+    assert.deepEqual(said({ worst }), ["error /a.log: Cannot log in"]);
+  });
+
   test("puts the worst first", () => {
     const findings = said({
       config: { applied: 7, failed: { revision: 9, reason: "not JSON" }, warnings: ['entry 1 ("/a"): odd'] },
