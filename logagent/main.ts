@@ -26,7 +26,7 @@ export async function main(argv: readonly string[]): Promise<number> {
     .addCommand(auditCommand());
   for (const command of [program, ...program.commands]) command.exitOverride();
   try {
-    await program.parseAsync([...argv], { from: "user" });
+    await program.parseAsync(withoutHelpOfUnknown(program, argv), { from: "user" });
     return EXIT.done;
   } catch (error) {
     // Commander has said what it has to say by now; help and version end here too.
@@ -34,6 +34,13 @@ export async function main(argv: readonly string[]): Promise<number> {
     process.stderr.write(`${errorMessage(error)}\n`);
     return EXIT.failed;
   }
+}
+
+/** Commander answers help for any word with that of the program. The word alone it refuses, and names what was meant. */
+function withoutHelpOfUnknown(program: Command, argv: readonly string[]): readonly string[] {
+  const word = argv.find((argument) => !["help", "--help", "-h"].includes(argument));
+  if (word === undefined || word.startsWith("-")) return argv;
+  return program.commands.some((command) => command.name() === word) ? argv : [word];
 }
 
 function isHelp(error: CommanderError, argv: readonly string[]): boolean {

@@ -15,6 +15,18 @@ async function file(name: string, text: string): Promise<string> {
 }
 
 suite("logagent", () => {
+  test("takes help for a command that does not exist for wrong usage", async () => {
+    for (const args of [
+      ["nosuch", "--help"],
+      ["-h", "nosuch"],
+      ["help", "nosuch"],
+    ]) {
+      const { code, stderr } = await runBin("logagent", args);
+      assert.deepEqual([code, stderr], [2, "error: unknown command 'nosuch'\n"], args.join(" "));
+    }
+    assert.equal((await runBin("logagent", ["help", "run"])).code, 0);
+  });
+
   test("prints its version and its help", async () => {
     const { version } = JSON.parse(
       readFileSync(path.join(import.meta.dirname, "../../package.json"), "utf8"),
