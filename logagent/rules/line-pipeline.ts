@@ -10,8 +10,6 @@ import { keyOfAll, type RecordKeys, recordKeys } from "./record-key.ts";
 import { movedParts, RecordRules, TRUNCATION_MARK } from "./record-rules.ts";
 import type { PipelineInput, PipelineOutput } from "./types.ts";
 
-export type { PipelineOutput };
-
 /**
  * From bytes to records, by the rules of an entry. It keeps nothing of a file: what it answers depends on the bytes from a record's start
  * on, and on nothing that was read before, but for the numbers of parts and the rest of a truncated line, which `position` says.

@@ -1,6 +1,6 @@
 import { containerFormat } from "../../../conf/container-field.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
-import type { PipelineOutput } from "../../rules/line-pipeline.ts";
+import type { PipelineOutput } from "../../rules/types.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 
