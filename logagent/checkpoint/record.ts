@@ -76,7 +76,7 @@ export interface CheckpointRecord extends FileIdentity {
   packedAs?: string;
   /** The file has another content by now, and this one may live on in a copy. If no copy is found, this is the reason of the loss. */
   cutBy?: LossReason;
-  /** Only where births are not kept: the file's modification time when it was seen last. A server's clock may differ from ours. */
+  /** The file's modification time when it was seen last. A server's clock may differ from ours. */
   writtenAtMs?: number;
   /** Files that may be older generations of this path, or the logs of other programs. They are not shipped. */
   unclear?: readonly string[];

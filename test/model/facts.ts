@@ -22,6 +22,8 @@ export class Facts {
   knownIds = new Set<string>();
   /** It is being stopped: what it lets go of now it need not have shipped. */
   isEnding = false;
+  /** A file has changed in the middle of this step, perhaps between the agent's last look at it and its closing. */
+  isOvertaken = false;
   readonly #globs;
   #violation: unknown;
 

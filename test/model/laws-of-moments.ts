@@ -39,7 +39,8 @@ export function checkLetGo(facts: Facts, content: Content): void {
   const isSaid = facts.lossRecords.some((loss) => facts.ids.mayBe(loss.file, content));
   // It may give way to other files, or to the copies of its earlier contents. It is opened again by its name.
   const wasTruncated = facts.world.contents.some(({ inode, isCut }) => isCut && inode === content.inode);
-  const isFoundAgain = (facts.plan.openFilesMax < ENOUGH || wasTruncated) && facts.hasMatch(content);
+  const isFoundAgain =
+    (facts.plan.openFilesMax < ENOUGH || wasTruncated) && (facts.hasMatch(content) || facts.isOvertaken);
   hold(
     "a file is held until it is shipped",
     isSaid || isFoundAgain,

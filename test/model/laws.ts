@@ -43,7 +43,12 @@ export function checkEnd(facts: Facts): void {
     // A packed copy of what was not acknowledged is read on under the id of the file or of the copy: the other one is said to be gone.
     const isOfCopy = ({ isCopy, packedAt }: Content) => isCopy && packedAt !== undefined;
     if (ids.ownersOf(loss.file, contents).some(isOfCopy)) continue;
-    const about = contents.filter((one) => ids.mayBe(loss.file, one) || ids.isUnsent(loss.file, one));
+    const about = contents.filter(
+      (one) =>
+        ids.mayBe(loss.file, one) ||
+        ids.isUnsent(loss.file, one) ||
+        (one.isCopy && facts.copied.includes(loss.file)),
+    );
     const isTrue = about.some((content) => content.isCut || content.unheld);
     hold("what is lost is not there", isTrue, () => `${JSON.stringify(loss)} ${about.join(", ")}`);
     const { to } = loss;

@@ -168,11 +168,13 @@ export class Sequence {
     const before = world.contents.map((content) => ({ content, seen: content.seen, isCut: content.isCut }));
     this.#looks.interruptAfter(Math.floor(op.b * CALLS_OF_A_STEP), () => {
       history.push(`  amid: ${kind}`);
+      this.facts.isOvertaken = true;
       FILE_OPERATIONS[kind]?.(world, { kind, a: op.c, b: op.a * 7919 - Math.floor(op.a * 7919), c: op.b });
       for (const { content, seen, isCut } of before) if (content.isCut && !isCut) cutAmid(content, seen);
       this.#lives.noteMissed();
     });
     await this.#step(pick(STEPS_MS, op.c));
+    this.facts.isOvertaken = false;
     this.#looks.interruptNoMore();
   }
 

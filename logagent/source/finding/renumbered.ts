@@ -76,7 +76,7 @@ async function renewCopies(
       bySize.set(folder, files);
       const identities = (files.get(record.seen) ?? []).map((path) => identityIfSame(path, record, context));
       const identity = identities.find((one) => one !== undefined && checkpoints.find(one).length === 0);
-      if (identity === undefined) continue;
+      if (identity === undefined || (await new FolderView(context).locate(record)) !== "gone") continue;
       renew(record, identity, context);
       isCopied = true;
       break;

@@ -34,6 +34,7 @@ export function cut(
   { deps, timing }: SourceContext,
 ): void {
   record.cutBy = reason;
+  delete record.doubted;
   // This opens a gap: the file may have had more contents since the last look.
   if (successor !== undefined) successor.leftAtMs = record.leftAtMs ?? record.seenAtMs;
   deps.checkpoints.touch();

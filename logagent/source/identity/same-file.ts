@@ -39,5 +39,5 @@ export function isWrittenSince(
 
 /** Keeps what {@link isWrittenSince} needs. */
 export function noteWritten(record: CheckpointRecord, mtimeMs: number): void {
-  if (record.birthtimeNs === 0n) record.writtenAtMs = Math.ceil(mtimeMs);
+  record.writtenAtMs = Math.ceil(mtimeMs);
 }

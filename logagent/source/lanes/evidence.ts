@@ -1,5 +1,5 @@
 import type { GenerationName } from "../../../base/generation-name.ts";
-import { isDate } from "../../../base/generation-name.ts";
+import { isDate, namesBefore } from "../../../base/generation-name.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 
 /** Two events this close may belong to one rotation: a service may open its next log late. */
@@ -49,6 +49,14 @@ export function judgeSuspects(suspects: readonly Suspect[], facts: LogFacts): re
       isMarkInLine: isMarkInLine(suspect, suspects, facts),
       hasEnded: showsRotation(suspect) || hasSuccessor(suspect, births),
     }),
+  );
+}
+
+/** Does the name alone make a file a generation of the log at `lane`? */
+export function isClearlyOf(path: string, { lane }: { readonly lane: string }): boolean {
+  return namesBefore(path).some(
+    ({ before, mark, isAppended }) =>
+      lane.endsWith(`/${before}`) && (isDate(mark) || (isAppended && !mayBePort(mark))),
   );
 }
 
@@ -116,7 +124,7 @@ function hasSuccessor({ stats, isCompressed }: Suspect, births: readonly bigint[
 /** A large number counts only beside the numbers of other generations. */
 function isMarkInLine(suspect: Suspect, suspects: readonly Suspect[], { knownNames }: LogFacts): boolean {
   const { mark, form } = suspect.name;
-  if (!NUMBER.test(mark) || isDate(mark) || Number(mark) <= SMALL_NUMBER_MAX) return true;
+  if (!mayBePort(mark)) return true;
   const rotated = suspects
     .filter((other) => other !== suspect && showsRotation(other))
     .map(({ name }) => name);
@@ -124,6 +132,10 @@ function isMarkInLine(suspect: Suspect, suspects: readonly Suspect[], { knownNam
   return neighbours.some(
     (other) => other.form === form && Math.abs(Number(other.mark) - Number(mark)) <= suspects.length,
   );
+}
+
+function mayBePort(mark: string): boolean {
+  return NUMBER.test(mark) && !isDate(mark) && Number(mark) > SMALL_NUMBER_MAX;
 }
 
 function isNear(a: bigint, b: bigint): boolean {

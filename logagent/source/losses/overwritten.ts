@@ -1,3 +1,4 @@
+import { fstatSync } from "node:fs";
 import { clearPathsBefore, isNamedAfter } from "../../../base/generation-name.ts";
 import { presentPath } from "../disk/open-file.ts";
 import type { TailedFile, Usage } from "../held/tailed-file.ts";
@@ -19,7 +20,8 @@ export function usageOf(file: TailedFile, nowMs: number): Usage {
 /** Was a file rotated before it was rewritten? Then it has no new lines: `shred` has filled it with noise, or a job has redacted it. */
 export function isOverwritten(file: TailedFile): boolean {
   const wasRotated = file.usage !== "in use" && file.usage !== "idle";
-  return (wasRotated && isRotated(file)) || isShredded(file);
+  // With a second name it may be the live file of another log.
+  return (wasRotated && hasRotatedName(file) && fstatSync(file.fd).nlink === 1) || isShredded(file);
 }
 
 /** Is it a rotated file with noise in it? A pattern may have found it first under its rotated name. */

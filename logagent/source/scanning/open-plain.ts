@@ -2,7 +2,6 @@ import { closeSync, fstatSync } from "node:fs";
 import { dirname } from "node:path";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { statOpenFile } from "../../../base/file-stats.ts";
-import { clearPathsBefore } from "../../../base/generation-name.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { isCompressed } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
@@ -10,6 +9,7 @@ import type { OpenedFile } from "../disk/open-file.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { recognize, resume } from "../identity/record-of-file.ts";
 import { writtenSize } from "../identity/written-end.ts";
+import { isClearlyOf } from "../lanes/evidence.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";
 import type { Sighting } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
@@ -78,6 +78,7 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
   );
   const wasCut = before.some(({ cutBy }) => cutBy !== undefined);
   generation.startsAtEnd = false;
+  if (record === undefined && lane === undefined) return "changed";
   if (record === undefined) {
     if (isCompressed(fd)) context.logger.info({ path: file.path }, "compressed file is not shipped as lines");
     generation.lastClose = { stamp: stats, grownAtMs: 0, flushAtMs: Number.POSITIVE_INFINITY };
@@ -103,8 +104,7 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
 /** Without births a stranger's file may have the inode number of a known one. Then only its name says where a new content belongs. */
 function laneOfNewContent({ generation, file: { path, stats } }: Opening): string | undefined {
   const { lane, isLive, isMatched, record } = generation;
-  if (isLive || record === undefined || stats.birthtimeNs !== 0n || clearPathsBefore(path).includes(lane))
-    return lane;
+  if (isLive || record === undefined || stats.birthtimeNs !== 0n || isClearlyOf(path, { lane })) return lane;
   return isMatched ? path : undefined;
 }
 
