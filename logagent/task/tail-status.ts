@@ -66,7 +66,8 @@ function runningState(isWaiting: boolean, context: SourceContext, source: TailSo
 }
 
 function waitingProblem(waiting: number, { deps }: SourceContext): readonly string[] {
-  if (waiting === 0) return [];
+  // Files also wait for acknowledgements, and for older files of their path.
+  if (waiting === 0 || deps.openFiles.hasRoomFor(waiting)) return [];
   const { limit, limitMax } = deps.openFiles;
   const why = limit < limitMax ? ", because the system has no descriptors left" : " (openFilesMax)";
   return [

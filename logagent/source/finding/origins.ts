@@ -133,7 +133,7 @@ export class Origins {
       peek(uncompressedPath(path), openLimits, (file) => test(file.fd)) === true;
     const isBesideSource = isSource((source) => bytesAt(source, 0, head.byteLength).equals(head));
     if (isBesideSource && isGrowing) return { kind: "being made" };
-    const alike = isIntact ? this.#beginningLike(head, { path, lane }) : (this.#byPath.get(lane) ?? []);
+    const alike = isIntact ? this.#beginningLike(head, lane) : (this.#byPath.get(lane) ?? []);
     const candidates = alike.filter(
       (record) => !this.#explained.has(record) && (mayBeNew || this.#isOrphan(record)),
     );
@@ -178,20 +178,20 @@ export class Origins {
   }
 
   /** The records of the lane come first, each group with its oldest first. */
-  #beginningLike(
-    head: Buffer,
-    { path: packedPath, lane }: Pick<Question, "path" | "lane">,
-  ): readonly CheckpointRecord[] {
+  #beginningLike(head: Buffer, lane: string): readonly CheckpointRecord[] {
     const lengths = [...this.#headLengths].filter((length) => length > 0 && length <= head.byteLength);
     const alike = lengths.flatMap((length) => this.#byHash.get(hashOf(head.subarray(0, length)).hash) ?? []);
     const isOfLane = ({ path }: CheckpointRecord) => path === lane || isNamedAfter(path, { log: lane });
     const age = (record: CheckpointRecord) => ageOf({ record, place: { kind: "gone" } });
     // An open file may have grown from nothing, or may have been rewritten, since its last look.
-    const near = [lane, uncompressedPath(packedPath)].flatMap((path) => this.#byPath.get(path) ?? []);
+    const near = [this.#byPath.get(lane) ?? [], this.#byHash.get(NO_BYTES.hash) ?? []].flat();
     const open = near.filter((one) => this.#places.get(one)?.kind === "open");
-    return [...new Set([...alike, ...open])]
-      .filter((record) => isOfLane(record) || record.fingerprint.length >= KNOWN_BYTES_MIN)
-      .sort((a, b) => Number(isOfLane(b)) - Number(isOfLane(a)) || compareAges(age(a), age(b)));
+    const tellable = alike.filter(
+      (record) => isOfLane(record) || record.fingerprint.length >= KNOWN_BYTES_MIN,
+    );
+    return [...new Set([...tellable, ...open])].sort(
+      (a, b) => Number(isOfLane(b)) - Number(isOfLane(a)) || compareAges(age(a), age(b)),
+    );
   }
 
   #isOrphan(record: CheckpointRecord): boolean {

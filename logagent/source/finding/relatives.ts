@@ -2,7 +2,7 @@ import { dirname, join } from "node:path";
 import type { GenerationName } from "../../../base/generation-name.ts";
 import { isCompressedName, namesBefore, uncompressedPath } from "../../../base/generation-name.ts";
 import type { CheckpointRecord, FileIdentity } from "../../checkpoint/record.ts";
-import { isUnjudged, lastingKeyOf, NO_BYTES } from "../../checkpoint/record.ts";
+import { isParted, isUnjudged, lastingKeyOf, NO_BYTES } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { statOf } from "../disk/stat-of.ts";
 import { repeatsLiveFile } from "../identity/cut.ts";
@@ -129,7 +129,9 @@ export class Relatives {
     live,
   }: PathFacts): Promise<{ knownNames: GenerationName[]; unknown: Found[] }> {
     const { look, view } = this.#parts;
-    const own = new Set(records.flatMap((record) => [lastingKeyOf(record), record.packedAs]));
+    const own = new Set(
+      records.flatMap((record) => [isParted(record) ? undefined : lastingKeyOf(record), record.packedAs]),
+    );
     const knownNames: GenerationName[] = [];
     const unknown: Found[] = [];
     for (const namesake of await view.namesakes(path, records)) {

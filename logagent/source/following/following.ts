@@ -6,6 +6,7 @@ import { topicOfFile } from "../../rules/file-texts.ts";
 import { flushDue, timeoutsOfFile } from "../../rules/flush-due.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { HeldFiles } from "../held/held-files.ts";
+import { hasEndedBefore } from "../held/series.ts";
 import type { Shipment } from "../held/tailed-file.ts";
 import { TailedFile } from "../held/tailed-file.ts";
 import { followContent, replaceContent, takeReplacement } from "../losses/content-change.ts";
@@ -84,7 +85,7 @@ export class Following {
 
   /** Follows a file, and then the files of its series that have waited for it. */
   #follow(first: TailedFile | undefined, nowMs: number): void {
-    for (let file = first; file !== undefined; file = this.#held.series.reachedEnd(file)) {
+    for (let file = first; file !== undefined; file = this.#nextInSeries(file)) {
       const isReadable = this.#lookAt(file, nowMs);
       if (file.shipment !== undefined) this.#interrupt(file, file.shipment);
       else if (this.#stepsAside(file)) return;
@@ -137,10 +138,8 @@ export class Following {
       if (held.mayShip(file, nowMs) && held.series.mayRead(file) && cursor.mayReadOn(nowMs))
         this.ship(file, NO_FLUSH);
       else rememberUnread(file, this.#context);
-    } else if (generation.isLive) {
-      if (held.series.isSucceeded(file)) this.#noteRest(file);
-      this.#flush(file, nowMs);
-    } else if (generation.state === "drained" || held.mayShip(file, nowMs)) this.#retire(file, nowMs);
+    } else if (generation.isLive) this.#flush(file, nowMs);
+    else if (generation.state === "drained" || held.mayShip(file, nowMs)) this.#retire(file, nowMs);
   }
 
   /** Ships the unfinished line or record at the end of a live file when it has waited long enough. */
@@ -210,9 +209,15 @@ export class Following {
     if (!file.hasUnread) await this.#passTurn(file);
   }
 
+  #nextInSeries(file: TailedFile): TailedFile | undefined {
+    const next = this.#held.series.reachedEnd(file);
+    if (next !== undefined && hasEndedBefore(file, next)) this.#noteRest(file);
+    return next;
+  }
+
   /** Thousands of files of a series may wait for each other, so the next one is not left to its next look. */
   async #passTurn(file: TailedFile): Promise<void> {
-    const next = this.#held.series.reachedEnd(file);
+    const next = this.#nextInSeries(file);
     if (next === undefined) return;
     await nextTurn();
     const isHeld = this.#held.files.get(next.generation) === next;

@@ -88,12 +88,6 @@ export class Series {
     return true;
   }
 
-  /** Has the program gone on to another file? */
-  isSucceeded(file: TailedFile): boolean {
-    const next = this.#members.get(file)?.next;
-    return next !== undefined && hasEndedBefore(file, next.file);
-  }
-
   /** A file has nothing unread. Returns the file that has waited for that. */
   reachedEnd(file: TailedFile): TailedFile | undefined {
     const member = this.#members.get(file);
@@ -123,6 +117,7 @@ function follows({ date, file }: Member, before: TailedFile): boolean {
   return date !== undefined || hasEndedBefore(before, file);
 }
 
-function hasEndedBefore({ mtimeMs }: TailedFile, { generation: { age } }: TailedFile): boolean {
+/** Has the program gone on from one file to the other? */
+export function hasEndedBefore({ mtimeMs }: TailedFile, { generation: { age } }: TailedFile): boolean {
   return mtimeMs <= (age.bornMs || age.writtenMs) + KERNEL_TICK_MS;
 }

@@ -99,8 +99,8 @@ export class TailedFile extends SeenFile implements HeldFile {
 
   /** The disk space that it takes only because it is not acknowledged. */
   get heldDeletedBytes(): number {
-    const ackedTo = this.replacement?.record.offset ?? this.cursor.ledger.ackedTo;
-    return this.isDeleted && this.size > ackedTo ? this.diskBytes : 0;
+    if (!this.isDeleted) return 0;
+    return this.size > (this.replacement?.record.offset ?? this.cursor.ledger.ackedTo) ? this.diskBytes : 0;
   }
 
   /** What it would cost to close it. */

@@ -76,8 +76,10 @@ export class Scanner {
       if (slice.isOver) await slice.giveTurn(options);
       const { generation } = step;
       const isUnsure = unsureLanes.has(generation.lane);
-      if (isUnsure && (this.#unsureScans.get(generation.lane) ?? 0) < UNSURE_SCANS_MAX) continue;
-      const result = await this.#carryOut(step, { ...options, isUnsure });
+      const isPutOff = isUnsure && (this.#unsureScans.get(generation.lane) ?? 0) < UNSURE_SCANS_MAX;
+      // A new file may belong to another lane, so it gets no record yet.
+      if (isPutOff && generation.record === undefined) continue;
+      const result = await this.#carryOut(step, { ...options, isUnsure, isPutOff });
       if (result === "changed") unsureLanes.add(generation.lane);
       generation.become(result === "changed" ? "found" : result, clock.monotonicMs());
       if (result !== "waiting") openFiles.withdraw(generation.key);
@@ -91,7 +93,7 @@ export class Scanner {
 
   async #carryOut(
     { action, generation, sighting }: Step,
-    options: Options & { readonly isUnsure: boolean },
+    options: Options & { readonly isUnsure: boolean; readonly isPutOff: boolean },
   ): Promise<StepResult> {
     const context = this.#context;
     const { place, record, isMatched } = sighting;
@@ -116,7 +118,7 @@ export class Scanner {
         const opening = {
           generation,
           file: place,
-          hasTurn: this.#hasTurn(generation, isPacked),
+          hasTurn: !options.isPutOff && this.#hasTurn(generation, isPacked),
           isUnsure: options.isUnsure,
         };
         if (isPacked)
@@ -157,6 +159,7 @@ export class Scanner {
   /** Problems with files that are neither there nor open are over. */
   #clearProblems({ steps, hasSearched }: ScanPlan): void {
     const { problems } = this.#context;
+    if (problems.list().length === 0) return;
     const paths = steps.flatMap(({ sighting: { place } }) => ("path" in place ? place.path : []));
     problems.clearOthers("/", new Set([...paths, ...this.#held.files.keys().map(({ lane }) => lane)]));
     if (hasSearched)

@@ -5,6 +5,7 @@ import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
 import { sightMatch } from "../finding/known-files.ts";
 import type { GapRule, Look, PathFacts } from "../finding/look.ts";
 import { LookingSince } from "../finding/looking-since.ts";
+import type { Present } from "../finding/pattern-files.ts";
 import { PatternFiles } from "../finding/pattern-files.ts";
 import { renewIdentities } from "../finding/renumbered.ts";
 import type { SearchOptions } from "../finding/search.ts";
@@ -55,19 +56,20 @@ export class Survey {
     const atMs = clock.wallMs();
     const { present, folders, isComplete } = await this.pattern.look(options);
     this.folders = folders;
-    await renewIdentities(present, held, options);
     const look: Look = {
       sightings: new Map(),
       relatives: [],
       unsureLanes: new Set(),
       packedLanes: new Set(),
     };
+    if (!this.#isSearchDue && this.#isSteady(present)) return { look, steps: [], hasSearched: false, atMs };
+    await renewIdentities(present, held, options);
     const slice = new Slice(clock);
     for (const [key, file] of present) {
       look.sightings.set(key, sightMatch(key, file, held));
       if (slice.isOver) await slice.giveTurn(options);
     }
-    const hasSearched = this.#needsSearch(look);
+    const hasSearched = this.#isSearchDue || this.#differsFromLanes(look);
     if (hasSearched) await this.#search(look, { atMs, gapOf: (facts) => this.#gapOf(facts), ...options });
     const lanes = await enterSightings(look, held, { ...options, hasSearched, isComplete });
     const circumstances: Circumstances = {
@@ -84,11 +86,25 @@ export class Survey {
     };
   }
 
-  /** A search is due from time to time, and whenever the pattern shows other files than the lanes have. */
-  #needsSearch({ sightings }: Look): boolean {
+  get #isSearchDue(): boolean {
     const { timing, deps } = this.#context;
+    return deps.clock.monotonicMs() >= timing.nextSearchMs || deps.claims.orders !== this.#orders;
+  }
+
+  /** The usual case: the pattern matches just the open live files, and no other file is open or waits. Then there is nothing to plan. */
+  #isSteady(present: ReadonlyMap<string, Present>): boolean {
+    const { files, lanes } = this.#held;
+    if (present.size !== files.size) return false;
+    for (const [{ key, lane, isLive }, { failedReads }] of files) {
+      if (!isLive || failedReads > 0 || present.get(key)?.paths[0] !== lane) return false;
+    }
+    return lanes.generations.every(
+      ({ isHeld, isMatched, state }) => isHeld || (!isMatched && state !== "waiting"),
+    );
+  }
+
+  #differsFromLanes({ sightings }: Look): boolean {
     const { lanes } = this.#held;
-    if (deps.clock.monotonicMs() >= timing.nextSearchMs || deps.claims.orders !== this.#orders) return true;
     const hasChanged = ({ key, place }: Sighting) => lanes.get(key)?.isLive !== (place.kind === "live");
     const isMissing = ({ key, isMatched, state }: Generation) =>
       (isMatched || state === "waiting") && !sightings.has(key);
