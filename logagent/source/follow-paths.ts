@@ -5,9 +5,9 @@ import type { TailDeps } from "./context/tail-deps.ts";
 import { LEFT_OUT } from "./shared/file-claims.ts";
 
 /**
- * Sets the order for a config that is applied from now on, before it returns. Each file passes to the entry that its first path
- * belongs to by now, with all that was rotated at that path, so that the task of that entry finds them in order; those that belong
- * to none keep the one they had, unless it leaves them out by now. No scan begins before that is done.
+ * Sets the entry order of a new config synchronously. Then each file passes to the entry that now owns its first path. The rotated
+ * files of that path go with it, so the entry's task finds them in order. A file without an owner keeps its entry, unless that entry
+ * now excludes it. No scan begins until this is done.
  */
 export async function followPaths(
   entries: readonly (Pick<Entry, "path" | "topic"> & Partial<Entry>)[],
@@ -17,7 +17,7 @@ export async function followPaths(
     (entry) => claims.leavesOutLess(entry) && checkpoints.wasApplied(entry.path),
   );
   claims.setOrder(entries);
-  // What was rotated while it was left out is looked for as little as what was rotated before there was the entry.
+  // Files that were rotated while excluded are not searched for. The same holds for files rotated before the entry existed.
   for (const { path } of isNewTo) checkpoints.markApplied(path);
   const byPath = new Map(entries.map((entry) => [entry.path, { fields: {}, ...entry }]));
   await scans.runFirst(async () => {

@@ -1,9 +1,9 @@
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { msOf, NS_PER_MS } from "../disk/kernel-tick.ts";
 
-/** Some programs hand a time on in seconds, and zip in steps of two. */
+/** Some compressors round the modification time to seconds. zip rounds it to two seconds. */
 const STEP_NS = 2_000_000_000n;
-/** A file may have grown, and have been read, for so long after its record last said that it was seen. */
+/** A file may have grown and been read for this long after the `seenAtMs` of its record. */
 const SEEN_LATER_NS = 30_000_000_000n;
 
 /** A compressed file that was written this recently may not be complete yet. */
@@ -15,7 +15,7 @@ export interface PackedTimes {
   readonly mtimeNs: bigint;
 }
 
-/** When the content of a compressed file was written last, or later: most programs hand a file's modification time on. */
+/** The time of the last write to the content, or a later time. Most compressors preserve the modification time. */
 export function endedNs(packed: PackedTimes): bigint {
   return isHandedOn(packed) ? packed.mtimeNs : packed.birthtimeNs || packed.mtimeNs;
 }
@@ -25,14 +25,14 @@ export function mayBeGrowing(packed: PackedTimes, wallMs: number): boolean {
   return !isHandedOn(packed) && wallMs - msOf(packed.mtimeNs) < WRITING_MS;
 }
 
-/** Does its modification time tell when its content was written last? Else that is the time of the compression. */
+/** Did the compressor preserve the modification time of the original? If not, it is the time of the compression. */
 function isHandedOn({ birthtimeNs, mtimeNs }: PackedTimes): boolean {
   return mtimeNs < birthtimeNs;
 }
 
 /**
- * May a program have made a compressed file of this one, which is still open, or has a name? Logs of one program may be the same each
- * night: only their times tell them apart. `hasGrown`: since then something was written to the file.
+ * Can the compressed file be a copy of `file`, which is still open or has a name? A program may write the same log each night,
+ * so only the times tell its logs apart. `hasGrown`: the file was written to after the compression.
  */
 export function mayBeMadeOf(
   packed: PackedTimes,
@@ -43,11 +43,11 @@ export function mayBeMadeOf(
     const sinceNs = file.mtimeNs - packed.mtimeNs;
     return sinceNs >= -STEP_NS && (hasGrown || sinceNs <= STEP_NS);
   }
-  // A program deletes a file when it has compressed it, and no sooner.
+  // A compressor deletes the original only after it has compressed it.
   return file.nlink > 0n || packed.birthtimeNs <= file.ctimeNs;
 }
 
-/** May it be made of the file of a record, which is gone? `hasMore`: there is more in it than was seen of that file. */
+/** Can it be a copy of a record's file, which is gone? `hasMore`: it has more bytes than were seen of that file. */
 export function mayBeMadeOfGone(
   packed: PackedTimes,
   { birthtimeNs, seenAtMs }: Pick<CheckpointRecord, "birthtimeNs" | "seenAtMs">,
@@ -55,7 +55,7 @@ export function mayBeMadeOfGone(
 ): boolean {
   const writtenNs = endedNs(packed);
   if (writtenNs + STEP_NS < birthtimeNs) return false;
-  // What was seen whole cannot have been written last after that.
+  // If the whole content was seen, its last write cannot be later than that look.
   return (
     hasMore || !isHandedOn(packed) || writtenNs <= BigInt(Math.floor(seenAtMs)) * NS_PER_MS + SEEN_LATER_NS
   );

@@ -23,19 +23,19 @@ export type Packing = keyof typeof MAGICS | "brotli";
 
 const FORMATS = Object.entries(MAGICS) as (readonly [keyof typeof MAGICS, RegExp])[];
 const MAGIC_BYTES = 10;
-/** Both zstd and lz4 may begin with frames that hold no content: a magic of 4 bytes, the length in 4 more, and so many bytes. */
+/** zstd and lz4 files may begin with frames without content: a 4-byte magic number, a 4-byte length, and that many bytes. */
 const SKIPPABLE = /^5[\da-f]2a4d18/;
 const SKIPPABLE_HEADER_BYTES = 8;
 /** Programs write one of them, or one for each thread. */
 const SKIPPABLE_MAX = 64;
 
-/** So many bytes tell text from anything else. */
+/** This many bytes are enough to recognize text. */
 const TEXT_BYTES = 256;
-/** Control characters that no text has; a terminal's colours begin with an escape. */
+/** Control characters that do not occur in text. Escape is allowed, because terminal colours begin with it. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they are looked for.
 const NOT_TEXT = /[\x00-\x06\x0e-\x1a\x1c-\x1f]/;
 
-/** How an open file is compressed, by its first bytes; undefined: it is not, or nobody can tell yet. */
+/** Detects the compression format of an open file from its first bytes. Undefined: it is not compressed, or it is too early to tell. */
 export function packingOf(fd: number): Packing | undefined {
   let at = 0;
   for (let frames = 0; frames < SKIPPABLE_MAX; frames += 1) {
@@ -53,8 +53,8 @@ export function packingOf(fd: number): Packing | undefined {
 }
 
 /**
- * Will an open file be a compressed one? Programs create it before they write to it: one with such a name counts as compressed for as long as
- * no text is in it.
+ * Will an open file become a compressed file? A compressor creates its output before it writes to it. So a file with a compressed
+ * name counts as compressed while it contains no text.
  */
 export function mayBecomePacked(fd: number): boolean {
   return isCompressedName(presentPath(fd) ?? "") && !isText(fd);
@@ -69,7 +69,7 @@ function isText(fd: number): boolean {
   return head.byteLength > 0 && !NOT_TEXT.test(head.toString("latin1"));
 }
 
-/** As many as there are. */
+/** Returns fewer bytes if the file ends earlier. */
 export function bytesAt(fd: number, position: number, length: number): Buffer {
   const bytes = Buffer.alloc(length);
   return bytes.subarray(0, readSync(fd, bytes, 0, length, position));

@@ -25,13 +25,13 @@ export function whyUnreadable(fd: number): LossReason {
 }
 
 /**
- * The content of a compressed file as an open file without a name, which the caller closes; it was changed last at `endedAtNs`.
- * Undefined: it is not whole. Throws what the disk throws.
+ * Unpacks a file into an unlinked file with the modification time `endedAtNs`. Returns its descriptor, which the caller closes.
+ * Undefined: the compressed file is incomplete or damaged. Throws disk errors.
  */
 export async function unpack(
   fd: number,
   options: Options & {
-    /** Where the content is kept for as long as it is open, and the name it has for a moment. */
+    /** The folder that stores the content while it is open, and its temporary name. */
     readonly folder: string;
     readonly name: string;
     readonly endedAtNs: bigint;
@@ -40,7 +40,7 @@ export async function unpack(
   const content = openNameless(join(options.folder, options.name));
   let isWhole = false;
   try {
-    // By a handle of its own, whose closing waits for what is being written.
+    // A separate handle is used, because closing it waits for pending writes.
     const file = await open(`/proc/self/fd/${content}`, "r+");
     try {
       isWhole = await eachChunk(fd, options, (chunk) => writeAll(file, chunk));
@@ -55,7 +55,7 @@ export async function unpack(
   return isWhole ? content : undefined;
 }
 
-/** A file that goes with its descriptor. In one turn: nobody else comes to it by its name. */
+/** Creates a file that disappears when it is closed. It is unlinked in the same turn, so no other code can open it by name. */
 function openNameless(path: string): number {
   rmSync(path, { force: true });
   const fd = openSync(path, constants.O_RDWR | constants.O_CREAT | constants.O_EXCL, 0o600);
@@ -68,7 +68,7 @@ async function writeAll(file: FileHandle, chunk: Buffer): Promise<true> {
   return true;
 }
 
-/** Gives `take` the content until it says that it has enough. False: the file is not whole. */
+/** Passes chunks of the content to `take` until `take` returns false. Returns false if the file is incomplete or damaged. */
 export async function eachChunk(
   fd: number,
   { signal }: Options,

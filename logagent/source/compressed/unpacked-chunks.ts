@@ -3,7 +3,7 @@ import type { Transform } from "node:stream";
 import { createBrotliDecompress, createGunzip, createZstdDecompress } from "node:zlib";
 import type { Packing } from "./packing.ts";
 
-/** Takes compressed bytes and gives their content. It may stop before the end of them. */
+/** A decompressor. It may stop before the end of its input. */
 interface Engine extends Transform {
   /** Compressed bytes that it has used. */
   readonly bytesWritten: number;
@@ -16,7 +16,7 @@ const ENGINES: { readonly [packing in Packing]?: () => Engine } = {
   brotli: createBrotliDecompress,
 };
 
-/** The bytes of a file are not those of a whole compressed one. */
+/** The file is not a complete, valid compressed file. */
 export class DamagedFile extends Error {}
 
 export function isReadable(packing: Packing): boolean {
@@ -24,13 +24,13 @@ export function isReadable(packing: Packing): boolean {
 }
 
 /**
- * The content of a compressed file, a chunk at a time: of all its members, which programs write one behind the other, with zeros behind
- * or between them. Throws DamagedFile, and what the disk throws.
+ * Yields the content of a compressed file in chunks. It reads all concatenated members, and skips zeros between or after them.
+ * Throws DamagedFile and disk errors.
  */
 export async function* unpackedChunks(fd: number, packing: Packing): AsyncGenerator<Buffer, void> {
   const newEngine = ENGINES[packing];
   if (newEngine === undefined) throw new DamagedFile(`cannot read ${packing}`);
-  // It has a descriptor of its own, and closes it.
+  // The stream opens a separate descriptor, and closes it.
   const file = createReadStream(`/proc/self/fd/${fd}`);
   const input = new Input(file[Symbol.asyncIterator]());
   try {
@@ -42,7 +42,7 @@ export async function* unpackedChunks(fd: number, packing: Packing): AsyncGenera
   }
 }
 
-/** As much as one engine reads. */
+/** Yields the output of one engine. */
 async function* contentOf(engine: Engine, input: Input): AsyncGenerator<Buffer, void> {
   const feeding = feed(engine, input);
   try {
@@ -71,14 +71,14 @@ async function feed(engine: Engine, input: Input): Promise<void> {
   }
 }
 
-/** False: nobody reads the engine any more, or it has failed, which its reader is told. */
+/** False: the engine has no reader any more, or it has failed. The reader gets that error. */
 function isWritten(engine: Engine, chunk: Buffer): Promise<boolean> {
   return new Promise((resolve) => engine.write(chunk, (error) => resolve(error == null)));
 }
 
 /** The compressed bytes. */
 class Input {
-  /** What reading them failed with. */
+  /** The error of a failed read. */
   failure: unknown;
   readonly #chunks: AsyncIterator<Buffer>;
   #rest: Buffer | undefined;
@@ -104,7 +104,7 @@ class Input {
     this.#rest = rest;
   }
 
-  /** Is anything behind them? */
+  /** Returns true if more bytes follow the zeros. */
   async skipZeros(): Promise<boolean> {
     for (let chunk = await this.next(); chunk !== undefined; chunk = await this.next()) {
       const at = chunk.findIndex((byte) => byte !== 0);

@@ -1,8 +1,8 @@
 import { invariant } from "../../../base/invariant.ts";
 
 /**
- * Which bytes of a file are acknowledged, when the news comes in any order. Keeps only what lies beyond the first gap, so
- * that it stays as small as the number of batches that overtook others.
+ * Tracks the acknowledged bytes of a file. Acknowledgements may arrive in any order. Only ranges after the first gap are stored,
+ * so there is at most one for each batch that overtook another.
  */
 export class AckedRanges {
   /** Every byte before it is acknowledged. */
@@ -22,7 +22,7 @@ export class AckedRanges {
     return this.#islands;
   }
 
-  /** Adds [from, to); what was there already is added again without harm. */
+  /** Adds [from, to). Adding a range twice is harmless. */
   add(from: number, to: number): void {
     invariant(from <= to, `acknowledged range [${from}, ${to}) is not reversed`);
     if (from === to) return;

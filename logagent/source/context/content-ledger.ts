@@ -10,9 +10,9 @@ import { AckedRanges } from "./acked-ranges.ts";
 interface Pending {
   readonly from: number;
   readonly to: number;
-  /** Of the bytes before `to`, as they were when they were read. */
+  /** The hash of the bytes before `to`, taken when they were read. */
   readonly tail: BytesHash;
-  /** What stands at `to`. */
+  /** The position within a line at `to`. */
   readonly position: LinePosition;
   /** Monotonic milliseconds. */
   readonly readAtMs: number;
@@ -23,14 +23,14 @@ export interface ContentLedgerOptions {
   readonly record: CheckpointRecord;
   readonly checkpoints: CheckpointStore;
   readonly totals: TailTotals;
-  /** Told of lines that the destination refused for good. */
+  /** Called for lines that the destination refused permanently. */
   readonly onRejected: (rejected: { from: number; to: number; lines: number; reason: string }) => void;
 }
 
 /**
- * The account of one content of a file, from birth to truncation: what was delivered, what is acknowledged. The checkpoint
- * moves only over contiguous acknowledged bytes, and only to where a delivery ended, because the hash of the bytes before
- * it was taken when they were read: later they may be others.
+ * Tracks the delivered and acknowledged bytes of one content of a file, from creation to truncation. The checkpoint moves only over
+ * contiguous acknowledged bytes. It stops only at the end of a delivery, because the bytes before that offset were hashed when they
+ * were read. They may have changed since.
  */
 export class ContentLedger implements ShippedFile {
   readonly id: string;
@@ -52,7 +52,7 @@ export class ContentLedger implements ShippedFile {
     this.#acked = new AckedRanges(options.record.offset);
   }
 
-  /** Dead letters say it. */
+  /** Dead letters include this value. */
   get entry(): string {
     return this.record.entry;
   }
@@ -62,7 +62,7 @@ export class ContentLedger implements ShippedFile {
     return this.#acked.contiguousTo;
   }
 
-  /** Behind the last byte that is acknowledged, or waits for that. */
+  /** The offset after the last byte that is acknowledged or in flight. */
   get sentTo(): number {
     return this.#pending.at(-1)?.to ?? this.ackedTo;
   }
@@ -77,7 +77,7 @@ export class ContentLedger implements ShippedFile {
     return this.#pending[0]?.readAtMs;
   }
 
-  /** Enters a delivery, before the sink is given it: acks may come before `deliver()` resolves. */
+  /** Records a delivery. Call this before the sink gets it: acks may come before `deliver()` resolves. */
   enter(pending: Pending): void {
     this.#pending.push(pending);
     this.record.account.framed += pending.to - pending.from;
@@ -104,7 +104,7 @@ export class ContentLedger implements ShippedFile {
     this.#settle(from, to);
   }
 
-  /** From here on the record belongs to somebody else. */
+  /** Stops updating the record, which now has another owner. */
   detach(): void {
     this.#detached = true;
   }
@@ -122,7 +122,7 @@ export class ContentLedger implements ShippedFile {
       reached = this.#pending.shift();
     }
     if (reached !== undefined && !this.#detached) {
-      // It may have been cut off, and said to be lost, after it was read and before it was delivered.
+      // These bytes may have been truncated, and reported as lost, between the read and the delivery.
       this.#options.checkpoints.saw(this.record, reached.to);
       this.record.account.acked += reached.to - this.record.offset;
       this.record.offset = reached.to;

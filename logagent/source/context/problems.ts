@@ -5,7 +5,7 @@ const SHOWN_MAX = 10;
 /** Distinct problems kept at a time. */
 const KEPT_MAX = 1_000;
 
-/** The trouble of one task, by what it is about (a path, mostly): logged when it appears, gone when it is over. */
+/** The problems of one task, by subject (usually a path). A problem is logged when it appears, and removed when it is over. */
 export class Problems {
   readonly #logger: Logger;
   readonly #sentences = new Map<string, string>();
@@ -25,7 +25,7 @@ export class Problems {
     if (this.#sentences.delete(about)) this.#logger.info({ about }, "problem with files is over");
   }
 
-  /** Clears what is about anything else than these, among the things that start with `prefix`. */
+  /** Clears each problem whose subject starts with `prefix` and is not in `stillThere`. */
   clearOthers(prefix: string, stillThere: ReadonlySet<string>): void {
     for (const about of [...this.#sentences.keys()]) {
       if (about.startsWith(prefix) && !stillThere.has(about)) this.clear(about);

@@ -8,7 +8,7 @@ import type { Problems } from "./problems.ts";
 /** While a destination refuses lines of an entry, the log says so this often, with their number. */
 export const REFUSED_TELL_MS = 60_000;
 
-/** Bytes of a file that the destination refused for good. */
+/** Bytes of a file that the destination refused permanently. */
 export interface RefusedRange {
   readonly from: number;
   readonly to: number;
@@ -23,10 +23,10 @@ interface RefusedLinesParts {
   readonly problems: Problems;
 }
 
-/** What is said of lines of an entry that the destination refuses for good; the dead letters have each of them. */
+/** Reports the lines of an entry that the destination refuses permanently. The dead letters contain each line. */
 export class RefusedLines {
   readonly #parts: RefusedLinesParts;
-  /** Since the log told of some. */
+  /** The lines refused since the last log message. */
   #lines = 0;
   #toldAtMs = Number.NEGATIVE_INFINITY;
 
@@ -34,7 +34,7 @@ export class RefusedLines {
     this.#parts = parts;
   }
 
-  /** Told at once, and those that follow within REFUSED_TELL_MS with the next one behind it. */
+  /** Logs the first refusal at once. Further ones within REFUSED_TELL_MS are counted, and logged with the first one after that time. */
   add({ id, path }: Pick<CheckpointRecord, "id" | "path">, { from, to, lines, reason }: RefusedRange): void {
     const { clock, entry, logger, problems } = this.#parts;
     const nowMs = clock.monotonicMs();

@@ -10,7 +10,7 @@ import type { LeftFiles } from "../shared/left-files.ts";
 import type { OpenFiles } from "../shared/open-files.ts";
 import type { ScanQueue } from "../shared/scan-queue.ts";
 
-/** What tail tasks are given. One object serves every task of an agent; the supervisor owns its parts and closes them. */
+/** The dependencies of tail tasks. All tasks of an agent share one object. The supervisor owns its parts and closes them. */
 export interface TailDeps {
   /** The identity of this agent. */
   readonly ip: string;
@@ -25,7 +25,7 @@ export interface TailDeps {
   readonly chunks: ChunkPool;
   /** `new DeletedFiles({ bytesMax, logger })`. */
   readonly deletedFiles: DeletedFiles;
-  /** `new LeftFiles({ checkpoints, claims, openFiles, clock, logger })`. Undefined: no task ever goes on where another has ended. */
+  /** `new LeftFiles({ checkpoints, claims, openFiles, clock, logger })`. Undefined: no task ever takes over from another. */
   readonly leftFiles?: LeftFiles;
   /** `new ScanQueue()`. */
   readonly scans: ScanQueue;

@@ -1,15 +1,15 @@
-/** Counters of one task since the agent started. Bytes are of the files, newlines included. */
+/** Counters of one task since the agent started. Bytes are counted as in the files, newlines included. */
 export interface TailTotals {
   bytesRead: number;
   bytesAcked: number;
   linesAcked: number;
   linesRejected: number;
   bytesLost: number;
-  /** Changes of files of which nobody can say how many bytes they took along. */
+  /** File changes that lost an unknown number of bytes. */
   lossesUnknown: number;
   /** Parts of lines longer than `maxLineBytes`. */
   linesCut: number;
-  /** Lines that were shipped without their rest, and the bytes of those rests. */
+  /** Lines that were shipped truncated, and the bytes that were cut off. */
   linesTruncated: number;
   bytesTruncated: number;
   /** Lines that the entry's rules leave out. */

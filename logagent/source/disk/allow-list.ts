@@ -1,6 +1,6 @@
 import { compileGlob, matchesAny } from "../../../base/glob.ts";
 
-/** The paths that may ever be opened. Asked with the path the kernel gives for an open descriptor, links resolved. */
+/** The paths that may be opened. Pass the path that the kernel gives for an open descriptor, with links resolved. */
 export interface AllowList {
   readonly patterns: readonly string[];
   allows(path: string): boolean;

@@ -8,7 +8,7 @@ import { wrongKind } from "./open-file.ts";
 export type FileAt =
   | { readonly kind: "file"; readonly stats: BigIntStats }
   | { readonly kind: "none" }
-  /** Something else, or nobody may look. `problem` is a sentence for people. */
+  /** The path is not a regular file, or access is denied. `problem` is a sentence for people. */
   | { readonly kind: "strange"; readonly problem: string };
 
 export function fileAt(path: string, globs: readonly Glob[]): FileAt {

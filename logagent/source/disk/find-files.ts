@@ -15,17 +15,17 @@ export const FILES_PER_ENTRY_MAX = 100_000;
 /** Folders that one scan of an entry reads. */
 export const FOLDERS_PER_SCAN_MAX = 20_000;
 const DEPTH_MAX = 64;
-/** The event loop gets its turn after so many names. */
+/** The walk yields to the event loop after this many names. */
 const NAMES_PER_TURN = 2_000;
 
 const inSlices = runInSlices({ clock: systemClock, later: systemLater });
 
 export interface FoundFiles {
-  /** In the order of the patterns, then by name; not yet looked at: they may be anything, also gone. */
+  /** Sorted by pattern, then by name. The paths are not checked yet: they may be of any type, or gone. */
   readonly paths: readonly string[];
   /** Folders that could not be read and limits that were reached, as sentences: there may be more paths than these. */
   readonly problems: readonly string[];
-  /** What the patterns lead to and is not looked at on purpose, as sentences. */
+  /** Messages about paths that the patterns reach, but that are skipped on purpose. */
   readonly refusals: readonly string[];
   /** The folders that were read, and would show a new file. */
   readonly folders: readonly string[];
@@ -34,17 +34,17 @@ export interface FoundFiles {
 export interface WalkOptions {
   readonly signal: AbortSignal;
   readonly mounts: MountTable;
-  /** Neither among the paths nor counted; folders of which all is left out are not read. */
+  /** These paths are not returned and not counted. A fully excluded folder is not read. */
   readonly excluded?: ExcludedPaths | undefined;
-  /** FILES_PER_ENTRY_MAX unless told. */
+  /** Default: FILES_PER_ENTRY_MAX. */
   readonly filesMax?: number;
-  /** FOLDERS_PER_SCAN_MAX unless told. */
+  /** Default: FOLDERS_PER_SCAN_MAX. */
   readonly foldersMax?: number;
 }
 
 /**
- * Paths that match the patterns now. Folders that are not there (yet) hold nothing. Symbolic links to folders are followed
- * where the pattern names one level, not by `**`, so that loops end. Rejects with the signal's reason.
+ * Returns the paths that match the patterns now. A missing folder counts as empty. Symbolic links to folders are followed where the
+ * pattern names one level. `**` does not follow them, to avoid loops. Rejects with the signal's reason.
  */
 export async function findFiles(globs: readonly Glob[], options: WalkOptions): Promise<FoundFiles> {
   const walk = new Walk(options);
@@ -125,9 +125,9 @@ class Walk {
   }
 
   #add(path: string, entry: Dirent | undefined): void {
-    // What was read of a folder has been looked at.
+    // Entries from a folder listing were already checked for exclusion.
     if (entry === undefined && this.#excluded?.has(path) === true) return;
-    // A literal name may be that of a link as well.
+    // A literal name may be a link too.
     const isPlain = entry !== undefined && !entry.isSymbolicLink();
     const refusal = isPlain ? this.#mounts.refusalAt(path) : this.#mounts.refusalBehind(path);
     if (refusal !== undefined) this.#refuse(path, refusal);
@@ -179,7 +179,7 @@ class Walk {
     return false;
   }
 
-  /** What in a folder may lead to a match, by name, and no more of it than the limits allow. */
+  /** Lists the entries of a folder that may lead to a match, sorted by name. Stops at the limits. */
   async #read(
     folder: string,
     { segment, isLast }: { readonly segment: Segment; readonly isLast: boolean },
@@ -209,7 +209,7 @@ class Walk {
     return await inSlices(sortInSteps(found, (a, b) => (a.name < b.name ? -1 : 1)));
   }
 
-  /** Of a folder, or a link to one: is all of it? Without excluded paths no name costs anything. */
+  /** A folder, or a link to one, is excluded only if everything in it is. The check costs nothing if no paths are excluded. */
   #isExcluded(folder: string, entry: Dirent, isLast: boolean): boolean {
     if (this.#excluded === undefined) return false;
     const path = child(folder, entry.name);
@@ -218,7 +218,7 @@ class Walk {
 
   #isLinkToFolder(entry: Dirent, path: string): boolean {
     if (!entry.isSymbolicLink()) return false;
-    // Whoever descends into it says so.
+    // `descend` reports the refusal.
     if (this.#mounts.refusalBehind(path) !== undefined) return true;
     try {
       return statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false;
@@ -235,13 +235,13 @@ function leadsOn(entry: Dirent, segment: Segment, isLast: boolean): boolean {
   return !entry.name.startsWith(".") && (isLast || entry.isDirectory());
 }
 
-/** Node reads what is no UTF-8 in a name as U+FFFD, and then there is nothing of that name; a name may have one in earnest. */
+/** Node decodes invalid UTF-8 in a name as U+FFFD, and no file has the decoded name. But a valid name may contain U+FFFD too. */
 function isMisread(entry: Dirent, path: string): boolean {
   if (!entry.name.includes("\ufffd")) return false;
   try {
     return lstatSync(path, { throwIfNoEntry: false }) === undefined;
   } catch (error) {
-    // A folder that shows its names and may not be entered: whoever opens the file says so.
+    // The folder can be listed but not entered. The error is reported when the file is opened.
     if (errorCode(error) !== undefined) return false;
     throw error;
   }

@@ -5,19 +5,19 @@ import { errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log.ts";
 import { KERNEL_TICK_MS } from "./kernel-tick.ts";
 
-/** Folders watched for one task; in the others news takes a tick longer. */
+/** One task watches at most this many folders. Changes in the others are noticed one tick later. */
 export const WATCHED_FOLDERS_MAX = 64;
 
 /** Something that happened in a folder. */
 export type Hint =
   /** Something was written into the file that has this name. */
   | { readonly kind: "content"; readonly path: string }
-  /** This name came or went. */
+  /** This name was added or removed. */
   | { readonly kind: "name"; readonly path: string }
-  /** Names came or went, nobody knows which. */
+  /** Unknown names were added or removed. */
   | { readonly kind: "names" };
 
-/** Told of each hint in its folders, also of those that are not its business. */
+/** Receives every hint for its folders, including hints about unrelated files. */
 export interface HintTarget {
   hint(hint: Hint): void;
 }
@@ -25,14 +25,14 @@ export interface HintTarget {
 interface Folder {
   readonly targets: Set<HintTarget>;
   watcher: FSWatcher | undefined;
-  /** When a name last came or went, as the kernel says; undefined: not known well enough. */
+  /** The kernel's time of the last added or removed name. Undefined: the time is not reliable. */
   changedAtNs: bigint | undefined;
 }
 
 /**
- * What the kernel says happens in folders, for all tasks of an agent. Only hints: nothing depends on them. A watch ends with
- * its first event and is set again by `watchAgain`, so that a busy file costs one event a beat and not one a write. What
- * was missed meanwhile is made up for by the folder's modification time: names that came or went are never missed.
+ * Watches folders for all tasks of an agent. The kernel's events are only hints: nothing depends on them. A watch ends at its first
+ * event, and `watchAgain` restarts it. So a busy file costs one event per beat, not one per write. The folder's modification time
+ * covers the pause between two watches, so added or removed names are never missed.
  */
 export class FolderHints {
   readonly #clock: Clock;
@@ -48,7 +48,7 @@ export class FolderHints {
     this.#logger = options.logger;
   }
 
-  /** Sets which folders `target` is told of, and tries again to watch those of them that could not be. */
+  /** Sets the folders that `target` gets hints for. Retries those that could not be watched before. */
   watch(target: HintTarget, folders: readonly string[]): void {
     const wanted = folders.length > WATCHED_FOLDERS_MAX ? folders.slice(0, WATCHED_FOLDERS_MAX) : folders;
     const before = this.#wanted.get(target) ?? [];
@@ -66,13 +66,13 @@ export class FolderHints {
     }
   }
 
-  /** Tells `target` nothing any more. */
+  /** Stops all hints to `target`. */
   forget(target: HintTarget): void {
     for (const path of this.#wanted.get(target) ?? []) this.#leave(target, path);
     this.#wanted.delete(target);
   }
 
-  /** Sets the watches that have ended, and tells of names that came or went meanwhile. */
+  /** Restarts the watches that have ended. Sends a hint if names were added or removed meanwhile. */
   watchAgain(): void {
     for (const path of this.#ended) {
       const folder = this.#folders.get(path);
@@ -103,7 +103,7 @@ export class FolderHints {
       folder.watcher = watcher;
       this.#lookForNames(path, folder);
     } catch (error) {
-      // Not there yet, not allowed, or no inotify watches left: the tick does the work.
+      // The folder is missing, access is denied, or no inotify watches are left. Polling finds the changes instead.
       if (this.#isWarned) return;
       this.#isWarned = true;
       this.#logger.debug(

@@ -1,20 +1,20 @@
 import { type FolderInodes, inodesIn, namesChangedAt } from "../../checkpoint/inodes-in.ts";
 import type { MountTable } from "./mount-table.ts";
 
-/** Rotated files are searched for in so many folders directly below a log's folder. */
+/** The search for rotated files covers this many direct subfolders of a log's folder. */
 export const SUBFOLDERS_MAX = 100;
-/** Folders kept; with more, those that were asked for first are forgotten. */
+/** The cache holds this many folders. The oldest are dropped first. */
 const FOLDERS_MAX = 1_000;
 
 interface Known {
-  /** When a name in it came or went last. */
+  /** When a name was last added or removed. */
   readonly mtimeNs: bigint | undefined;
-  /** Nothing came or went between two looks: so nothing did within the tick of the first one either. */
+  /** The folder did not change between two looks. So no change is hidden in the clock tick of the first look. */
   readonly isSure: boolean;
   readonly inodes: FolderInodes;
 }
 
-/** What is in folders, for all tasks of an agent: a folder is read again only when names in it came or went. */
+/** Caches folder listings for all tasks of an agent. A folder is read again only when names were added or removed. */
 export class FolderIndex {
   readonly #known = new Map<string, Known>();
   readonly #mounts: MountTable;
@@ -23,7 +23,7 @@ export class FolderIndex {
     this.#mounts = mounts;
   }
 
-  /** It has turned out that what is known of it is not true any more. */
+  /** Drops a listing that has turned out to be stale. */
   forget(folder: string): void {
     this.#known.delete(folder);
   }

@@ -1,10 +1,10 @@
 /**
- * The times that the kernel gives to files go on in steps, by no more than this (10 ms where it counts 100 a second, and the
- * turn of who asks). What happens twice in one step shows once.
+ * The kernel's file times advance in steps of at most this length: 10 ms at 100 Hz, plus the caller's scheduling delay.
+ * Two changes within one step look like one.
  */
 export const KERNEL_TICK_MS = 20;
 
-/** As the kernel says times. */
+/** The kernel gives times in nanoseconds. */
 export const NS_PER_MS = 1_000_000n;
 
 /** A time of the kernel in milliseconds, with a fraction. */

@@ -2,12 +2,12 @@ import { compileGlob, escapeGlob, matchesAny } from "../../../base/glob.ts";
 import type { MountTable } from "./mount-table.ts";
 import { statOf } from "./stat-of.ts";
 
-/** What makes a name a pattern, and stands in real names too. */
+/** Wildcard characters. Real file names may contain them too. */
 const WILD = /[[\]{}?*]/;
 
 /**
- * Where a file is called what the pattern is, letter by letter, and the pattern does not match it: `[shop].log`. A clause with
- * the right spelling; undefined: there is none.
+ * Detects a file that is named exactly like the pattern, but does not match it: `[shop].log`. Returns a clause with the
+ * correct spelling, or undefined if there is no such file.
  */
 export function literalNameProblem(
   pattern: string,

@@ -4,15 +4,15 @@ import { type Clock, systemClock } from "../../../base/clock.ts";
 
 /** How old the list of mounts may be. */
 export const MOUNTS_AGE_MAX_MS = 1_000;
-/** Links that a path may lead through, as for the kernel. */
+/** A path may go through this many links. The kernel has the same limit. */
 const LINKS_MAX = 40;
 
-/** Behind each of them is a machine, or a program, that may not answer. `autofs`: who looks mounts whatever it is. */
+/** These types depend on a machine or a program that may not answer. With `autofs`, an access may mount any type. */
 const NETWORK_TYPES =
   /^(nfs|nfs4|cifs|smb3|smbfs|afs|autofs|beegfs|ceph|coda|davfs|gpfs|glusterfs|lustre|ncpfs|orangefs|panfs|fuse|fuse\..+)$/;
-/** Programs of this machine that serve its own disks, or hand through what is stored on them. */
+/** Local programs that serve this machine's disks, or pass their data through. */
 const LOCAL_FUSE_TYPES = /^fuse\.(bindfs|encfs|gocryptfs|lxcfs|mergerfs|ntfs-3g|overlayfs|fuse-overlayfs)$/;
-/** The kernel writes their files when they are read: without a size, without an end, or waiting for news. */
+/** The kernel generates these files when they are read. They may have no size, have no end, or block. */
 const KERNEL_TYPES =
   /^(binfmt_misc|bpf|cgroup2?|configfs|debugfs|devpts|efivarfs|fusectl|mqueue|nsfs|proc|pstore|rpc_pipefs|securityfs|selinuxfs|sysfs|tracefs)$/;
 
@@ -20,22 +20,22 @@ const KERNEL_TYPES =
 export interface Mount {
   readonly at: string;
   readonly type: string;
-  /** The folder of the file system that is seen there; "/" but for a bind mount, or a subvolume. */
+  /** The folder of the file system that is mounted. It is "/" except for a bind mount or a subvolume. */
   readonly root: string;
-  /** Of the file system, as the kernel shows them: `rw,lowerdir=…`. */
+  /** The file system's options, as the kernel shows them: `rw,lowerdir=…`. */
   readonly options: string;
 }
 
 /** Why nothing is read at a path. */
 export interface MountRefusal {
   readonly kind: "network" | "kernel";
-  /** What the path is, and what was expected: "Cannot read <path>: " stands before it. */
+  /** Says what the path is, and what was expected. It follows "Cannot read <path>: ". */
   readonly why: string;
 }
 
 /**
- * Which paths are on file systems that must not be touched, or have nothing to ship. Asked of the kernel's list of mounts, not of
- * the mounts themselves: one that hangs would hold whoever asks.
+ * Tells which paths are on file systems that must not be touched, or have nothing to ship. It reads only the kernel's list of
+ * mounts, because access to a hanging mount would block the caller.
  */
 export class MountTable {
   readonly #clock: Pick<Clock, "monotonicMs">;
@@ -59,13 +59,13 @@ export class MountTable {
     this.#read = options.read ?? readMountInfo;
   }
 
-  /** About the path of an open file, as the kernel gives it. */
+  /** Checks the path of an open file, as the kernel gives it. */
   refusal(path: string): MountRefusal | undefined {
     const mount = this.mountOf(path);
     return mount === undefined ? undefined : this.#refusalOf(mount);
   }
 
-  /** The mount that a path is on, its links resolved; undefined where the kernel has no list. */
+  /** The mount that a path is on. The path's links must be resolved. Undefined: the kernel has no list of mounts. */
   mountOf(path: string): Mount | undefined {
     this.#refresh();
     for (let at = path; ; at = dirname(at)) {
@@ -74,14 +74,14 @@ export class MountTable {
     }
   }
 
-  /** About a path that is no link, in a folder about which nothing was refused: something may be mounted right there. */
+  /** Checks whether the path itself is a refused mount point. The path must not be a link, and its folder must have passed the check. */
   refusalAt(path: string): MountRefusal | undefined {
     this.#refresh();
     const mount = this.#mounts.get(path);
     return mount === undefined ? undefined : this.#refusalOf(mount);
   }
 
-  /** About any other: links in it are followed, one by one, and none of them into a mount that is refused. */
+  /** Checks any other path. Follows its links one by one, but never into a refused mount. */
   refusalBehind(path: string): MountRefusal | undefined {
     const asItIs = this.refusal(path);
     if (asItIs !== undefined || !this.#hasNetwork || this.#allowsNetwork) return asItIs;
@@ -133,7 +133,7 @@ function isNetwork(type: string): boolean {
   return NETWORK_TYPES.test(type) && !LOCAL_FUSE_TYPES.test(type);
 }
 
-/** Empty where the kernel has no such list: then nothing is known of mounts, and none is refused. */
+/** Returns "" if the kernel has no such list. Then no mount is known, and none is refused. */
 function readMountInfo(): string {
   try {
     return readFileSync("/proc/self/mountinfo", "utf8");
@@ -142,7 +142,7 @@ function readMountInfo(): string {
   }
 }
 
-/** proc(5): `36 35 98:0 /from /mount/point options … - type source options`. Of several at one place the last is on top. */
+/** proc(5): `36 35 98:0 /from /mount/point options … - type source options`. The last mount at a mount point hides earlier ones. */
 function mountsByPoint(text: string): ReadonlyMap<string, Mount> {
   const mounts = new Map<string, Mount>();
   for (const line of text.split("\n")) {
@@ -156,7 +156,7 @@ function mountsByPoint(text: string): ReadonlyMap<string, Mount> {
   return mounts;
 }
 
-/** Space, tab, newline and backslash are in octal there. */
+/** mountinfo writes space, tab, newline and backslash in octal. */
 function unescaped(path: string): string {
   return path.replace(/\\([0-7]{3})/g, (_, digits: string) =>
     String.fromCharCode(Number.parseInt(digits, 8)),
@@ -167,12 +167,12 @@ function namesOf(path: string): readonly string[] {
   return path.split("/").filter((name) => name !== "");
 }
 
-/** What a link leads to; undefined: it is none, or nothing can be told of it. */
+/** The target of a link. Undefined: the path is not a link, or cannot be checked. */
 export function targetOf(path: string): string | undefined {
   try {
     return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ? readlinkSync(path) : undefined;
   } catch {
-    // It may not be looked at, or is gone: who opens it is told.
+    // Access is denied, or the path is gone. Opening it reports the error.
     return undefined;
   }
 }

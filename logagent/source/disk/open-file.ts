@@ -6,7 +6,7 @@ import { lastingKeyOf } from "../../checkpoint/record.ts";
 import type { AllowList } from "./allow-list.ts";
 import type { MountTable } from "./mount-table.ts";
 
-/** What the kernel adds to the path of an open file whose name is gone. */
+/** The kernel adds this suffix to the path of an open file that was deleted. */
 const DELETED = / \(deleted\)$/;
 
 export interface OpenedFile {
@@ -30,8 +30,8 @@ export interface OpenLimits {
 }
 
 /**
- * Opens a file for reading, never waiting for one (a FIFO would). The kernel is asked what was opened, and under which
- * path, before the first byte is read: a path that was checked first could be another one by now.
+ * Opens a file for reading without blocking (a FIFO would block). It checks the type and the real path of the descriptor before
+ * the first read. A check before the open is not enough, because the path could lead to another file by then.
  */
 export function openLogFile(path: string, limits: OpenLimits): OpenResult {
   let fd: number;
@@ -48,7 +48,7 @@ export function openLogFile(path: string, limits: OpenLimits): OpenResult {
   return result;
 }
 
-/** What `read` makes of the file at a path; undefined if the file can't be opened or read. */
+/** Calls `read` on the file at a path, and returns its result. Undefined: the file can't be opened or read. */
 export function peek<T>(path: string, limits: OpenLimits, read: (file: OpenedFile) => T): T | undefined {
   const opened = openLogFile(path, limits);
   if (opened.kind !== "open") return undefined;

@@ -3,29 +3,29 @@ import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import type { Mount } from "./mount-table.ts";
 import { statOf } from "./stat-of.ts";
 
-/** They make up inode numbers as files are looked at, or get them from a server that may: the next mount has others. */
+/** These file systems, or their servers, may generate inode numbers on access. The numbers change with the next mount. */
 const MADE_UP_NUMBERS = /^(9p|afs|cifs|exfat|fuse|fuse\..+|fuseblk|msdos|smb3|smbfs|vfat)$/;
 
-/** May a file of this mount come to another identity, by inode number and birth, and be the same one all the same? */
+/** Can a file on this mount get another inode number or birth time, and still be the same file? */
 export function mayRenumber(mount: Mount, file: Pick<CheckpointRecord, "path" | "birthtimeNs">): boolean {
   return makesUpNumbers(mount) || (mount.type === "overlay" && isOfLowerLayer(mount, file));
 }
 
-/** Does a number say nothing once a file system is mounted anew? */
+/** Do inode numbers lose their meaning when the file system is mounted again? */
 export function makesUpNumbers({ type }: Mount): boolean {
   return MADE_UP_NUMBERS.test(type);
 }
 
 /**
- * Did a file come with a lower layer of an overlay, as one that is in a container's image does? Such a file is copied to the upper layer
- * when it is written, or changes its owner, for the first time. The copy has a birth of its own, and may have another number.
+ * Does a file come from a lower layer of an overlay, such as a container image? Such a file is copied to the upper layer at its first
+ * write or change of owner. The copy has a new birth time, and may have another inode number.
  */
 function isOfLowerLayer(
   { at, root, options }: Mount,
   { path, birthtimeNs }: Pick<CheckpointRecord, "path" | "birthtimeNs">,
 ): boolean {
   if (birthtimeNs === 0n) return false;
-  // The folder of the upper layer shows its birth here, and what is in that layer is younger.
+  // The mount point shows the birth time of the upper layer. All files in that layer are younger.
   const upper = statOf(at);
   if (upper !== undefined && birthtimeNs < upper.birthtimeNs) return true;
   // Outside of the container its layers can be seen, and the lower one still has the file.

@@ -2,7 +2,7 @@ import type { BigIntStats } from "node:fs";
 import { errorCode } from "../../../base/errors.ts";
 import { statFile } from "../../../base/file-stats.ts";
 
-/** Undefined: it is not there, or nobody may look at it. */
+/** Undefined: the path does not exist, or access is denied. */
 export function statOf(path: string): BigIntStats | undefined {
   try {
     return statFile(path);

@@ -18,13 +18,13 @@ export interface LookingSinceParts {
 }
 
 /**
- * Since when whatever was at a path, and was seen there, has left a record, as far as records are kept: what has left a path without
- * one since then was seen by nobody. That is since its entry was applied first, or by the life of the agent before this one; where the
- * entry is new, since an entry was that had the path before. All in milliseconds since the Unix epoch.
+ * Tells since when every file seen at a path has a record, within the time that records are kept. A file that left the path later
+ * without a record was never seen. The time is when the entry was first applied, or when the agent's previous run applied it.
+ * A new entry inherits the time of an earlier entry that covered the path. Times are milliseconds since the Unix epoch.
  */
 export class LookingSince {
   readonly #parts: LookingSinceParts;
-  /** As it was when the config came: others of it are applied while this entry waits for its first scan. */
+  /** A snapshot from when the config arrived. Other entries of that config are applied while this one waits for its first scan. */
   #appliedBefore: ReadonlyMap<string, number>;
   #predecessors: readonly Applied[] | undefined;
   #ownMs: number | undefined;
@@ -33,12 +33,12 @@ export class LookingSince {
     this.#parts = parts;
     const { entry, deps } = parts;
     this.#ownMs = deps.checkpoints.appliedAtMs(entry.path);
-    // With `from: end` it leaves out what was there before it.
+    // An entry with `from: end` skips data that is older than the entry.
     const isHeir = this.#ownMs === undefined && entry.from === "beginning";
     this.#appliedBefore = isHeir ? deps.checkpoints.appliedEntries() : NONE;
   }
 
-  /** No path has been looked at for longer; undefined: nobody has looked yet. */
+  /** The earliest time for any path. Undefined: no scan has run yet. */
   get earliestMs(): number | undefined {
     return this.#earliest(this.#overlapping());
   }
@@ -49,7 +49,7 @@ export class LookingSince {
 
   #earliest(predecessors: readonly Applied[]): number | undefined {
     const { entry, deps } = this.#parts;
-    // As the first scan has set it; another one may set it again.
+    // Keep the value from the first scan. A later scan may set it again.
     this.#ownMs ??= deps.checkpoints.appliedAtMs(entry.path);
     const times = predecessors.map(({ atMs }) => atMs);
     if (this.#ownMs !== undefined) times.push(this.#ownMs);
@@ -57,7 +57,7 @@ export class LookingSince {
     return Math.max(Math.min(...times), deps.clock.wallMs() - RECORD_KEEP_MS);
   }
 
-  /** The entries of before that may match what this one does. */
+  /** The earlier entries whose patterns may overlap with this entry's pattern. */
   #overlapping(): readonly Applied[] {
     this.#predecessors ??= this.#findOverlapping();
     this.#appliedBefore = NONE;
@@ -71,7 +71,7 @@ export class LookingSince {
   }
 }
 
-/** One for all tasks that a config starts: ten thousand entries would be compared with as many each. */
+/** All tasks of a config share one index. Otherwise each of ten thousand entries would be compared with ten thousand others. */
 const indexes = new WeakMap<ReadonlyMap<string, number>, PatternIndex<Applied>>();
 
 function indexOf(applied: ReadonlyMap<string, number>, claims: FileClaims): PatternIndex<Applied> {
@@ -86,7 +86,7 @@ function indexOf(applied: ReadonlyMap<string, number>, claims: FileClaims): Patt
   return index;
 }
 
-/** None of a pattern that an older agent took and this one refuses. */
+/** Returns no globs for a pattern that an older agent accepted and this version refuses. */
 function globsOfBefore(path: string, claims: FileClaims): readonly Glob[] {
   try {
     return claims.globsOf(path);

@@ -1,19 +1,19 @@
 import type { Problems } from "../context/problems.ts";
 import { statOf } from "../disk/stat-of.ts";
 
-/** So many paths of a scan are looked at; of further ones it is said that there may be more. */
+/** One scan checks this many paths. Beyond that, the report only says that there may be more. */
 export const OVERLAPS_LOOKED_AT_MAX = 1_000;
 
-/** The files of one scan that entries before this one ship. */
+/** The files of one scan that earlier entries in the config ship. */
 export class Overlaps {
   #first: { readonly path: string; readonly owner: string } | undefined;
-  /** Further files of the first one's owner, and of other entries. */
+  /** Counts of further files: those with the same owner as the first, and those of other entries. */
   #more = 0;
   #others = 0;
   #lookedAt = 0;
   #isComplete = true;
 
-  /** A path that matches, and belongs to another entry. Whether there is a file is looked at here. */
+  /** Adds a matching path that belongs to another entry. This method checks whether a file is there. */
   add(path: string, owner: string): void {
     if (this.#lookedAt === OVERLAPS_LOOKED_AT_MAX) this.#isComplete = false;
     if (!this.#isComplete) return;
@@ -24,7 +24,7 @@ export class Overlaps {
     else this.#others += 1;
   }
 
-  /** When all of them are added. */
+  /** Call this after all paths are added. */
   report(problems: Problems): void {
     if (this.#first === undefined) {
       problems.clear("overlap");

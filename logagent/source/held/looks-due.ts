@@ -1,6 +1,6 @@
 /**
- * When each of many files is to be looked at next. Whoever asks which are due touches no other one: an entry may hold thousands, and a
- * hint be about one of them. Times are kept in order, and thousands of files share one.
+ * Schedules the next look at each file. Listing the due files touches no other file: an entry may hold thousands, and a hint may
+ * concern only one. The times are kept sorted, and thousands of files may share one time.
  */
 export class LooksDue<File> {
   readonly #dueMs = new Map<File, number>();
@@ -10,12 +10,12 @@ export class LooksDue<File> {
   readonly #times: number[] = [];
   readonly #always = new Set<File>();
 
-  /** When the first of them is due; infinite when there is none. */
+  /** When the first file is due. Infinite if there is no file. */
   get firstMs(): number {
     return this.#times[0] ?? Number.POSITIVE_INFINITY;
   }
 
-  /** It is due at `dueMs`, and at no other time. */
+  /** Makes the file due at `dueMs`. This replaces its previous time. */
   set(file: File, dueMs: number): void {
     const before = this.#dueMs.get(file);
     if (before === dueMs) return;
@@ -30,7 +30,7 @@ export class LooksDue<File> {
     this.#times.splice(this.#placeOf(dueMs), 0, dueMs);
   }
 
-  /** Is it due whenever somebody asks, besides? `firstMs` is not about that. */
+  /** Sets whether the file is also due at every poll. `firstMs` ignores this. */
   setAlways(file: File, isAlways: boolean): void {
     if (isAlways) this.#always.add(file);
     else this.#always.delete(file);
@@ -40,7 +40,7 @@ export class LooksDue<File> {
     return this.#always.has(file) || (this.#dueMs.get(file) ?? Number.POSITIVE_INFINITY) <= nowMs;
   }
 
-  /** It is not looked at any more. */
+  /** Removes the file from the schedule. */
   delete(file: File): void {
     const before = this.#dueMs.get(file);
     if (before !== undefined) this.#leave(file, before);
@@ -49,8 +49,8 @@ export class LooksDue<File> {
   }
 
   /**
-   * Those that are due at `nowMs`, each once, the one that has been due longest first. Times may change meanwhile: whoever becomes
-   * due by that comes as well, and whoever is no longer due, or deleted, may still come.
+   * Yields each file that is due at `nowMs` once, the most overdue first. Times may change during the iteration. A file that becomes
+   * due is yielded too. A file that is deleted or no longer due may still be yielded.
    */
   *due(nowMs: number): Iterable<File> {
     const came = new Set<File>();
@@ -80,7 +80,7 @@ export class LooksDue<File> {
     this.#times.splice(this.#placeOf(dueMs), 1);
   }
 
-  /** Where a time is, or belongs. */
+  /** The index of a time, or the index at which to insert it. */
   #placeOf(dueMs: number): number {
     let from = 0;
     let to = this.#times.length;

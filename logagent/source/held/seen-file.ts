@@ -3,42 +3,42 @@ import type { FileStamp } from "../disk/file-stamp.ts";
 import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
 import { WrittenEnd } from "../identity/written-end.ts";
 
-/** Of `st_blocks`, whatever the filesystem's own are. */
+/** The unit of `st_blocks`. It does not depend on the file system's block size. */
 const BLOCK_BYTES = 512;
 
-/** What a look found, against the look before. */
+/** The result of a look, compared with the previous look. */
 export interface FileLook {
   /** Monotonic milliseconds. */
   readonly atMs: number;
-  /** Where looks before could compare nothing: the largest that they found. */
+  /** If earlier looks could not compare the content, this is the largest size that they saw. */
   readonly sizeBefore: number;
-  /** Modification or change time moved, or something happened too shortly before the last look for that to be sure. */
+  /** The modification or change time moved. Also true if the last look came too soon after a change to rule out another. */
   readonly touched: boolean;
 }
 
-/** An open file as looks at it show it. All times are monotonic milliseconds unless they are the kernel's. */
+/** The state of an open file at the last look. Times are monotonic milliseconds, except the kernel's file times. */
 export class SeenFile {
   readonly fd: number;
-  /** What is in a compressed file: it has no name of its own. */
+  /** The file is the unpacked content of a compressed file. It has no name. */
   readonly isUnpacked: boolean;
-  /** As much as is written of it: a region of zeros at its end is room for what comes next. */
+  /** The written size. Trailing zeros do not count: they are room for later writes. */
   size: number;
-  /** With that region. */
+  /** The size including trailing zeros. */
   #fileSize: number;
   #paddedTo: number | undefined;
   readonly #writtenEnd = new WrittenEnd();
   /** When `size` changed last. */
   grownAtMs: number;
   isDeleted = false;
-  /** It was seen to be so large, and nothing was compared: it is another content, perhaps. */
+  /** A size that was seen while the content was not compared. It may belong to another content. */
   doubtedSize = 0;
-  /** The largest since something could be compared, as of the look before the last one. */
+  /** The largest size since the content was last compared, as of the second-last look. */
   #sizeBefore = 0;
-  /** What it takes of the disk. */
+  /** The disk space that the file uses. */
   #diskBytes: number;
-  /** Something happened to it, and since then no look was so late that what happens within one tick must have been there. */
+  /** The file has changed, and no look has come a full kernel tick later. So another change in that tick may be unseen. */
   #isFresh = true;
-  /** When its present times were seen first. */
+  /** When its current file times were first seen. */
   #timesSinceMs: number;
   #mtimeMs: number;
   #ctimeMs: number;
@@ -69,12 +69,12 @@ export class SeenFile {
     return this.#diskBytes;
   }
 
-  /** The end of the zeros behind what is written; undefined: there are none. Text may take their place, and no time changes. */
+  /** The end of the trailing zeros, or undefined if there are none. Text may replace them without changing the file times. */
   get paddedTo(): number | undefined {
     return this.#paddedTo;
   }
 
-  /** For telling later, when it is closed, whether it has changed. */
+  /** The stamp shows later whether the closed file has changed. */
   stamp(): FileStamp {
     const { size, mtimeNs, ctimeNs, birthtimeNs } = fstatSync(this.fd, { bigint: true });
     return { size, mtimeNs, ctimeNs, birthtimeNs };
@@ -99,13 +99,13 @@ export class SeenFile {
     return { atMs: nowMs, sizeBefore: this.#sizeBefore, touched };
   }
 
-  /** Of what the last look found, nothing could be compared: to the next one it is as it was before that. */
+  /** Call this when the last look could not compare the content. The next look then starts from the state before it. */
   doubt(): void {
     this.#isFresh = true;
     this.doubtedSize = Math.max(this.size, this.#sizeBefore);
   }
 
-  /** What is read by now may have been changed within the tick of the last look. */
+  /** The bytes read so far may have changed within the kernel tick of the last look. */
   refresh(): void {
     this.#isFresh = true;
   }

@@ -3,9 +3,9 @@ import { readSync } from "node:fs";
 import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
 import { withoutZeros } from "./written-end.ts";
 
-/** The head of a file that tells it from others. */
+/** This many bytes at the start of a file identify it. */
 export const FINGERPRINT_BYTES = 1024;
-/** What must match before the offset, to go on there. */
+/** This many bytes before the offset must match to resume there. */
 export const TAIL_BYTES = 4096;
 const HASH_HEX_DIGITS = 16;
 
@@ -29,7 +29,7 @@ export function hashBefore(fd: number, offset: number): BytesHash {
 }
 
 /**
- * The hash of the first FINGERPRINT_BYTES, or of all when there are fewer; not of zeros at their end, which may be written yet.
+ * Hashes the first FINGERPRINT_BYTES, or all of a shorter file. Trailing zeros are left out, because text may still replace them.
  * Throws what `read` throws.
  */
 export function hashHead(fd: number): BytesHash {
@@ -37,15 +37,15 @@ export function hashHead(fd: number): BytesHash {
 }
 
 /**
- * The hash of the first `length` bytes, at most FINGERPRINT_BYTES, or of all when there are fewer; undefined when they do not
- * begin with the `known` ones. Throws what `read` throws.
+ * Hashes the first `length` bytes (at most FINGERPRINT_BYTES), or all of a shorter file. Undefined: the file does not
+ * begin with the `known` bytes. Throws what `read` throws.
  */
 export function longerHead(fd: number, known: BytesHash, length: number): BytesHash | undefined {
   const bytes = bytesAt(fd, 0, length);
   return isSameBytes(known, bytes.subarray(0, known.length)) ? hashOf(bytes) : undefined;
 }
 
-/** Does an open file still hold what was shipped of it: the head, and the bytes before `offset`? */
+/** Does an open file still have its shipped bytes? Compares the head, and the bytes before `offset`. */
 export function holdsShipped(
   fd: number,
   shipped: Pick<CheckpointRecord, "fingerprint" | "offset" | "tail">,
@@ -54,12 +54,12 @@ export function holdsShipped(
   return holds(fd, tail, offset - tail.length) && holds(fd, fingerprint, 0);
 }
 
-/** Does an open file still hold what was sent of it, or seen, beyond what is acknowledged? */
+/** Does an open file still have the bytes that were sent or seen after the acknowledged offset? */
 export function holdsFurthest(fd: number, { furthest }: Pick<CheckpointRecord, "furthest">): boolean {
   return furthest === undefined || holds(fd, furthest.tail, furthest.to - furthest.tail.length);
 }
 
-/** Does an open file still hold the beginning of what was read of it at `position`? Throws what `read` throws. */
+/** Does an open file still have the first bytes of `read` at `position`? Throws what `read` throws. */
 export function holdsRead(fd: number, read: Buffer, position: number): boolean {
   const beginning = read.subarray(0, TAIL_BYTES);
   return beginning.equals(bytesAt(fd, position, beginning.byteLength));
@@ -71,8 +71,8 @@ function holds(fd: number, expected: BytesHash, position: number): boolean {
 }
 
 /**
- * So many bytes, or fewer at the end of the file; valid until the next call. A read that stops short may have come to a page
- * that cannot be read: only the next one tells that from the end. Throws what `read` throws.
+ * Reads `length` bytes, or fewer at the end of the file. The result is valid until the next call. A short read means the end of
+ * the file or an unreadable page. Only the next read tells which. Throws what `read` throws.
  */
 function bytesAt(fd: number, position: number, length: number): Buffer {
   for (let end = 0; ; ) {

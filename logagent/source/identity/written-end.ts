@@ -1,9 +1,9 @@
 import { readSync } from "node:fs";
 import { isCompressed } from "../compressed/unpack.ts";
 
-/** Zeros that one look goes through, in search of text that stands further down. */
+/** One look searches this many zeros for text that follows them. */
 export const ZEROS_PER_LOOK_BYTES = 1024 * 1024;
-/** A gap of zeros in new text is waited for so long: threads that share a mapping fill their places in any order. */
+/** The reader waits this long at a gap of zeros in new text. Threads that share a memory mapping write in any order. */
 export const GAP_WAIT_MS = 1_000;
 
 const BLOCK_BYTES = 4096;
@@ -14,24 +14,24 @@ const scratch = Buffer.allocUnsafeSlow(64 * 1024);
 const ZEROS = Buffer.alloc(scratch.byteLength);
 
 /**
- * Where the text of an open file ends. A program that writes through a mapping, or preallocates, makes its file longer than its
- * text by a region of zeros, and cuts it to its length at the end. So the zeros at the end of a file are not written yet. A look
- * costs the same however many they are.
+ * Finds where the text of an open file ends. A program that uses mmap or preallocates pads its file with zeros, and truncates it to
+ * the text when it is done. So trailing zeros count as not written yet. The cost of a look does not depend on the number
+ * of zeros.
  */
 export class WrittenEnd {
-  /** Behind the last byte that is known and not zero. */
+  /** The offset after the last known non-zero byte. */
   #textTo = 0;
-  /** The zeros behind it are looked through from here on. */
+  /** The search through the trailing zeros resumes here. */
   #nextZero = 0;
-  /** Zeros that were not looked through since the file has changed. */
+  /** The number of zeros that were not searched since the file changed. */
   #zerosLeft = 0;
   /** The result of the last look. */
   #to: number | undefined;
   #gap: { readonly at: number; readonly sinceMs: number } | undefined;
 
   /**
-   * How many bytes of a file of this size are written. `touched`: a stat shows that something may have happened since the last
-   * look. What cannot be read counts as written: whoever ships it finds out why.
+   * Returns how many bytes of a file of this size are written. `touched`: a stat shows a possible change since the last look.
+   * Unreadable bytes count as written, so the error shows when they are shipped.
    */
   look(fd: number, size: number, options: { readonly touched: boolean; readonly nowMs: number }): number {
     try {
@@ -52,10 +52,10 @@ export class WrittenEnd {
       return size;
     }
     const before = this.#textTo;
-    // Another content may have taken the place of what was there.
+    // The content may have been replaced.
     const isSame = before === 0 || (before <= size && textEndIn(fd, before - 1, before) === before);
     if ((before === 0 || !isSame) && isCompressed(fd)) {
-      // It may end in zeros, and nobody adds to it.
+      // A compressed file may end in zeros, and does not grow.
       this.#textTo = size;
       return size;
     }
@@ -67,7 +67,7 @@ export class WrittenEnd {
     return this.#withoutGap(fd, size, nowMs);
   }
 
-  /** A program that died left its region behind, and the next one writes behind that: a part of the zeros at each look. */
+  /** A crashed program leaves its zeros in the file, and the next one writes after them. Each look searches a part of the zeros. */
   #lookThroughZeros(fd: number, size: number): void {
     for (let left = Math.min(this.#zerosLeft, ZEROS_PER_LOOK_BYTES); left > 0; ) {
       const isBehind = this.#nextZero > this.#textTo && this.#nextZero < size;
@@ -83,7 +83,7 @@ export class WrittenEnd {
 
   #withoutGap(fd: number, size: number, nowMs: number): number {
     const to = this.#textTo;
-    // Its last byte may be the zero of a unit.
+    // The text may end with the zero byte of a UTF-16 code unit.
     if (isUtf16(bytesAt(fd, Math.max(0, to - UNITS_BYTES), to))) return Math.min(to + (to % 2), size);
     const from = Math.max(Math.min(this.#to ?? to, to), to - scratch.byteLength);
     const zero = bytesAt(fd, from, to).indexOf(0);
@@ -102,14 +102,14 @@ export function writtenSize(fd: number, size: number): number {
   return new WrittenEnd().look(fd, size, { touched: true, nowMs: 0 });
 }
 
-/** Without the zeros at their end. */
+/** Strips trailing zeros. */
 export function withoutZeros(bytes: Buffer): Buffer {
   let end = bytes.byteLength;
   while (end > 0 && bytes[end - 1] === 0) end -= 1;
   return bytes.subarray(0, end);
 }
 
-/** Behind the last byte that is not zero; `from` is behind such a one. Finds the text before a long gap, perhaps, not the one behind. */
+/** The offset after the last non-zero byte. `from` must follow a non-zero byte. The search may miss text after a long gap. */
 function endOfText(fd: number, from: number, size: number): number {
   let text = from;
   for (let zeros = size; ; ) {
@@ -121,20 +121,20 @@ function endOfText(fd: number, from: number, size: number): number {
   }
 }
 
-/** Behind the last byte in this range that is not zero; `from` when there is none. */
+/** The offset after the last non-zero byte in this range, or `from` if there is none. */
 function textEndIn(fd: number, from: number, to: number): number {
   const bytes = bytesAt(fd, from, to);
   return bytes.equals(ZEROS.subarray(0, bytes.byteLength)) ? from : from + withoutZeros(bytes).byteLength;
 }
 
-/** Valid until the next call. Throws when not all of them can be read. */
+/** The result is valid until the next call. Throws if the range cannot be read in full. */
 function bytesAt(fd: number, from: number, to: number): Buffer {
   const got = readSync(fd, scratch, 0, to - from, from);
   if (got < to - from) throw new Error(`Cannot read ${to - from} bytes at ${from}: got ${got}`);
   return scratch.subarray(0, got);
 }
 
-/** Every other byte of text in UTF-16 is mostly zero; elsewhere zeros stand in rows, or nowhere. */
+/** In UTF-16 text, every second byte is usually zero. Other text has runs of zeros, or none. */
 function isUtf16(bytes: Buffer): boolean {
   let zeros = 0;
   for (let i = 1; i < bytes.byteLength - 1; i++) {

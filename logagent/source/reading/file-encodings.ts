@@ -6,10 +6,10 @@ import type { Problems } from "../context/problems.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 import { readOnce } from "./read-chunk.ts";
 
-/** Paths whose files are said to be read in a wrong encoding at one time: the last ones. */
+/** A wrong encoding is reported for at most this many paths at a time. The latest ones are kept. */
 export const TOLD_MAX = 10;
 
-/** What each file of an entry is read in: what the entry names, or what the file's byte order mark does. */
+/** Chooses the encoding of each file of an entry, from the entry's setting or the file's byte order mark. */
 export class FileEncodings {
   readonly #entry: Entry;
   readonly #problems: Problems;
@@ -25,25 +25,25 @@ export class FileEncodings {
     this.#own = new LinePipeline(entry);
   }
 
-  /** As far as it is known by now. */
+  /** The pipeline for the file's encoding, as far as that is known yet. */
   pipelineOf({ cursor }: TailedFile): LinePipeline {
     return cursor.encoding?.pipeline ?? this.#own;
   }
 
-  /** The first bytes of a file that is read further down; undefined when they have told what they can. */
+  /** Reads the first bytes of a file whose cursor is past them. Undefined: they can give no more information. */
   async readHead(file: TailedFile): Promise<Buffer | undefined> {
     if (file.cursor.encoding !== undefined) return undefined;
     const head = Buffer.alloc(HEAD_BYTES);
     try {
       return head.subarray(0, await readOnce(file, head, 0));
     } catch (error) {
-      // Only there the order of bytes hangs on them. Whatever else is in the file can be read without.
+      // Only UTF-16 needs the first bytes, for the byte order. Other encodings can be read without them.
       if (this.#entry.encoding === UTF_16) throw error;
       return undefined;
     }
   }
 
-  /** `head`: bytes from the start of its content, as many as are known; undefined: they have told what they can. */
+  /** `head` has the known bytes from the start of the content. It is undefined if they can give no more information. */
   pipelineFor(file: TailedFile, head: Buffer | undefined): LinePipeline {
     const headBytes = Math.min(head?.length ?? 0, HEAD_BYTES);
     if (head === undefined || file.cursor.encoding?.headBytes === headBytes) {
@@ -63,7 +63,7 @@ export class FileEncodings {
     return pipeline;
   }
 
-  /** Says it when a text is plainly in another encoding than that which it is read in. */
+  /** Reports a problem if the text is clearly not in the encoding that is used to read it. */
   #compare(path: string, encoding: string, head: Buffer): void {
     const about = (of: string) => `encoding of ${of}`;
     const seen = otherEncoding(encoding, head);

@@ -4,7 +4,7 @@ import type { PipelineOutput } from "../../rules/types.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 
-/** Counts what the rules of an entry did with its lines, and warns once a file of what a person may not expect. */
+/** Counts the lines that an entry's rules changed or dropped. Warns once per file about results that may surprise a user. */
 export class LineReport {
   readonly #context: SourceContext;
   readonly #longLines = new WeakSet<CheckpointRecord>();
@@ -14,7 +14,7 @@ export class LineReport {
     this.#context = context;
   }
 
-  /** What the rules did with the lines from `offset` on. */
+  /** Records the result of the rules for the lines from `offset` on. */
   ruled({ record }: TailedFile, offset: number, output: PipelineOutput): void {
     const { cuts, truncatedLines, truncatedBytes, droppedRecords, foreignLines = 0 } = output;
     const { totals } = this.#context;

@@ -4,13 +4,13 @@ import { FileEncodings } from "./file-encodings.ts";
 import { LineReport } from "./line-report.ts";
 import { StuckTopic } from "./stuck-topic.ts";
 
-/** What the files of one entry share while their lines are shipped. */
+/** The state that the files of one entry share while their lines are shipped. */
 export class Shipping {
   readonly context: SourceContext;
-  /** From bytes to records, by what each file is written in. */
+  /** Turns bytes into records, using the encoding of each file. */
   readonly encodings: FileEncodings;
   readonly stuckTopic: StuckTopic;
-  /** Of all files of the entry together. */
+  /** One limit for all files of the entry together. */
   readonly rateLimit: RateLimit | undefined;
   readonly report: LineReport;
 

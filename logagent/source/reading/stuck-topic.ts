@@ -2,28 +2,28 @@ import { textsOfFile, topicOfFile } from "../../rules/file-texts.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Shipment, TailedFile } from "../held/tailed-file.ts";
 
-/** A delivery that waits so long gives its chunk back when others need one; at once when the sink knows why it waits. */
+/** A delivery that waits this long releases its chunk if others need one. It does so at once if the sink knows why it waits. */
 export const STUCK_AFTER_MS = 2_000;
-/** Topics that the lines of one entry go to: each has buffers, and figures of its own. */
+/** One entry may ship to this many topics. Each topic needs separate buffers and metrics. */
 export const TOPICS_PER_ENTRY_MAX = 256;
-/** A topic to which nothing went for so long makes room for another one. */
+/** A topic that was unused for this long makes room for another one. */
 export const TOPIC_KEPT_MS = 3_600_000;
 
 interface Topic {
   readonly shipping: Set<TailedFile>;
-  /** It took nothing for a while. */
+  /** The topic has accepted nothing for a while. */
   isStuck: boolean;
   usedAtMs: number;
 }
 
 /**
- * The files of one task that ship, by topic, and what becomes of them while theirs takes nothing: they give back the chunks that others
- * need, and from then on one of them at a time tries, with a small one, until the topic takes something again.
+ * Tracks the shipping files of one task by topic. When a topic accepts nothing, its files release the chunks that others need.
+ * Then one file at a time retries with a small chunk, until the topic accepts lines again.
  */
 export class StuckTopic {
   readonly #context: SourceContext;
   readonly #topics = new Map<string, Topic>();
-  /** Paths of which it is said why their lines have no topic. */
+  /** The paths with a reported problem that their lines have no topic. */
   readonly #withoutTopic = new Set<string>();
   #shipping = 0;
 
@@ -31,13 +31,13 @@ export class StuckTopic {
     this.#context = context;
   }
 
-  /** Those that lines go to, or went to of late. */
+  /** The topics that are in use, or were used recently. */
   get names(): readonly string[] {
     const { entry } = this.#context;
     return entry.pathPattern === undefined ? [entry.topic] : [...this.#topics.keys()];
   }
 
-  /** The topic of this file took nothing for a while: read little. */
+  /** Has the file's topic accepted nothing for a while? Then the caller should read little. */
   isStuckFor(file: TailedFile): boolean {
     return this.#topicOf(file)?.isStuck ?? false;
   }
@@ -46,7 +46,7 @@ export class StuckTopic {
     return this.#shipping > 0;
   }
 
-  /** May another file begin to ship? Where files differ in their topics, each asks by itself. */
+  /** May another file begin to ship? If files can have different topics, `hasTurn` decides for each file. */
   get mayShip(): boolean {
     const { entry } = this.#context;
     if (entry.pathPattern !== undefined) return true;
@@ -68,7 +68,7 @@ export class StuckTopic {
     this.#topics.set(name, topic);
   }
 
-  /** After it began. False: it has no topic, which is said, or another file tries for it. */
+  /** Call this after `began`. False: the file has no topic (this is reported), or another file is retrying the topic. */
   hasTurn(file: TailedFile): boolean {
     const topic = this.#topicOf(file);
     if (topic?.shipping.has(file) !== true) {
@@ -84,13 +84,13 @@ export class StuckTopic {
     this.#topicOf(file)?.shipping.delete(file);
   }
 
-  /** The topic of the file took something. */
+  /** Call this when the file's topic has accepted a delivery. */
   took(file: TailedFile): void {
     const topic = this.#topicOf(file);
     if (topic !== undefined) topic.isStuck = false;
   }
 
-  /** Gives up what waits for a topic, when it keeps a chunk that others need: it is tried again later. Asked once a poll. */
+  /** Aborts shipments that wait for a topic and hold chunks that others need. They are retried later. Call this once per poll. */
   free(nowMs: number): void {
     const { deps } = this.#context;
     if (deps.chunks.waiting === 0) return;
@@ -104,7 +104,7 @@ export class StuckTopic {
         .filter(({ abort }) => !abort.signal.aborted);
       if (!waiting.some(holdsUpOthers)) continue;
       topic.isStuck = true;
-      // One for all of them: an error costs its stack trace.
+      // All shipments share one error, because a stack trace is expensive.
       const reason = new Error("the topic takes nothing");
       for (const { abort } of waiting) abort.abort(reason);
     }

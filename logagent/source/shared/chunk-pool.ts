@@ -1,19 +1,19 @@
 import { ByteSemaphore } from "../../../base/byte-semaphore.ts";
 
-/** What a busy file is read into at a time. */
+/** The read buffer size for a busy file. */
 export const LARGE_CHUNK_BYTES = 1024 * 1024;
-/** What a file with little to read, or whose topic is stuck, is read into. */
+/** The read buffer size for a file that has little to read, or whose topic is stuck. */
 export const SMALL_CHUNK_BYTES = 64 * 1024;
 /** Bytes of all chunks of an agent at one time. */
 export const CHUNK_POOL_BYTES = 64 * 1024 * 1024;
 /** Lines found in a chunk at a time; the rest of the chunk follows in a second round. */
 const LINES_PER_LARGE_CHUNK = 16 * 1024;
 const LINES_PER_SMALL_CHUNK = 4 * 1024;
-/** Of the pool, kept in chunks of each size when nobody waits for one; and so many of them at most. */
+/** Limits on the spare chunks of each size while no file waits: a share of the pool, and a count. */
 const SPARE_SHARE = 1 / 4;
 const SPARE_CHUNKS_MAX = 16;
 
-/** A buffer to read into, and room for the spans of its lines. Whoever acquired it owns it until it is released. */
+/** A buffer to read into, and room for the spans of its lines. The caller of `acquire` owns it until `release`. */
 export interface Chunk {
   readonly bytes: Buffer;
   readonly starts: Uint32Array;
@@ -21,8 +21,8 @@ export interface Chunk {
 }
 
 /**
- * Buffers for reading, bounded in bytes for the whole agent and given out first come, first served: files that are busy at
- * the same time take turns of one chunk each, which is what makes reading fair by bytes.
+ * Read buffers, with one byte limit for the whole agent. Requests are served in order of arrival. Busy files take turns
+ * of one chunk each, so they get a fair share of bytes.
  */
 export class ChunkPool {
   readonly #bytes: ByteSemaphore;
@@ -33,7 +33,7 @@ export class ChunkPool {
   }
 
   /**
-   * Bounds the chunks by another number of bytes from now on; 0: nobody gets one. What is kept for later users is given back.
+   * Sets a new byte limit, and frees the spare chunks. With a limit of 0, no chunk is given out.
    */
   resize(limitBytes: number): void {
     this.#spares.clear();

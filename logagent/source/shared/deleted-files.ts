@@ -1,11 +1,11 @@
 import type { Logger } from "../../../base/log.ts";
 
-/** Disk that deleted files take up is worth a WARN from here on, and again whenever it has doubled. */
+/** A WARN is logged when deleted files use this much disk space, and again each time the amount doubles. */
 export const HELD_WARN_BYTES = 1024 ** 3;
 
-/** A held file, as far as it matters here. */
+/** The fields of a held file that this module needs. */
 export interface DiskHolder {
-  /** What it takes of the disk though no name leads to it, because something of it is not acknowledged; else 0. */
+  /** The disk space of the file if it is deleted and has unacknowledged bytes. Otherwise 0. */
   readonly heldDeletedBytes: number;
   /** Device and inode. */
   readonly key: string;
@@ -13,13 +13,13 @@ export interface DiskHolder {
 }
 
 /**
- * The deleted files that the tasks of an agent hold because the destination has not taken them: what they take of the disk, and,
- * where that is limited, which of them must go. One for all tasks.
+ * Tracks the deleted files that stay open because the destination has not accepted their lines. It counts their disk space.
+ * If that space is limited, it picks the files to give up. All tasks of an agent share one instance.
  */
 export class DeletedFiles {
   readonly #bytesMax: number;
   readonly #logger: Logger;
-  /** With what each takes; the one that was deleted first comes first. */
+  /** The bytes of each file, in order of deletion. */
   readonly #held = new Map<DiskHolder, number>();
   #heldBytes = 0;
   #warnFromBytes = HELD_WARN_BYTES;
@@ -33,7 +33,7 @@ export class DeletedFiles {
     return this.#heldBytes;
   }
 
-  /** After each look at a file, whether it is deleted or not. */
+  /** Call this after each look at a file, whether it is deleted or not. */
   note(file: DiskHolder): void {
     const bytes = file.heldDeletedBytes;
     const before = this.#held.get(file) ?? 0;
@@ -44,14 +44,14 @@ export class DeletedFiles {
     this.#warn();
   }
 
-  /** It is held no more. */
+  /** Call this when the file is no longer held. */
   forget(file: DiskHolder): void {
     this.#heldBytes -= this.#held.get(file) ?? 0;
     this.#held.delete(file);
     this.#warn();
   }
 
-  /** The oldest, of all tasks, without which the others are within the limit. */
+  /** The oldest files, across all tasks, that must be closed to get within the limit. */
   mustGo(): readonly DiskHolder[] {
     const going: DiskHolder[] = [];
     let excessBytes = this.#heldBytes - this.#bytesMax;

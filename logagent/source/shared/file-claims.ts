@@ -19,25 +19,25 @@ interface Claimant {
   readonly place: number;
   readonly globs: readonly Glob[];
   readonly excludePaths: readonly string[];
-  /** Undefined: nothing. */
+  /** Undefined: no path is excluded. */
   readonly excluded: ExcludedPaths | undefined;
 }
 
 /** What an entry claims. */
 type Claiming = Pick<Entry, "path"> & Partial<Pick<Entry, "excludePaths">>;
 
-/** In place of an entry: every one that matches the file leaves it out. No entry has this path. */
+/** The owner of a file that every matching entry excludes. No real entry has this path. */
 export const LEFT_OUT = "left out";
 
-/** Compiled patterns kept: of all entries, and of all that are remembered of configs before. Dropped whole when there are more. */
+/** The cache of compiled patterns fits all current entries and the remembered ones of earlier configs. It is cleared when full. */
 const PATTERNS_MAX = ENTRIES_MAX + APPLIED_ENTRIES_MAX;
-/** Answers kept by path; dropped whole when it is full or the order changes. */
+/** The size of the cache of owners by path. It is cleared when it is full or the order changes. */
 const OWNER_CACHE_MAX = 200_000;
 
 /**
- * Which entry ships a file, for all tasks of an agent: each file ships once. By path, the first entry in config order
- * whose pattern matches and that does not leave it out; by identity (device and inode of a held descriptor), the task that holds it, so that a hard link or
- * a rename never makes two tasks ship one file. Entries are named by their `path`, unique within a config.
+ * Decides for all tasks which entry ships a file, so that each file ships once. A path belongs to the first entry in the config that
+ * matches it and does not exclude it. An open file (device and inode) belongs to the task that holds it. So a hard link or a rename
+ * never makes two tasks ship one file. An entry is named by its `path`, which is unique within a config.
  */
 export class FileClaims {
   #orders = 0;
@@ -53,7 +53,7 @@ export class FileClaims {
     this.#setOrder(entries.map((entry, place) => this.#claimantOf(entry, place)));
   }
 
-  /** Before the order is set: would this entry claim files that it leaves out now? */
+  /** Would this entry claim files that it excludes now? Call this before `setOrder`. */
   leavesOutLess({ path, excludePaths = [] }: Claiming): boolean {
     const now = this.#order.get(path)?.excludePaths ?? [];
     return now.some((pattern) => !excludePaths.includes(pattern));
@@ -64,7 +64,7 @@ export class FileClaims {
     return this.#orders;
   }
 
-  /** Puts an entry last, unless it has its place. */
+  /** Appends an entry, unless it is already in the order. */
   add(entry: string | Claiming): void {
     const path = typeof entry === "string" ? entry : entry.path;
     if (!this.#order.has(path))
@@ -104,7 +104,7 @@ export class FileClaims {
     return owner;
   }
 
-  /** The `path` of an entry, while there is that entry. */
+  /** Returns the `path` of an entry if the entry is still in the config. */
   known(entry: string): string | undefined {
     return this.#order.get(entry)?.path;
   }
@@ -118,7 +118,7 @@ export class FileClaims {
       isLeftOut = true;
     }
     if (!isLeftOut) return undefined;
-    // What rotation made of a file that is shipped is found as that, under whatever name: its lines were not left out.
+    // A rotated file of a shipped log still belongs to that log, under any name. Its lines were not excluded.
     return clearPathsBefore(path).some((one) => this.#isShipped(one)) ? undefined : LEFT_OUT;
   }
 
@@ -128,8 +128,8 @@ export class FileClaims {
   }
 
   /**
-   * The entry that goes on with a file which another one shipped so far, or LEFT_OUT; undefined: it stays. A file that came to its entry under
-   * another name than the first stays as long as there is that entry.
+   * The entry that takes over a file from its current entry, or LEFT_OUT. Undefined: the file keeps its entry. If the entry found the
+   * file under a later name, it keeps the file for as long as it is in the config.
    */
   heirOf({ path, entry }: Pick<CheckpointRecord, "path" | "entry">): string | undefined {
     const claimant = this.#order.get(entry);
@@ -138,12 +138,12 @@ export class FileClaims {
     return owner === entry ? undefined : owner;
   }
 
-  /** Does another task hold this file? One that is closed and gone may still be claimed, and its inode be this one's by now. */
+  /** Does another task hold this file? A closed and deleted file may still be claimed, and this file may have reused its inode. */
   isHeldByOther(file: FileIdentity, holder: object): boolean {
     return this.#isTaken(keyOf(file), { holder, birthtimeNs: file.birthtimeNs });
   }
 
-  /** Does another task hold what a record is about, the file or what was unpacked? */
+  /** Does another task hold the file of this record, or its unpacked content? */
   isContentHeldByOther(record: CheckpointRecord, holder: object): boolean {
     return (
       this.#isTaken(record.id, { holder, birthtimeNs: undefined }) ||
@@ -161,7 +161,7 @@ export class FileClaims {
     return this.#take(id, { holder, birthtimeNs: undefined });
   }
 
-  /** Gives a file, by its key, or what was unpacked, by the id of its record, back; does nothing when `holder` does not hold it. */
+  /** Releases a file by its key, or an unpacked content by its record id. Does nothing if `holder` does not hold it. */
   release(key: string, holder: object): void {
     if (this.#claims.get(key)?.holder === holder) this.#claims.delete(key);
   }

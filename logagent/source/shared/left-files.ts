@@ -7,15 +7,15 @@ import { type CheckpointRecord, type FileIdentity, keyOf } from "../../checkpoin
 import type { FileClaims } from "./file-claims.ts";
 import type { HeldFile, OpenFiles } from "./open-files.ts";
 
-/** Whoever is to go on with a file has so long to come for it. */
+/** The next task has this long to take over a file. */
 export const LEFT_MS = 60_000;
 
-/** A deleted file that is not shipped to its end, and whose task has let go of it. */
+/** A deleted file that its task released before it was fully shipped. */
 export interface LeftFile {
   readonly fd: number;
   readonly identity: FileIdentity;
   readonly record: CheckpointRecord;
-  /** The path whose turns it took. */
+  /** The path of its lane. */
   readonly lanePath: string;
 }
 
@@ -26,14 +26,14 @@ interface Waiting {
 }
 
 /**
- * Deleted files on their way from a task that ends, because its entry has changed, to the one that goes on with them: they have no
- * name by which it could find them. There are no more of them than files may be open, among which they count. One for all tasks.
+ * Passes deleted files to the next task when a task ends because its entry has changed. The next task could not find them by name.
+ * They count as open files, so that limit bounds their number. All tasks share one instance.
  */
 export class LeftFiles {
   readonly #options: LeftFilesOptions;
   /** By the key of the file, in the order in which they were left. */
   readonly #waiting = new Map<string, Waiting>();
-  /** Let go because the agent ends. */
+  /** The files that were closed because the agent stops. */
   readonly #abandoned = { files: 0, bytes: 0, first: "" };
   #isClosed = false;
 
@@ -41,12 +41,12 @@ export class LeftFiles {
     this.#options = options;
   }
 
-  /** False: the agent ends, and nobody comes any more. */
+  /** False: the agent is stopping, so no task will take over a file. */
   get isOpen(): boolean {
     return !this.#isClosed;
   }
 
-  /** Takes over the descriptor of a file that nobody claims. */
+  /** Takes over the descriptor of an unclaimed file. */
   leave(file: LeftFile): void {
     const { claims, openFiles } = this.#options;
     const key = keyOf(file.identity);
@@ -58,21 +58,21 @@ export class LeftFiles {
     void this.#giveUpLater(waiting);
   }
 
-  /** The files that an entry goes on with, oldest first; whoever asks has their descriptors from now on, and claims them. */
+  /** Returns the files that an entry takes over, oldest first. The caller now owns their descriptors, and must claim the files. */
   takeFor(entryPath: string): readonly LeftFile[] {
     const mine = [...this.#waiting.values()].filter(({ file }) => this.#ownerOf(file) === entryPath);
     for (const waiting of mine) this.#release(waiting);
     return mine.map(({ file }) => ({ ...file, lanePath: this.#laneOf(file) }));
   }
 
-  /** A deleted file that is not shipped to its end is let go because the agent ends; `sayAbandoned` tells of it. */
+  /** Counts a deleted file that is closed with unshipped bytes because the agent stops. `sayAbandoned` logs the total. */
   abandon({ path, seen, offset }: Pick<CheckpointRecord, "path" | "seen" | "offset">): void {
     if (this.#abandoned.files === 0) this.#abandoned.first = path;
     this.#abandoned.files += 1;
     this.#abandoned.bytes += Math.max(0, seen - offset);
   }
 
-  /** When all tasks have ended: one line for all that is gone with this agent. */
+  /** Logs one line for all abandoned files. Call this when all tasks have ended. */
   sayAbandoned(): void {
     const { files, bytes, first } = this.#abandoned;
     if (files === 0) return;
@@ -85,8 +85,8 @@ export class LeftFiles {
   }
 
   /**
-   * The agent ends. The next life says what is lost of files that an entry owns; of others it is said now, for then there may be nobody
-   * who looks for them. Idempotent.
+   * Call this when the agent stops. The next run reports the losses of files that an entry owns. Other losses are reported now,
+   * because the next run may not look for those files. Idempotent.
    */
   close(): void {
     this.#isClosed = true;
@@ -134,13 +134,13 @@ export class LeftFiles {
     this.#waiting.delete(held.key);
   }
 
-  /** Of a file that was never seen but where it was moved to, no path is anybody's: it stays with its entry. */
+  /** If a file was seen only after it was moved, no entry owns its path. It then stays with the entry of its record. */
   #ownerOf(file: LeftFile): string | undefined {
     const { claims } = this.#options;
     return claims.ownerOf(this.#laneOf(file)) ?? claims.known(file.record.entry);
   }
 
-  /** The path at which it was first, if anybody ships that. */
+  /** The file's first path, if an entry ships that path. */
   #laneOf({ record, lanePath }: LeftFile): string {
     return this.#options.claims.ownerOf(record.path) === undefined ? lanePath : record.path;
   }

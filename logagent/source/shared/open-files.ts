@@ -1,51 +1,51 @@
-/** A file that has more to ship than it can in so long gives its descriptor to the one that has waited longest. */
+/** A file that is still busy after this time gives its descriptor to the file that has waited longest. */
 export const TURN_MS = 2_000;
 /** Files that are told to give way at one time. */
 export const LEAVING_AT_ONCE_MAX = 256;
-/** All held files are gone through for those that can give way no more often. */
+/** The minimum time between two searches for held files that can be closed. */
 export const ROOM_INTERVAL_MS = 250;
-/** Whoever waits asks again with each scan; one that has not for so long keeps its place, and is passed over. */
+/** A waiting file asks again at each scan. If it has not asked for this long, it is skipped but keeps its place. */
 export const ASKED_AGAIN_MS = 30_000;
-/** After the kernel had no descriptor left the limit is lower for so long. */
+/** The limit stays lower for this long after the kernel has run out of descriptors. */
 export const EXHAUSTED_MS = 10_000;
-/** Of what is held then: so much is left to sockets, checkpoints and folders. */
+/** This share of the held descriptors is then freed for sockets, checkpoints and folders. */
 const SPARED_OF_HELD = 0.1;
 
 /** What a held file would lose if it were closed. Times are monotonic milliseconds. */
 export type HoldState =
-  /** Nothing: it is at its path, at its end, and everything is acknowledged. `sinceMs`: it has not grown. */
+  /** It loses nothing: it is at its path, fully read and acknowledged. `sinceMs`: when it last grew. */
   | { readonly kind: "idle"; readonly sinceMs: number }
-  /** It was rotated and is drained: late growth is found by a search alone. */
+  /** It is rotated and drained. Only a search would find late writes. */
   | { readonly kind: "lingering"; readonly sinceMs: number }
-  /** The place at which it reads; it is at its path, where it is found again. `sinceMs`: it is held. */
+  /** It loses its read position. It is at its path, so it is found again. `sinceMs`: when it was opened. */
   | { readonly kind: "busy"; readonly sinceMs: number }
-  /** Bytes that perhaps nobody comes to any more. */
+  /** It may lose bytes, because it may not be found again. */
   | { readonly kind: "bound" };
 
 /** A file that takes up a descriptor. */
 export interface HeldFile {
-  /** Names it among all files. */
+  /** Unique among all files. */
   readonly key: string;
   readonly hold: HoldState;
-  /** Set when it is to be closed as soon as it can be; the source that holds it does so. */
+  /** Set when the file must be closed as soon as possible. The source that holds it closes it. */
   givesWaySinceMs: number | undefined;
 }
 
 interface Waiter {
   askedAtMs: number;
-  /** A descriptor is kept for it since then. */
+  /** When a descriptor was reserved for it. */
   grantedAtMs: number | undefined;
 }
 
 /**
- * Which files of an agent are open, when not all can be: closed files that have something to ship wait in one queue, over
- * all tasks, and held ones give way to them. It only decides; whoever holds a file closes it.
+ * Decides which files of an agent are open when not all can be. Closed files with data to ship wait in one queue for all tasks.
+ * Held files make room for them. This class only decides: the task that holds a file closes it.
  */
 export class OpenFiles {
-  /** As it was configured. */
+  /** The configured limit. */
   readonly limitMax: number;
   readonly #held = new Set<HeldFile>();
-  /** By the key of the file, first come first. */
+  /** By file key, in order of arrival. */
   readonly #queue = new Map<string, Waiter>();
   #limit: number;
   #loweredAtMs: number | undefined;
@@ -71,19 +71,19 @@ export class OpenFiles {
     return this.#queue.size;
   }
 
-  /** May so many be opened now, whoever asks? */
+  /** Can any task open this many files now? */
   hasRoomFor(files: number): boolean {
     return this.#held.size + files <= this.#limit && this.#queue.size === 0;
   }
 
-  /** True once: files wait for the first time. */
+  /** Returns true only once: the first time that files have to wait. */
   isNews(): boolean {
     if (this.#isKnown || this.#queue.size === 0) return false;
     this.#isKnown = true;
     return true;
   }
 
-  /** May the file be opened now? If not it waits from the first time it asks, until it is held or withdrawn. */
+  /** May the file be opened now? If not, it stays in the queue from its first request until it is held or withdrawn. */
   mayOpen(key: string, nowMs: number): boolean {
     const waiter = this.#queue.get(key) ?? { askedAtMs: nowMs, grantedAtMs: undefined };
     waiter.askedAtMs = nowMs;
@@ -92,24 +92,24 @@ export class OpenFiles {
     return waiter.grantedAtMs !== undefined;
   }
 
-  /** It does not wait any more. */
+  /** Removes a file from the queue. */
   withdraw(key: string): void {
     if (this.#queue.get(key)?.grantedAtMs !== undefined) this.#granted -= 1;
     this.#queue.delete(key);
   }
 
-  /** It is open. */
+  /** Call this when a file was opened. */
   add(file: HeldFile): void {
     this.withdraw(file.key);
     this.#held.add(file);
   }
 
-  /** It is closed. */
+  /** Call this when a file was closed. */
   delete(file: HeldFile): void {
     this.#held.delete(file);
   }
 
-  /** The kernel has no descriptor left for us: as if the limit were below what is held. */
+  /** Call this when the kernel has no descriptor left. It lowers the limit below the number of held files. */
   exhausted(nowMs: number): void {
     if (this.#loweredAtMs !== undefined && nowMs - this.#loweredAtMs < ROOM_INTERVAL_MS) return;
     this.#loweredAtMs = nowMs;
@@ -128,7 +128,7 @@ export class OpenFiles {
     this.#takeBack(nowMs);
     let count = this.#held.size - this.#limit;
     for (const waiter of this.#queue.values()) if (isAsking(waiter, nowMs)) count += 1;
-    // Those that do not come to it are counted no more.
+    // A file that was told to close no longer counts if it takes too long.
     for (const { givesWaySinceMs } of this.#held) {
       if (givesWaySinceMs !== undefined && nowMs - givesWaySinceMs < TURN_MS) count -= 1;
     }
@@ -150,7 +150,7 @@ export class OpenFiles {
     }
   }
 
-  /** What is kept for somebody who does not come for it is for others. */
+  /** Frees the descriptors that are reserved for files that have stopped asking. */
   #takeBack(nowMs: number): void {
     for (const waiter of this.#queue.values()) {
       if (waiter.grantedAtMs === undefined || isAsking(waiter, nowMs)) continue;
@@ -161,8 +161,8 @@ export class OpenFiles {
 }
 
 /**
- * Those that give way: first the ones that have been idle longest, then what lingers after a rotation, then those that have
- * had their turn, the one that is held longest first.
+ * Picks the files to close: idle files first, then lingering rotated files, then busy files that have had their turn.
+ * Within each group, the file that has been in that state longest comes first.
  */
 export function whoGives<File extends Pick<HeldFile, "hold">>(
   files: Iterable<File>,
@@ -178,7 +178,7 @@ export function whoGives<File extends Pick<HeldFile, "hold">>(
   return leaving.slice(0, count).map(({ file }) => file);
 }
 
-/** Undefined: it stays. */
+/** Undefined: the file stays open. */
 function rankOf(hold: HoldState, nowMs: number): number | undefined {
   switch (hold.kind) {
     case "idle":

@@ -1,13 +1,13 @@
 import type { Glob } from "../../../base/glob.ts";
 
 /**
- * Values by the folders of their patterns, so that who asks for a path meets those that may match it, and not each of ten thousand.
- * It only narrows down: whether a pattern matches is still to be asked.
+ * Indexes values by the folders of their patterns. A lookup returns the candidates for a path, instead of all ten thousand values.
+ * The caller must still check whether a pattern matches.
  */
 export class PatternIndex<Value> {
   /** By the folder below which a pattern matches, or the path that it names. */
   readonly #byPrefix = new Map<string, Value[]>();
-  /** The keys, sorted; undefined: not yet. */
+  /** The sorted keys. Undefined: they are not sorted yet. */
   #prefixes: readonly string[] | undefined;
 
   add(globs: readonly Glob[], value: Value): void {
@@ -19,7 +19,7 @@ export class PatternIndex<Value> {
     this.#prefixes = undefined;
   }
 
-  /** Those of the folders that lead to a path. */
+  /** The values of the folders that lead to a path. */
   leadingTo(path: string): ReadonlySet<Value> {
     const found = new Set<Value>();
     for (let end = path.length; end > 0; end = path.lastIndexOf("/", end - 1))
@@ -28,7 +28,7 @@ export class PatternIndex<Value> {
     return found;
   }
 
-  /** Those that may match what one of these patterns matches. */
+  /** The values whose patterns may overlap with these patterns. */
   besides(globs: readonly Glob[]): ReadonlySet<Value> {
     const found = new Set<Value>();
     for (const { literalPrefix } of globs) {

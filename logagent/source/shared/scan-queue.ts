@@ -3,20 +3,20 @@ import PQueue from "p-queue";
 import { FolderIndex } from "../disk/folder-index.ts";
 import { MountTable } from "../disk/mount-table.ts";
 
-/** Scans that go on at one time, for all tasks of an agent; each turn of the event loop begins no more than these. */
+/** The limit on concurrent scans for all tasks of an agent. One turn of the event loop starts at most this many. */
 export const SCANS_AT_ONCE_MAX = 4;
 
 /**
- * Lets the tasks of an agent look through their folders a few at a time: a thousand that start or are due together would
- * hold up the event loop, and with it every delivery. Holds no more scans than there are tasks, for each waits for its own.
+ * Lets only a few tasks of an agent scan at a time. A thousand scans at once would block the event loop, and so every delivery.
+ * The queue holds at most one scan per task, because each task waits for its scan.
  */
 export class ScanQueue {
-  /** What the scans of all tasks know of folders. */
+  /** The folder listings that all scans share. */
   readonly folders: FolderIndex;
-  /** Where none of them may look. */
+  /** Tells which mounts scans must not touch. */
   readonly mounts: MountTable;
   readonly #queue = new PQueue({ concurrency: SCANS_AT_ONCE_MAX });
-  /** What further scans wait for. */
+  /** The number of running `runFirst` calls. New scans wait for them. */
   #holdUps = 0;
 
   constructor(mounts: MountTable = new MountTable()) {
@@ -29,7 +29,7 @@ export class ScanQueue {
     return this.#queue.size;
   }
 
-  /** Does something of which no further scan begins before it has ended. */
+  /** Runs `work`. No new scan starts until it has ended. */
   async runFirst(work: () => Promise<void>): Promise<void> {
     this.#holdUps += 1;
     this.#queue.pause();
@@ -42,8 +42,8 @@ export class ScanQueue {
   }
 
   /**
-   * Resolves when `scan` has ended. Rejects with the signal's reason when that comes before it began; one that has begun is
-   * waited for, and is to watch the signal itself.
+   * Resolves when `scan` has ended. Rejects with the signal's reason if the signal aborts before the scan starts.
+   * A running scan is awaited, and must check the signal itself.
    */
   async run(scan: () => Promise<void>, options: { readonly signal: AbortSignal }): Promise<void> {
     const { signal } = options;
@@ -52,7 +52,7 @@ export class ScanQueue {
     const leave = () => waiting.abort(signal.reason);
     signal.addEventListener("abort", leave, { once: true });
     const begin = async () => {
-      // A short scan never waits: without this the next would follow in the same turn, and so would all of them.
+      // A short scan never yields. Without this wait, all queued scans would run in one turn of the event loop.
       await nextTurn();
       signal.removeEventListener("abort", leave);
       signal.throwIfAborted();
