@@ -124,7 +124,7 @@ export class StatusWriter {
       figures: JSON.stringify(figures),
     };
     const atMs = clock.monotonicMs();
-    const isNews = this.#isNews(next, atMs);
+    const isNews = this.#takeFirstWait(next, atMs);
     if (!isNews && !this.#areFiguresDue(next.figures, atMs)) return true;
     if (next.config !== this.#written?.config) this.#budget.fill();
     if (!(await this.#write(encodeStatus(status), lease, signal))) return false;
@@ -152,7 +152,7 @@ export class StatusWriter {
     return (this.#settledAtMs ?? Number.POSITIVE_INFINITY) - this.#deps.clock.monotonicMs();
   }
 
-  #isNews(next: Pick<Written, "lease" | "config" | "flags">, atMs: number): boolean {
+  #takeFirstWait(next: Pick<Written, "lease" | "config" | "flags">, atMs: number): boolean {
     const written = this.#written;
     if (written === undefined || next.lease !== written.lease || next.config !== written.config) return true;
     return next.flags !== written.flags && atMs - written.atMs >= FLAGS_MS;

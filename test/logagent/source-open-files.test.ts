@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import {
   ASKED_AGAIN_MS,
+  type DescriptorHolder,
   EXHAUSTED_MS,
-  type HeldFile,
   type HoldState,
   LEAVING_AT_ONCE_MAX,
   OpenFiles,
@@ -12,7 +12,7 @@ import {
   whoGives,
 } from "../../logagent/source/shared/open-files.ts";
 
-class Held implements HeldFile {
+class Held implements DescriptorHolder {
   readonly key: string;
   hold: HoldState;
   givesWaySinceMs: number | undefined;
@@ -23,7 +23,7 @@ class Held implements HeldFile {
   }
 }
 
-const names = (files: readonly HeldFile[]) => files.map(({ key }) => key);
+const names = (files: readonly DescriptorHolder[]) => files.map(({ key }) => key);
 
 /** Opens files that nobody has to wait for. */
 function holdAll(openFiles: OpenFiles, files: readonly Held[]): void {

@@ -43,16 +43,17 @@ export async function unpack(
     // A separate handle is used, because closing it waits for pending writes.
     const file = await open(`/proc/self/fd/${content}`, "r+");
     try {
-      isWhole = await eachChunk(fd, options, (chunk) => writeAll(file, chunk));
+      if (!(await eachChunk(fd, options, (chunk) => writeAll(file, chunk)))) return undefined;
       const endedAtSeconds = Number(options.endedAtNs) / NS_PER_SECOND;
-      if (isWhole) await file.utimes(endedAtSeconds, endedAtSeconds);
+      await file.utimes(endedAtSeconds, endedAtSeconds);
     } finally {
       await file.close();
     }
+    isWhole = true;
   } finally {
     if (!isWhole) closeSync(content);
   }
-  return isWhole ? content : undefined;
+  return content;
 }
 
 /** Creates a file that disappears when it is closed. It is unlinked in the same turn, so no other code can open it by name. */

@@ -32,6 +32,12 @@ export class Problems {
     }
   }
 
+  /** From now on these are all the problems whose subject starts with `prefix`. The keys are without the prefix. */
+  replace(prefix: string, sentences: ReadonlyMap<string, string>): void {
+    for (const [about, sentence] of sentences) this.set(prefix + about, sentence);
+    this.clearOthers(prefix, new Set(sentences.keys().map((about) => prefix + about)));
+  }
+
   list(): readonly string[] {
     const all = [...this.#sentences.values()];
     const more = all.length - SHOWN_MAX;

@@ -17,6 +17,7 @@ import { targetOf } from "../disk/mount-table.ts";
 import { statOf } from "../disk/stat-of.ts";
 import type { NamedFile } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
+import type { PathFacts } from "./look.ts";
 
 /** A file whose name may be that of a log's generation. */
 export interface Namesake {
@@ -46,7 +47,7 @@ export class FolderView {
 
   /** Where rotated files of a path may be: in its folder, directly below, and where one of its records was found. */
   async foldersFor(path: string, records: readonly CheckpointRecord[]): Promise<ReadonlySet<string>> {
-    const { folders } = await this.#list(dirname(path));
+    const { folders } = await this.list(dirname(path));
     return new Set([dirname(path), ...records.flatMap(foldersOf), ...folders.slice(0, SUBFOLDERS_MAX)]);
   }
 
@@ -57,11 +58,12 @@ export class FolderView {
   ): Promise<NamedFile | "gone" | "moving" | "unknown"> {
     let isComplete = true;
     for (const folder of await this.foldersFor(record.path, [record])) {
-      const listing = await this.#list(folder);
+      const listing = await this.list(folder);
       const file = listing.files.get(identity.ino);
       if (file?.birthtimeNs === identity.birthtimeNs)
         return this.stat({ path: file.path, identity }) ?? "moving";
-      isComplete &&= listing.isComplete;
+      // A folder below, such as `lost+found`, may never be readable.
+      isComplete &&= listing.isComplete || !foldersOf(record).includes(folder);
     }
     return isComplete ? "gone" : "unknown";
   }
@@ -81,9 +83,10 @@ export class FolderView {
   }
 
   /** The files that are named like generations of the log at `path`, each once. */
-  async namesakes(path: string, records: readonly CheckpointRecord[]): Promise<readonly Namesake[]> {
+  async namesakes({ path, records, live }: PathFacts): Promise<readonly Namesake[]> {
     const found = new Map<string, Namesake>();
-    const keys = [...keysOfLog(path), ...this.#keysOfTarget(path)];
+    const hadOtherFile = records.some((record) => record.ino !== live?.place.stats.ino);
+    const keys = [...keysOfLog(path), ...(hadOtherFile ? this.#keysOfTarget(path) : [])];
     for (const folder of await this.foldersFor(path, records)) {
       const { all, byLog } = await this.names(folder);
       // Another folder may have its own log of this name.
@@ -99,7 +102,7 @@ export class FolderView {
   }
 
   async names(folder: string): Promise<Names> {
-    const listing = await this.#list(folder);
+    const listing = await this.list(folder);
     const names = indexes.get(listing) ?? (await indexNames(listing, new Slice(this.#context.deps.clock)));
     indexes.set(listing, names);
     return names;
@@ -116,7 +119,7 @@ export class FolderView {
           .reverse();
   }
 
-  async #list(folder: string): Promise<FolderInodes> {
+  async list(folder: string): Promise<FolderInodes> {
     const listing = this.#listings.get(folder) ?? (await this.#context.deps.scans.folders.look(folder));
     this.#listings.set(folder, listing);
     return listing;

@@ -38,16 +38,9 @@ export class LookingSince {
     this.#appliedBefore = isHeir ? deps.checkpoints.appliedEntries() : NONE;
   }
 
-  /** The earliest time for any path. Undefined: no scan has run yet. */
-  get earliestMs(): number | undefined {
-    return this.#earliest(this.#overlapping());
-  }
-
+  /** Undefined: no entry has covered the path yet. */
   at(path: string): number | undefined {
-    return this.#earliest(this.#overlapping().filter(({ globs }) => matchesAny(globs, path)));
-  }
-
-  #earliest(predecessors: readonly Applied[]): number | undefined {
+    const predecessors = this.#overlapping().filter(({ globs }) => matchesAny(globs, path));
     const { entry, deps } = this.#parts;
     // Keep the value from the first scan. A later scan may set it again.
     this.#ownMs ??= deps.checkpoints.appliedAtMs(entry.path);

@@ -1,6 +1,11 @@
 import { closeSync, fstatSync } from "node:fs";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import { isCompressedName, isNamedAfter, uncompressedPath } from "../../../base/generation-name.ts";
+import {
+  clearPathsBefore,
+  isCompressedName,
+  isNamedAfter,
+  uncompressedPath,
+} from "../../../base/generation-name.ts";
 import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
 import { isDone, NO_BYTES } from "../../checkpoint/record.ts";
 import { mayBeGrowing, mayBeMadeOf, mayBeMadeOfGone } from "../compressed/packed-times.ts";
@@ -70,10 +75,10 @@ export class Origins {
     this.#context = context;
     this.#places = places;
     this.#options = options;
-    const mayHaveCopy = (record: CheckpointRecord) =>
+    const isCandidate = (record: CheckpointRecord) =>
       this.#isOrphan(record) ||
       (places.get(record)?.kind !== "live" && record.isPacked !== true && record.packedAs === undefined);
-    const records = [...places.keys().filter(mayHaveCopy)];
+    const records = [...places.keys().filter(isCandidate)];
     this.#byPath = Map.groupBy(records, ({ path }) => path);
     this.#byHash = Map.groupBy(records, ({ fingerprint }) => fingerprint.hash);
     this.#headLengths = new Set(records.map(({ fingerprint }) => fingerprint.length));
@@ -181,7 +186,8 @@ export class Origins {
   #beginningLike(head: Buffer, lane: string): readonly CheckpointRecord[] {
     const lengths = [...this.#headLengths].filter((length) => length > 0 && length <= head.byteLength);
     const alike = lengths.flatMap((length) => this.#byHash.get(hashOf(head.subarray(0, length)).hash) ?? []);
-    const isOfLane = ({ path }: CheckpointRecord) => path === lane || isNamedAfter(path, { log: lane });
+    const isOfLane = ({ path }: CheckpointRecord) =>
+      [lane, ...clearPathsBefore(lane)].some((log) => path === log || isNamedAfter(path, { log }));
     const age = (record: CheckpointRecord) => ageOf({ record, place: { kind: "gone" } });
     // An open file may have grown from nothing, or may have been rewritten, since its last look.
     const near = [this.#byPath.get(lane) ?? [], this.#byHash.get(NO_BYTES.hash) ?? []].flat();

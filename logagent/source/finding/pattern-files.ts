@@ -57,7 +57,8 @@ export class PatternFiles {
     const present = await this.#lookAt(found.paths, options);
     const misspelled = found.paths.length === 0 ? literalNameProblem(entry.path, mounts) : undefined;
     const slips = misspelled === undefined ? [] : [`Cannot find a file: ${misspelled}`];
-    this.#report([...found.problems, ...found.refusals, ...slips]);
+    const sentences = [...found.problems, ...found.refusals, ...slips];
+    this.#context.problems.replace("folder: ", new Map(sentences.map((sentence) => [sentence, sentence])));
     return { present, folders: found.folders, isComplete: found.problems.length === 0 };
   }
 
@@ -68,7 +69,7 @@ export class PatternFiles {
   ): Promise<Map<string, Present>> {
     const { deps, entry, problems } = this.#context;
     const present = new Map<string, Present>();
-    const strange = new Set<string>();
+    const strange = new Map<string, string>();
     const overlaps = new Overlaps();
     const slice = new Slice(deps.clock);
     for (const path of paths) {
@@ -79,10 +80,7 @@ export class PatternFiles {
         continue;
       }
       const there = fileAt(path, this.#globs);
-      if (there.kind === "strange") {
-        strange.add(`look at ${path}`);
-        problems.set(`look at ${path}`, there.problem);
-      }
+      if (there.kind === "strange") strange.set(path, there.problem);
       if (there.kind !== "file") continue;
       const key = fileKeyOf(there.stats);
       const known = present.get(key);
@@ -90,15 +88,7 @@ export class PatternFiles {
       else known.paths.push(path);
     }
     overlaps.report(problems);
-    problems.clearOthers("look at ", strange);
+    problems.replace("look at ", strange);
     return present;
-  }
-
-  /** `sentences`: all that keeps a scan from finding more, about folders, limits and mounts. */
-  #report(sentences: readonly string[]): void {
-    const { problems } = this.#context;
-    const about = new Set(sentences.map((sentence) => `folder: ${sentence}`));
-    for (const sentence of sentences) problems.set(`folder: ${sentence}`, sentence);
-    problems.clearOthers("folder: ", about);
   }
 }

@@ -4,13 +4,14 @@ import { isCompressedName, namesBefore, uncompressedPath } from "../../../base/g
 import type { CheckpointRecord, FileIdentity } from "../../checkpoint/record.ts";
 import { isParted, isUnjudged, lastingKeyOf, NO_BYTES } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
+import { targetOf } from "../disk/mount-table.ts";
 import { statOf } from "../disk/stat-of.ts";
-import { repeatsLiveFile } from "../identity/cut.ts";
+import { isWrittenAgain, repeatsLiveFile } from "../identity/cut.ts";
 import { ageOf, compareAges } from "../lanes/age.ts";
 import type { Suspect, Verdict } from "../lanes/evidence.ts";
 import { judgeSuspects } from "../lanes/evidence.ts";
 import { isBornSince } from "../lanes/gap.ts";
-import type { NamedFile } from "../lanes/sighting.ts";
+import type { NamedFile, Sighting } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
 import type { FolderView, Namesake } from "./folder-view.ts";
 import type { Look, PathFacts, Relative } from "./look.ts";
@@ -55,7 +56,7 @@ export class Relatives {
     for (const file of unknown) {
       const mayBeNew =
         !context.isForeign(file.path) &&
-        (isInGap(file) || context.deps.checkpoints.find(file.stats).length > 0);
+        (isInGap(file) || context.deps.checkpoints.find(file.stats).some(isUnjudged));
       const origin = await this.#originOf(file, facts, mayBeNew);
       const isMatched = look.sightings.has(fileKeyOf(file.stats));
       if (origin.kind === "copy") knownNames.push(file.name);
@@ -123,24 +124,30 @@ export class Relatives {
   }
 
   /** The names of a path's known generations, and the unknown files that are named like them, the oldest first. */
-  async #namesakesOf({
-    path,
-    records,
-    live,
-  }: PathFacts): Promise<{ knownNames: GenerationName[]; unknown: Found[] }> {
+  async #namesakesOf(facts: PathFacts): Promise<{ knownNames: GenerationName[]; unknown: Found[] }> {
     const { look, view } = this.#parts;
+    const { path, records } = facts;
+    const wasCut = this.#origins.orphansAt(path).some(({ cutBy }) => cutBy !== undefined);
     const own = new Set(
       records.flatMap((record) => [isParted(record) ? undefined : lastingKeyOf(record), record.packedAs]),
     );
     const knownNames: GenerationName[] = [];
     const unknown: Found[] = [];
-    for (const namesake of await view.namesakes(path, records)) {
+    for (const namesake of await view.namesakes(facts)) {
       const { identity, name } = namesake;
-      const isLive = fileKeyOf(identity) === live?.key;
+      const match = look.sightings.get(fileKeyOf(identity));
+      // A link of the entry leads to it, so it is the live file of that link's log.
+      if (
+        match?.place.kind === "live" &&
+        match.lane !== namesake.path &&
+        (match.lane === path || targetOf(match.lane) !== undefined)
+      )
+        continue;
       if (isCompressedName(namesake.path)) look.packedLanes.add(path);
-      if (name.mark !== "" && (isLive || own.has(lastingKeyOf(identity)))) knownNames.push(name);
+      if (name.mark !== "" && own.has(lastingKeyOf(identity))) knownNames.push(name);
+      if (this.#isKnown(identity) && !(wasCut && this.#isCopiedOver(match))) continue;
       // `app.log.1.gz` belongs to `app.log`, also if the pattern has once found `app.log.1` as a log by itself.
-      if (isLive || this.#isKnown(identity) || (name.mark === "" && this.#isGenerationName(path))) continue;
+      if (name.mark === "" && this.#isGenerationName(path)) continue;
       const file = view.stat(namesake);
       if (file === undefined) look.unsureLanes.add(path);
       else unknown.push({ ...file, name });
@@ -182,6 +189,17 @@ export class Relatives {
 
   #isGenerationName(path: string): boolean {
     return namesBefore(path).some(({ before }) => this.#parts.paths.has(join(dirname(path), before)));
+  }
+
+  /** `cp app.log app.log.1` writes into the file of the last copy. */
+  #isCopiedOver(sighting: Sighting | undefined): boolean {
+    const { record, place } = sighting ?? {};
+    return (
+      record !== undefined &&
+      place?.kind === "moved" &&
+      this.#parts.places.get(record)?.kind === "moved" &&
+      isWrittenAgain(record, place.stats)
+    );
   }
 
   #isKnown(file: FileIdentity): boolean {

@@ -1,22 +1,16 @@
-import type { BigIntStats } from "node:fs";
 import { errorCode } from "../../../base/errors.ts";
 import { statOpenFile } from "../../../base/file-stats.ts";
 import { Slice } from "../../../base/slice.ts";
 import { foldersOf } from "../../checkpoint/gone-records.ts";
-import {
-  type CheckpointRecord,
-  type FileIdentity,
-  identityOf,
-  keyOf,
-  lastingKeyOf,
-} from "../../checkpoint/record.ts";
+import type { CheckpointRecord, FileIdentity } from "../../checkpoint/record.ts";
+import { keyOf, lastingKeyOf } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { peek } from "../disk/open-file.ts";
 import { mayRenumber } from "../disk/renumbering.ts";
 import { statOf } from "../disk/stat-of.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
-import { holdsFurthest, holdsShipped } from "../identity/file-hash.ts";
+import { hashHead, holdsFurthest, holdsShipped } from "../identity/file-hash.ts";
 import { isSameFile, isWrittenSince } from "../identity/same-file.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
 import { FolderView } from "./folder-view.ts";
@@ -27,9 +21,8 @@ interface Options {
 }
 
 /**
- * Gives the records of an entry the identity that their files have by now: overlayfs copies a file when it is written first, some mounts
- * make up numbers, births come and go with the kernel, and a volume may have been copied. What comes after it, and asks whose file this
- * is, or whether one is gone, goes by identity alone. Rejects with the signal's reason.
+ * Gives the records of an entry the identity that their files have now. overlayfs copies a file at its first write, some mounts make up
+ * inode numbers, births come and go with the kernel, and a volume may have been copied. Rejects with the signal's reason.
  */
 export async function renewIdentities(
   present: ReadonlyMap<string, Present>,
@@ -39,70 +32,97 @@ export async function renewIdentities(
   const { context } = held;
   for (const file of held.files.values())
     if (!file.isUnpacked && !present.has(file.key)) renewHeld(file, held);
-  const news = newsIn(present, held, context);
-  // A search looks also for files that no pattern finds: the first one comes before any file is held.
-  if (news.size === 0 && held.files.size > 0) return;
-  const records = missing(present, held, context);
-  const isKnown = ({ paths: [path = ""] }: Present) => !news.has(path);
-  const areAllNew = news.size > 0 && held.files.size === 0 && ![...present.values()].some(isKnown);
-  const isCopied = areAllNew && (await renewCopies(records, context, options));
+  const newPaths = pathsOfNewFiles(present, held);
+  // The first scan goes on all the same, for the files that have left the pattern.
+  if (newPaths.size === 0 && held.files.size > 0) return;
+  const records = missingRecords(present, held);
+  const view = new FolderView(context);
+  const areAllNew =
+    newPaths.size > 0 &&
+    held.files.size === 0 &&
+    present.values().every(({ paths }) => newPaths.has(paths[0] ?? ""));
+  const copied = areAllNew ? await renewCopies(records, { view, context }, options) : new Set();
   const slice = new Slice(context.deps.clock);
-  for (const record of records) {
+  for (const record of records.filter((one) => !copied.has(one))) {
     if (slice.isOver) await slice.giveTurn(options);
-    const identity = await newIdentityOf(record, news, { context, isCopied });
+    const renamed = record.isResting === true ? [] : await pathsWithItsNumber(record, { view, context });
+    const paths =
+      record.leftAtMs === undefined && newPaths.has(record.path) ? [...renamed, record.path] : renamed;
+    await renewFrom(paths, record, { view, context, isCopied: copied.size > 0 });
     options.signal.throwIfAborted();
-    if (identity !== undefined) renew(record, identity, context);
   }
 }
 
-/**
- * After a volume was copied to another one, or to another machine, all files are new, also those that were rotated. Who copies it keeps
- * the times, so a file with the size of a record's is looked into, whatever its name. True: there is such a copy, so others that
- * have grown since then may be copies as well.
- */
+interface Parts {
+  readonly view: FolderView;
+  readonly context: SourceContext;
+  /** The volume was copied, so a file that has grown since may be a copy too. */
+  readonly isCopied?: boolean;
+}
+
+/** On a copied volume all files are new, also the rotated ones. They keep their sizes, first bytes and times. Returns the renewed records. */
 async function renewCopies(
   records: readonly CheckpointRecord[],
-  context: SourceContext,
+  parts: Parts,
   options: Options,
-): Promise<boolean> {
-  const { checkpoints, clock } = context.deps;
-  const bySize = new Map<string, ReadonlyMap<number, readonly string[]>>();
-  const slice = new Slice(clock);
-  let isCopied = false;
-  for (const record of records) {
-    for (const folder of record.seen === 0 ? [] : foldersOf(record)) {
+): Promise<ReadonlySet<CheckpointRecord>> {
+  const { deps, openLimits } = parts.context;
+  const slice = new Slice(deps.clock);
+  const bySize = Map.groupBy(
+    records.filter(({ seen }) => seen > 0),
+    ({ seen }) => seen,
+  );
+  const byContent = Map.groupBy(records, ({ seen, fingerprint }) => `${seen} ${fingerprint.hash}`);
+  const renewed = new Set<CheckpointRecord>();
+  for (const folder of new Set(records.flatMap(foldersOf))) {
+    for (const [ino, { path, ...file }] of (await parts.view.list(folder)).files) {
       if (slice.isOver) await slice.giveTurn(options);
-      const files = bySize.get(folder) ?? (await newFilesBySize(folder, context));
-      bySize.set(folder, files);
-      const identities = (files.get(record.seen) ?? []).map((path) => identityIfSame(path, record, context));
-      const identity = identities.find((one) => one !== undefined && checkpoints.find(one).length === 0);
-      if (identity === undefined || (await new FolderView(context).locate(record)) !== "gone") continue;
-      renew(record, identity, context);
-      isCopied = true;
-      break;
+      const size = deps.checkpoints.find({ ...file, ino }).length === 0 ? Number(statOf(path)?.size ?? 0) : 0;
+      const head = bySize.has(size) ? peek(path, openLimits, ({ fd }) => hashHead(fd).hash) : undefined;
+      const alike = byContent.get(`${size} ${head}`)?.filter((record) => !renewed.has(record)) ?? [];
+      const record =
+        alike.find((one) => one.path === path) ?? alike.find((one) => foldersOf(one).includes(folder));
+      if (record !== undefined && (await renewFrom([path], record, parts))) renewed.add(record);
     }
   }
-  return isCopied;
+  return renewed;
 }
 
-/** The paths of files in a folder that no record is about. */
-async function newFilesBySize(
-  folder: string,
-  { deps }: SourceContext,
-): Promise<ReadonlyMap<number, readonly string[]>> {
-  const { files } = await deps.scans.folders.look(folder);
-  const paths = [...files]
-    .filter(([ino, file]) => deps.checkpoints.find({ ...file, ino }).length === 0)
-    .map(([, { path }]) => path);
-  return Map.groupBy(paths, (path) => Number(statOf(path)?.size ?? -1n));
+/** Renews a record if one of these files is its own, and its old identity leads to no such file. */
+async function renewFrom(paths: readonly string[], record: CheckpointRecord, parts: Parts): Promise<boolean> {
+  const { view, context } = parts;
+  for (const path of paths) {
+    const identity = identityIfSame(path, record, parts);
+    if (
+      identity === undefined ||
+      context.deps.checkpoints.find(identity).some((other) => other.path === record.path)
+    )
+      continue;
+    const there = await view.locate(record);
+    // A listing from before a copy-up still has the old identity, so `moving` counts as gone.
+    if (there === "unknown") return false;
+    // Without births another file may have its old number.
+    if (
+      typeof there !== "string" &&
+      (record.birthtimeNs !== 0n || (there.path !== path && identityIfSame(there.path, record, parts)))
+    )
+      return false;
+    renew(record, identity, context);
+    return true;
+  }
+  return false;
 }
 
-/** The kernel says of the open file itself who it is now. */
+/** The kernel tells the new identity of an open file. */
 function renewHeld(file: TailedFile, { lanes, context }: HeldFiles): void {
-  const identity = identityNow(file.fd);
-  if (identity === undefined || lanes.get(fileKeyOf(identity))?.isHeld === true) return;
   const { claims } = context.deps;
-  if (claims.isHeldByOther(identity, context)) return;
+  const identity = identityNow(file.fd);
+  if (
+    identity === undefined ||
+    lanes.get(fileKeyOf(identity))?.isHeld === true ||
+    claims.isHeldByOther(identity, context)
+  )
+    return;
   claims.release(keyOf(file.recordOnDisk), context);
   claims.take(identity, context);
   lanes.rekey(file.generation, fileKeyOf(identity));
@@ -111,125 +131,92 @@ function renewHeld(file: TailedFile, { lanes, context }: HeldFiles): void {
 
 function identityNow(fd: number): FileIdentity | undefined {
   try {
-    return identityOf(statOpenFile(fd));
+    return statOpenFile(fd);
   } catch (error) {
-    // Its next look says what is the matter.
+    // The file's next look reports it.
     if (errorCode(error) !== undefined) return undefined;
     throw error;
   }
 }
 
-/** By path, the files that no record is about, as far as identities tell. */
-function newsIn(
-  present: ReadonlyMap<string, Present>,
-  held: HeldFiles,
-  { deps }: SourceContext,
-): ReadonlyMap<string, BigIntStats> {
-  const news = new Map<string, BigIntStats>();
-  for (const [key, { paths, stats }] of present) {
-    if (held.lanes.get(key)?.isHeld === true) continue;
-    const known = deps.checkpoints.find(stats);
-    // Without births another file may have had the number before.
-    const isKnown = stats.birthtimeNs !== 0n || known.some(({ path }) => paths.includes(path));
-    if (known.length === 0 || !isKnown) for (const path of paths) news.set(path, stats);
-  }
-  return news;
+/** Without births a record counts only at its own path, because another file may have had the number before. */
+function isAt(record: CheckpointRecord, paths: readonly string[] | undefined): boolean {
+  return paths !== undefined && (record.birthtimeNs !== 0n || paths.includes(record.path));
 }
 
-/** Records whose files are neither held nor found; those that were seen last come first. */
-function missing(
+function pathsOfNewFiles(
   present: ReadonlyMap<string, Present>,
-  held: HeldFiles,
-  { entry, deps }: SourceContext,
+  { lanes, context }: HeldFiles,
+): ReadonlySet<string> {
+  const isNew = ([key, { paths, stats }]: [string, Present]) =>
+    lanes.get(key)?.isHeld !== true &&
+    !context.deps.checkpoints.find(stats).some((record) => isAt(record, paths));
+  return new Set(
+    present
+      .entries()
+      .filter(isNew)
+      .flatMap(([, { paths }]) => paths),
+  );
+}
+
+/** The records of plain files that are neither open nor matched, the last seen first. */
+function missingRecords(
+  present: ReadonlyMap<string, Present>,
+  { files, context }: HeldFiles,
 ): readonly CheckpointRecord[] {
-  const inUse = new Set(held.files.values().flatMap(({ record, recordOnDisk }) => [record, recordOnDisk]));
-  const there = new Map([...present.values()].map(({ paths, stats }) => [lastingKeyOf(stats), paths]));
-  const isThere = (record: CheckpointRecord) => {
-    const paths = there.get(lastingKeyOf(record));
-    return record.birthtimeNs === 0n ? paths?.includes(record.path) === true : paths !== undefined;
-  };
-  return [...deps.checkpoints.recordsOf(entry.path)]
+  const inUse = new Set(files.values().flatMap(({ record, recordOnDisk }) => [record, recordOnDisk]));
+  const matched = new Map(present.values().map(({ paths, stats }) => [lastingKeyOf(stats), paths]));
+  return [...context.deps.checkpoints.recordsOf(context.entry.path)]
     .filter(
       ({ isPacked, isGone, cutBy, packedAs }) =>
         isPacked !== true && isGone !== true && (cutBy ?? packedAs) === undefined,
     )
-    .filter((record) => !inUse.has(record) && !held.context.settling.isRetired(record) && !isThere(record))
+    .filter(
+      (record) =>
+        !inUse.has(record) &&
+        !context.settling.isRetired(record) &&
+        !isAt(record, matched.get(lastingKeyOf(record))),
+    )
     .sort((a, b) => b.seenAtMs - a.seenAtMs);
 }
 
-/** Undefined: its file is as it was, is gone, or nobody can tell. */
-async function newIdentityOf(
+/** Unknown files with the inode number of a record, and another birth. */
+async function pathsWithItsNumber(
   record: CheckpointRecord,
-  news: ReadonlyMap<string, BigIntStats>,
-  { context, isCopied }: { readonly context: SourceContext; readonly isCopied: boolean },
-): Promise<FileIdentity | undefined> {
-  const { checkpoints } = context.deps;
-  // Of one that was gone before, nothing is left to read but where it was.
-  const renamed = record.isResting === true ? undefined : await withItsNumber(record, context);
-  const paths = [
-    renamed ?? [],
-    record.leftAtMs === undefined && news.has(record.path) ? record.path : [],
-  ].flat();
-  const candidates = paths.map((path) => ({
-    path,
-    identity: identityIfSame(path, record, context, isCopied),
-  }));
-  const { path, identity } = candidates.find((one) => one.identity !== undefined) ?? {};
-  if (identity === undefined || checkpoints.find(identity).some((other) => other.path === record.path))
-    return undefined;
-  const there = await new FolderView(context).locate(record);
-  if (there === "unknown" || there === "moving") return undefined;
-  // Without births it may be another one that has its number now.
-  const isMoved = there !== "gone" && there.path !== path && identityIfSame(there.path, record, context);
-  return isMoved ? undefined : identity;
-}
-
-/** The path of a file that has the number of a record's file, and another birth. */
-async function withItsNumber(record: CheckpointRecord, { deps }: SourceContext): Promise<string | undefined> {
+  { view, context: { deps } }: Parts,
+): Promise<readonly string[]> {
+  const paths: string[] = [];
   for (const folder of foldersOf(record)) {
-    const { files } = await deps.scans.folders.look(folder);
-    const file = files.get(record.ino);
-    if (file === undefined || file.birthtimeNs === record.birthtimeNs) continue;
-    if (deps.checkpoints.find({ ...file, ino: record.ino }).length === 0) return file.path;
+    const file = (await view.list(folder)).files.get(record.ino);
+    if (file !== undefined && deps.checkpoints.find({ ...file, ino: record.ino }).length === 0)
+      paths.push(file.path);
   }
-  return undefined;
+  return paths;
 }
 
-/** Of the file at a path, if it is the one of the record. */
+/** The identity of the file at a path, if it is the file of the record. */
 function identityIfSame(
   path: string,
   record: CheckpointRecord,
-  context: SourceContext,
-  isCopied = false,
+  { context, isCopied = false }: Parts,
 ): FileIdentity | undefined {
-  return peek(path, context.openLimits, (opened) => {
-    const { fd, stats } = opened;
+  return peek(path, context.openLimits, ({ fd, stats, path: realPath }) => {
     const size = Number(stats.size);
+    const hasLostBirth = stats.ino === record.ino && (record.birthtimeNs === 0n || stats.birthtimeNs === 0n);
+    const mount = context.deps.scans.mounts.mountOf(realPath);
     const isSame = isSameFile({
       holdsAll: size >= record.seen && holdsShipped(fd, record) && holdsFurthest(fd, record),
       hasGrown: size > record.seen || record.seen === 0,
       isWrittenSince: isWrittenSince(record, stats),
-      mayBeRenumbered: isCopied || mayBeRenumbered(record, opened, context),
+      mayBeRenumbered: isCopied || hasLostBirth || (mount !== undefined && mayRenumber(mount, record)),
     });
-    return isSame ? identityOf(stats) : undefined;
+    return isSame ? stats : undefined;
   });
 }
 
-function mayBeRenumbered(
-  record: CheckpointRecord,
-  { path, stats }: { readonly path: string; readonly stats: BigIntStats },
-  { deps }: SourceContext,
-): boolean {
-  const isBirthKnown = record.birthtimeNs !== 0n && stats.birthtimeNs !== 0n;
-  if (!isBirthKnown && stats.ino === record.ino) return true;
-  const mount = deps.scans.mounts.mountOf(path);
-  return mount !== undefined && mayRenumber(mount, record);
-}
-
 function renew(record: CheckpointRecord, identity: FileIdentity, { deps, logger }: SourceContext): void {
-  const { checkpoints, scans } = deps;
-  checkpoints.reidentify(record, identity);
+  deps.checkpoints.reidentify(record, identity);
   logger.info({ path: record.path, file: record.id }, "file has another identity; it is read on");
-  // A copy-up changes no names, so what is known of the folder would stay.
-  for (const folder of foldersOf(record)) scans.folders.forget(folder);
+  // A copy-up changes no name, so the cached listing would stay.
+  for (const folder of foldersOf(record)) deps.scans.folders.forget(folder);
 }

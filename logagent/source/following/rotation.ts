@@ -1,8 +1,9 @@
 import type { TailedFile } from "../held/tailed-file.ts";
+import { neverAtPathMs } from "../lanes/gap.ts";
 import { ROTATE_QUIET_MS } from "../losses/overwritten.ts";
 import { ROTATE_WAIT_MAX_MS } from "../losses/read-trouble.ts";
 
-/** A drained file stays open this long, for late writes. */
+/** A drained file stays open until it has not grown for this long. */
 export const LINGER_MS = 60_000;
 
 /**
@@ -14,7 +15,12 @@ export function nextForRotated(file: TailedFile, nowMs: number): "wait" | "finis
   const hasUnfinishedLine = file.size > file.cursor.offset;
   if (state === "drained") {
     if (hasUnfinishedLine) return nowMs - file.grownAtMs >= ROTATE_QUIET_MS ? "finish" : "wait";
-    return file.isShipped && (file.isUnpacked || nowMs - sinceMs >= LINGER_MS) ? "close" : "wait";
+    // A search finds late writes to a copy, or to a file that was rotated unseen.
+    const lingers =
+      !file.isUnpacked && (file.isDeleted || file.record.leftAtMs !== neverAtPathMs(file.record));
+    return file.isShipped && (!lingers || nowMs - Math.max(sinceMs, file.grownAtMs) >= LINGER_MS)
+      ? "close"
+      : "wait";
   }
   const isQuiet = file.isUnpacked || nowMs - Math.max(file.grownAtMs, movedAtMs) >= ROTATE_QUIET_MS;
   if (!isQuiet && nowMs - Math.max(movedAtMs, sinceMs) < ROTATE_WAIT_MAX_MS) return "wait";

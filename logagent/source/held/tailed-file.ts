@@ -4,7 +4,7 @@ import { NO_FLUSH } from "../../framing/types.ts";
 import type { ContentLedger } from "../context/content-ledger.ts";
 import { Cursor } from "../held/cursor.ts";
 import type { Generation } from "../lanes/generation.ts";
-import type { HeldFile, HoldState } from "../shared/open-files.ts";
+import type { DescriptorHolder, HoldState } from "../shared/open-files.ts";
 import type { LooksDue } from "./looks-due.ts";
 import { SeenFile } from "./seen-file.ts";
 
@@ -35,7 +35,7 @@ export interface Replacement {
 export type Usage = "in use" | "idle" | "rotated" | "at rest" | "overwritten";
 
 /** The open file of a generation. Times are monotonic milliseconds. */
-export class TailedFile extends SeenFile implements HeldFile {
+export class TailedFile extends SeenFile implements DescriptorHolder {
   readonly generation: Generation;
   cursor: Cursor;
   shipment: Shipment | undefined;

@@ -6,6 +6,7 @@ import type { GenerationName } from "../../../base/generation-name.ts";
 import { isCompressedName, isDate, isNamedAfter } from "../../../base/generation-name.ts";
 import { foldersOf } from "../../checkpoint/gone-records.ts";
 import type { CheckpointRecord, LossReason } from "../../checkpoint/record.ts";
+import { isDone } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
@@ -22,7 +23,7 @@ export const COPY_TAKES_MS = 600_000;
 /** A file that repeats the live file is left alone for this long after its last change. By then the truncation has followed, or never will. */
 export const COPY_WAIT_MS = 60_000;
 /** A larger folder is not read here, because thousands of its files may be truncated at once. The next search reads it once for all. */
-const FOLDER_BYTES_MAX = 64n * 1024n;
+const FOLDER_BYTES_MAX = 8n * 1024n;
 
 /**
  * Parts a content from its file, which was truncated or overwritten. The next search finds the copy, and the content is read on there like
@@ -46,7 +47,10 @@ export function mayHaveCopy(record: CheckpointRecord, { deps }: SourceContext): 
   const isCandidate = (path: string) => {
     const stats = isNamedAfter(path, { log: record.path }) ? statOf(path) : undefined;
     if (stats === undefined || !mayBeCopyByTime(stats, record)) return false;
-    return isCompressedName(path) || deps.checkpoints.find(stats).length === 0;
+    return (
+      isCompressedName(path) ||
+      deps.checkpoints.find(stats).every((known) => known !== record && isWrittenAgain(known, stats))
+    );
   };
   const hasCandidate = (folder: string, depth: number): boolean => {
     if (deps.scans.mounts.refusalBehind(folder) !== undefined) return false;
@@ -81,8 +85,16 @@ export function repeatsLiveFile(
 }
 
 /** An older copy is of an earlier content, even if it has the same bytes. */
-export function mayBeCopyByTime({ birthtimeNs, ctimeNs }: FileStamp, record: CheckpointRecord): boolean {
-  return msOf(birthtimeNs || ctimeNs) >= lastAtPathMs(record) - COPY_TAKES_MS;
+export function mayBeCopyByTime(
+  { birthtimeNs, mtimeNs, ctimeNs }: FileStamp,
+  record: CheckpointRecord,
+): boolean {
+  return Math.max(msOf(birthtimeNs || ctimeNs), msOf(mtimeNs)) >= lastAtPathMs(record) - COPY_TAKES_MS;
+}
+
+/** Was a file written after it had been shipped to its end? */
+export function isWrittenAgain(record: CheckpointRecord, { mtimeNs }: FileStamp): boolean {
+  return isDone(record) && msOf(mtimeNs) > (record.writtenAtMs ?? record.seenAtMs);
 }
 
 function entriesIn(folder: string): readonly Dirent[] {

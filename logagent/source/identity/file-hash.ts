@@ -25,7 +25,7 @@ export function isSameBytes(expected: BytesHash, bytes: Buffer): boolean {
 /** The hash of the TAIL_BYTES before `offset`, or of all when there are fewer. Throws what `read` throws. */
 export function hashBefore(fd: number, offset: number): BytesHash {
   const length = Math.min(TAIL_BYTES, offset);
-  return hashOf(bytesAt(fd, offset - length, length));
+  return hashOf(readScratch(fd, offset - length, length));
 }
 
 /**
@@ -33,7 +33,7 @@ export function hashBefore(fd: number, offset: number): BytesHash {
  * Throws what `read` throws.
  */
 export function hashHead(fd: number): BytesHash {
-  return hashOf(withoutZeros(bytesAt(fd, 0, FINGERPRINT_BYTES)));
+  return hashOf(withoutZeros(readScratch(fd, 0, FINGERPRINT_BYTES)));
 }
 
 /**
@@ -41,7 +41,7 @@ export function hashHead(fd: number): BytesHash {
  * begin with the `known` bytes. Throws what `read` throws.
  */
 export function longerHead(fd: number, known: BytesHash, length: number): BytesHash | undefined {
-  const bytes = bytesAt(fd, 0, length);
+  const bytes = readScratch(fd, 0, length);
   return isSameBytes(known, bytes.subarray(0, known.length)) ? hashOf(bytes) : undefined;
 }
 
@@ -62,19 +62,19 @@ export function holdsFurthest(fd: number, { furthest }: Pick<CheckpointRecord, "
 /** Does an open file still have the first bytes of `read` at `position`? Throws what `read` throws. */
 export function holdsRead(fd: number, read: Buffer, position: number): boolean {
   const beginning = read.subarray(0, TAIL_BYTES);
-  return beginning.equals(bytesAt(fd, position, beginning.byteLength));
+  return beginning.equals(readScratch(fd, position, beginning.byteLength));
 }
 
 function holds(fd: number, expected: BytesHash, position: number): boolean {
   if (expected.length === 0) return true;
-  return isSameBytes(expected, bytesAt(fd, position, expected.length));
+  return isSameBytes(expected, readScratch(fd, position, expected.length));
 }
 
 /**
  * Reads `length` bytes, or fewer at the end of the file. The result is valid until the next call. A short read means the end of
  * the file or an unreadable page. Only the next read tells which. Throws what `read` throws.
  */
-function bytesAt(fd: number, position: number, length: number): Buffer {
+function readScratch(fd: number, position: number, length: number): Buffer {
   for (let end = 0; ; ) {
     const got = readSync(fd, scratch, end, length - end, position + end);
     end += got;

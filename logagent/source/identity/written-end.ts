@@ -69,7 +69,7 @@ export class WrittenEnd {
 
   /** A crashed program leaves its zeros in the file, and the next one writes after them. Each look searches a part of the zeros. */
   #lookThroughZeros(fd: number, size: number): void {
-    for (let left = Math.min(this.#zerosLeft, ZEROS_PER_LOOK_BYTES); left > 0; ) {
+    for (let left = Math.min(this.#zerosLeft, ZEROS_PER_LOOK_BYTES); left > 0 && this.#textTo < size; ) {
       const isBehind = this.#nextZero > this.#textTo && this.#nextZero < size;
       const from = isBehind ? this.#nextZero : this.#textTo;
       const to = Math.min(from + scratch.byteLength, size);
@@ -84,9 +84,9 @@ export class WrittenEnd {
   #withoutGap(fd: number, size: number, nowMs: number): number {
     const to = this.#textTo;
     // The text may end with the zero byte of a UTF-16 code unit.
-    if (isUtf16(bytesAt(fd, Math.max(0, to - UNITS_BYTES), to))) return Math.min(to + (to % 2), size);
+    if (isUtf16(bytesBetween(fd, Math.max(0, to - UNITS_BYTES), to))) return Math.min(to + (to % 2), size);
     const from = Math.max(Math.min(this.#to ?? to, to), to - scratch.byteLength);
-    const zero = bytesAt(fd, from, to).indexOf(0);
+    const zero = bytesBetween(fd, from, to).indexOf(0);
     if (zero === -1) {
       this.#gap = undefined;
       return to;
@@ -123,12 +123,12 @@ function endOfText(fd: number, from: number, size: number): number {
 
 /** The offset after the last non-zero byte in this range, or `from` if there is none. */
 function textEndIn(fd: number, from: number, to: number): number {
-  const bytes = bytesAt(fd, from, to);
+  const bytes = bytesBetween(fd, from, to);
   return bytes.equals(ZEROS.subarray(0, bytes.byteLength)) ? from : from + withoutZeros(bytes).byteLength;
 }
 
 /** The result is valid until the next call. Throws if the range cannot be read in full. */
-function bytesAt(fd: number, from: number, to: number): Buffer {
+function bytesBetween(fd: number, from: number, to: number): Buffer {
   const got = readSync(fd, scratch, 0, to - from, from);
   if (got < to - from) throw new Error(`Cannot read ${to - from} bytes at ${from}: got ${got}`);
   return scratch.subarray(0, got);

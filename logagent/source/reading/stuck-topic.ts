@@ -23,8 +23,6 @@ interface Topic {
 export class StuckTopic {
   readonly #context: SourceContext;
   readonly #topics = new Map<string, Topic>();
-  /** The paths with a reported problem that their lines have no topic. */
-  readonly #withoutTopic = new Set<string>();
   #shipping = 0;
 
   constructor(context: SourceContext) {
@@ -75,7 +73,6 @@ export class StuckTopic {
       this.#sayWhy(file);
       return false;
     }
-    if (this.#withoutTopic.delete(file.generation.lane)) this.#context.problems.clear(file.generation.lane);
     return !topic.isStuck || topic.shipping.values().next().value === file;
   }
 
@@ -128,7 +125,6 @@ export class StuckTopic {
       "problem" in found
         ? found.problem
         : `its topic ${found.texts.topic} would be one more than ${TOPICS_PER_ENTRY_MAX} of the entry`;
-    this.#withoutTopic.add(file.generation.lane);
     this.#context.problems.set(
       file.generation.lane,
       `Cannot ship ${file.generation.lane}, its lines wait: ${why}`,

@@ -2,17 +2,16 @@ import { isCompressedName } from "../../../base/generation-name.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { lastingKeyOf, NO_BYTES } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
+import { msOf } from "../disk/kernel-tick.ts";
 import type { Look, Relative } from "../finding/look.ts";
 import type { Origin } from "../finding/origins.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { mintUnseen } from "../identity/mint-record.ts";
+import { noteWritten } from "../identity/same-file.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";
 import type { Place } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
 import { endWithCopy } from "../losses/write-off.ts";
-
-/** With the path of a file: what a problem is about. */
-const UNREADABLE = "relative ";
 
 /** Enters into the records what a search has learned of files that had none, and gives each generation among them its sighting. */
 export function enterRelatives(look: Look, held: HeldFiles): void {
@@ -31,15 +30,14 @@ export function enterRelatives(look: Look, held: HeldFiles): void {
 }
 
 function reportUnreadable({ relatives, sightings }: Look, { problems }: SourceContext): void {
-  const about = new Set<string>();
+  const sentences = new Map<string, string>();
   const lanes = new Set<string>();
   for (const { origin, verdict, path, lane } of relatives) {
     if (origin.kind !== "unreadable" || verdict?.kind === "other") continue;
-    problems.set(`${UNREADABLE}${path}`, origin.problem);
-    about.add(`${UNREADABLE}${path}`);
+    sentences.set(path, origin.problem);
     lanes.add(lane);
   }
-  problems.clearOthers(UNREADABLE, about);
+  problems.replace("relative ", sentences);
   // A content that is gone may be in the file that can't be read.
   for (const sighting of sightings.values()) {
     if (sighting.place.kind === "gone" && lanes.has(sighting.lane))
@@ -78,7 +76,7 @@ function enterCopy(
   const { context } = held;
   const { checkpoints } = context.deps;
   const { path, stats } = copy;
-  for (const unjudged of checkpoints.find(stats)) drop(unjudged, look, context);
+  for (const earlier of checkpoints.find(stats)) drop(earlier, look, context);
   if (record.cutBy !== undefined && record.isResting !== true)
     noteTruncation(record, { copy: path, bytes: digest?.size }, context);
   // The agent may have read lines that were written after the copy was made.
@@ -100,6 +98,7 @@ function enterCopy(
   } else {
     checkpoints.reidentify(record, stats);
     record.leftAtMs = neverAtPathMs(stats);
+    noteWritten(record, msOf(stats.mtimeNs));
     record.seenAtMs = context.deps.clock.wallMs();
     look.sightings.delete(record.id);
     sightPlain(copy, record, look);
@@ -136,7 +135,7 @@ function sightContent(record: CheckpointRecord, place: Place, { sightings }: Loo
   sightings.set(record.id, { key: record.id, lane: record.path, record, place, isMatched: false });
 }
 
-/** Removes a record that knew no bytes. Another one stands for its content now. */
+/** Removes a record that has nothing to ship. Another one stands for its file now. */
 function drop(record: CheckpointRecord, { sightings }: Look, { deps }: SourceContext): void {
   deps.checkpoints.unwritten(record, record.offset);
   deps.checkpoints.remove(record);

@@ -1,9 +1,11 @@
 import { Slice } from "../../../base/slice.ts";
+import { statOf } from "../disk/stat-of.ts";
 import type { Look } from "../finding/look.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import type { Generation } from "../lanes/generation.ts";
 import type { Lane } from "../lanes/lane.ts";
 import type { Sighting } from "../lanes/sighting.ts";
+import { fileKeyOf } from "../lanes/sighting.ts";
 import { passedBy } from "../losses/read-trouble.ts";
 
 interface Options {
@@ -60,7 +62,9 @@ function update(
     lanes.enter(sighting, nowMs);
     if (file !== undefined && "stats" in sighting.place) passedBy(file, sighting.place.stats.size);
   } else if (file !== undefined) {
-    if (isComplete) lanes.lostSight(generation, { writtenMs: file.mtimeMs, nowMs });
+    const there = isComplete ? undefined : statOf(generation.lane);
+    if (there === undefined || fileKeyOf(there) !== generation.key)
+      lanes.lostSight(generation, { writtenMs: file.mtimeMs, nowMs });
   } else if (hasSearched && (isComplete || !generation.startsAtEnd)) {
     context.deps.openFiles.withdraw(generation.key);
     lanes.remove(generation);

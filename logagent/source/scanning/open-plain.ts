@@ -3,6 +3,7 @@ import { dirname } from "node:path";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { statOpenFile } from "../../../base/file-stats.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
+import { isDone } from "../../checkpoint/record.ts";
 import { isCompressed } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { OpenedFile } from "../disk/open-file.ts";
@@ -101,9 +102,13 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
   return wasCut || isInWrongLane ? "changed" : "waiting";
 }
 
-/** Without births a stranger's file may have the inode number of a known one. Then only its name says where a new content belongs. */
+/** The path whose lines a new content in this file would be. Undefined: a search has to judge the file like an unknown one. */
 function laneOfNewContent({ generation, file: { path, stats } }: Opening): string | undefined {
   const { lane, isLive, isMatched, record } = generation;
+  // A finished copy is overwritten by the next copy, or by a job that redacts it.
+  if (!isLive && record !== undefined && isDone(record) && record.seen > 0 && isClearlyOf(path, { lane }))
+    return undefined;
+  // Without births a stranger's file may have the inode number of a known one.
   if (isLive || record === undefined || stats.birthtimeNs !== 0n || isClearlyOf(path, { lane })) return lane;
   return isMatched ? path : undefined;
 }

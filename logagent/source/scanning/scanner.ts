@@ -84,7 +84,7 @@ export class Scanner {
       generation.become(result === "changed" ? "found" : result, clock.monotonicMs());
       if (result !== "waiting") openFiles.withdraw(generation.key);
     }
-    if (openFiles.isNews())
+    if (openFiles.takeFirstWait())
       this.#context.logger.warn(
         { limit: openFiles.limit },
         "more files have something to ship than may be open: they take turns (said once)",
@@ -118,7 +118,7 @@ export class Scanner {
         const opening = {
           generation,
           file: place,
-          hasTurn: !options.isPutOff && this.#hasTurn(generation, isPacked),
+          hasTurn: !options.isPutOff && this.#askForTurn(generation, isPacked),
           isUnsure: options.isUnsure,
         };
         if (isPacked)
@@ -131,7 +131,7 @@ export class Scanner {
   }
 
   /** Asks for a descriptor only if nothing else keeps the generation waiting. */
-  #hasTurn(generation: Generation, isPacked: boolean): boolean {
+  #askForTurn(generation: Generation, isPacked: boolean): boolean {
     const held = this.#held;
     const { clock, openFiles } = this.#context.deps;
     const { key, record } = generation;

@@ -5,8 +5,6 @@ import { statOf } from "../disk/stat-of.ts";
 import type { Look, Relative } from "../finding/look.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 
-/** With the path of a file: what a problem is about. */
-const ABOUT = "unclear ";
 /** A record remembers so many of them. */
 const UNCLEAR_PER_RECORD_MAX = 20;
 
@@ -23,8 +21,7 @@ export function reportUnclear(look: Look, { lanes, context }: HeldFiles): void {
     record.unclear = paths;
     context.deps.checkpoints.touch();
   }
-  for (const file of files) context.problems.set(`${ABOUT}${file.path}`, unclearNote(file));
-  context.problems.clearOthers(ABOUT, new Set(files.map(({ path }) => `${ABOUT}${path}`)));
+  context.problems.replace("unclear ", new Map(files.map((file) => [file.path, unclearNote(file)])));
 }
 
 /** Those of this search and of earlier ones, until they are shipped, renamed or deleted. */

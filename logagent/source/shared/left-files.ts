@@ -5,7 +5,7 @@ import type { CheckpointStore } from "../../checkpoint/checkpoint-store.ts";
 import { lossesOfRest } from "../../checkpoint/loss.ts";
 import { type CheckpointRecord, type FileIdentity, keyOf } from "../../checkpoint/record.ts";
 import type { FileClaims } from "./file-claims.ts";
-import type { HeldFile, OpenFiles } from "./open-files.ts";
+import type { DescriptorHolder, OpenFiles } from "./open-files.ts";
 
 /** The next task has this long to take over a file. */
 export const LEFT_MS = 60_000;
@@ -21,7 +21,7 @@ export interface LeftFile {
 
 interface Waiting {
   readonly file: LeftFile;
-  readonly held: HeldFile;
+  readonly held: DescriptorHolder;
   readonly taken: AbortController;
 }
 
@@ -50,7 +50,7 @@ export class LeftFiles {
   leave(file: LeftFile): void {
     const { claims, openFiles } = this.#options;
     const key = keyOf(file.identity);
-    const held: HeldFile = { key, hold: { kind: "bound" }, givesWaySinceMs: undefined };
+    const held: DescriptorHolder = { key, hold: { kind: "bound" }, givesWaySinceMs: undefined };
     const waiting = { file, held, taken: new AbortController() };
     claims.take(file.identity, this);
     openFiles.add(held);

@@ -23,7 +23,7 @@ export type HoldState =
   | { readonly kind: "bound" };
 
 /** A file that takes up a descriptor. */
-export interface HeldFile {
+export interface DescriptorHolder {
   /** Unique among all files. */
   readonly key: string;
   readonly hold: HoldState;
@@ -44,7 +44,7 @@ interface Waiter {
 export class OpenFiles {
   /** The configured limit. */
   readonly limitMax: number;
-  readonly #held = new Set<HeldFile>();
+  readonly #held = new Set<DescriptorHolder>();
   /** By file key, in order of arrival. */
   readonly #queue = new Map<string, Waiter>();
   #limit: number;
@@ -77,7 +77,7 @@ export class OpenFiles {
   }
 
   /** Returns true only once: the first time that files have to wait. */
-  isNews(): boolean {
+  takeFirstWait(): boolean {
     if (this.#isKnown || this.#queue.size === 0) return false;
     this.#isKnown = true;
     return true;
@@ -99,13 +99,13 @@ export class OpenFiles {
   }
 
   /** Call this when a file was opened. */
-  add(file: HeldFile): void {
+  add(file: DescriptorHolder): void {
     this.withdraw(file.key);
     this.#held.add(file);
   }
 
   /** Call this when a file was closed. */
-  delete(file: HeldFile): void {
+  delete(file: DescriptorHolder): void {
     this.#held.delete(file);
   }
 
@@ -164,7 +164,7 @@ export class OpenFiles {
  * Picks the files to close: idle files first, then lingering rotated files, then busy files that have had their turn.
  * Within each group, the file that has been in that state longest comes first.
  */
-export function whoGives<File extends Pick<HeldFile, "hold">>(
+export function whoGives<File extends Pick<DescriptorHolder, "hold">>(
   files: Iterable<File>,
   { count, nowMs }: { readonly count: number; readonly nowMs: number },
 ): File[] {

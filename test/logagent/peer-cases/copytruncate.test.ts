@@ -3,7 +3,7 @@ import { appendFileSync, copyFileSync, readFileSync, renameSync, truncateSync, w
 import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Running, SourceBed } from "../../support/source-bed.ts";
-import { copyTruncate, losses, numbered, openCase, SETTLED_MS, text } from "./tail-case.ts";
+import { copyTruncate, kernelTick, losses, numbered, openCase, SETTLED_MS, text } from "./tail-case.ts";
 
 /** A file of which ten lines are shipped, ten wait for their topic, and ten were only seen. */
 async function openBehind(bed: SourceBed): Promise<Running> {
@@ -96,3 +96,21 @@ suite("a file that is copied and truncated before it was read to its end", () =>
     await bed.stop(running);
   });
 });
+
+for (const entry of ["app.log", "app.log*"]) {
+  test(`${entry} is copied into the same file again and again: each line comes once, in order`, async () => {
+    await using bed = await openCase();
+    const running = bed.start({ path: bed.path(entry) });
+    for (const from of [10, 30, 50]) {
+      appendFileSync(bed.path("app.log"), text(numbered("app", from, 10)));
+      await bed.run(running, 2 * SETTLED_MS);
+      await kernelTick();
+      appendFileSync(bed.path("app.log"), text(numbered("app", from + 10, 10)));
+      copyTruncate(bed.path("app.log"), bed.path("app.log.1"));
+    }
+    await bed.run(running, SETTLED_MS);
+    assert.deepEqual(bed.sink.lines(), numbered("app", 10, 60));
+    assert.deepEqual(losses(bed), []);
+    await bed.stop(running);
+  });
+}
