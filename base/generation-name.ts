@@ -59,7 +59,7 @@ export function namesBefore(path: string): readonly GenerationName[] {
     if (!EXTENSIONS.test(rest)) return [];
     return startsOfMarks(name, index, end).map((from) => {
       const before = name.slice(0, from) + rest;
-      const mark = name.slice(SEPARATORS.includes(name[from] ?? "") ? from + 1 : from, end);
+      const mark = name.slice(from, end).replace(/^[._-]+/, "");
       const gap = `${name.slice(0, from)}*${rest}`;
       const form = name.slice(0, from) + formOf(name.slice(from, end)) + rest;
       const isClear = name[from] === "." || before.includes(".") || isDate(mark) || mark === "old";
@@ -146,7 +146,10 @@ export function compareMarks(a: string, b: string): number {
 function startsOfMarks(name: string, from: number, end: number): readonly number[] {
   const starts: number[] = [];
   for (let at = end - 1; at > from; at -= 1) if (SEPARATORS.includes(name[at] ?? "")) starts.push(at);
-  return [...starts, SEPARATORS.includes(name[from - 1] ?? "") && from > 1 ? from - 1 : from];
+  const isSeparator = (at: number) => at > 0 && SEPARATORS.includes(name[at] ?? "");
+  if (!isSeparator(from - 1)) return [...starts, from];
+  // pm2 writes two: `app__2026-11-21.log`.
+  return [...starts, from - 1, ...(isSeparator(from - 2) ? [from - 2] : [])];
 }
 
 /** `20261121-a.log`: a date in front, and what separates it. A number there is a part of the name. */

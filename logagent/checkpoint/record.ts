@@ -120,3 +120,8 @@ export function isUnjudged({ isPacked, isResting, seen }: CheckpointRecord): boo
 export function isParted({ cutBy, isGone, birthtimeNs }: CheckpointRecord): boolean {
   return cutBy !== undefined || (isGone === true && birthtimeNs === 0n);
 }
+
+/** Does this modification time of its file show a write that no look has seen? */
+export function isWrittenUnseen({ writtenAtMs, seenAtMs }: CheckpointRecord, mtimeMs: number): boolean {
+  return mtimeMs > (writtenAtMs ?? seenAtMs);
+}

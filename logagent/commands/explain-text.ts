@@ -39,7 +39,13 @@ export function rowsOf(
   const isShownElsewhere = ({ sighting: { isMatched, lane } }: Step) =>
     isMatched && isCompressedName(lane) && named.has(lane);
   const generations = steps
-    .filter((step) => !isShownElsewhere(step))
+    .filter(
+      (step) =>
+        !isShownElsewhere(step) &&
+        (step.sighting.place.kind !== "gone" ||
+          step.action !== "rest" ||
+          step.sighting.record?.account.seen !== 0),
+    )
     .map((step) => rowOfStep(step, relatives, deps));
   const others = new Map<string | undefined, ExplainedFile>();
   const add = ({ path, lane }: UnclearFile, kind: string, why: string) =>
@@ -129,6 +135,7 @@ function whyLeft({ origin, verdict }: Relative): string {
   if (origin.kind === "copy" || origin.kind === "being made")
     return "it is a copy of another file of this log";
   if (origin.kind === "unreadable") return origin.problem;
-  if (origin.kind === "changing") return "it is still being written";
+  if (origin.kind === "changing")
+    return "it, or the live file, has just changed; the agent's next search judges it";
   return verdict?.why ?? "it was not created while the agent could have missed a file of this log";
 }

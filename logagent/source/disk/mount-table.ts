@@ -1,6 +1,7 @@
-import { lstatSync, readFileSync, readlinkSync } from "node:fs";
+import { lstatSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Clock, systemClock } from "../../../base/clock.ts";
+import { errorCode } from "../../../base/errors.ts";
 
 /** How old the list of mounts may be. */
 export const MOUNTS_AGE_MAX_MS = 1_000;
@@ -101,6 +102,17 @@ export class MountTable {
     return undefined;
   }
 
+  /** Where a symbolic link leads in the end. Undefined: the path is no link, leads nowhere, or must not be touched. */
+  linkTarget(path: string): string | undefined {
+    if (this.refusalBehind(path) !== undefined || targetOf(path) === undefined) return undefined;
+    try {
+      return realpathSync.native(path);
+    } catch (error) {
+      if (errorCode(error) === undefined) throw error;
+      return undefined;
+    }
+  }
+
   #refusalOf({ type, at }: Mount): MountRefusal | undefined {
     if (KERNEL_TYPES.test(type)) {
       return {
@@ -168,7 +180,7 @@ function namesOf(path: string): readonly string[] {
 }
 
 /** The target of a link. Undefined: the path is not a link, or cannot be checked. */
-export function targetOf(path: string): string | undefined {
+function targetOf(path: string): string | undefined {
   try {
     return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ? readlinkSync(path) : undefined;
   } catch {

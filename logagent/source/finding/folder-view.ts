@@ -2,6 +2,7 @@ import { basename, dirname, join } from "node:path";
 import type { GenerationName } from "../../../base/generation-name.ts";
 import {
   isCompressedName,
+  isDate,
   keysOfLog,
   namesBefore,
   unmarkedNamesBefore,
@@ -13,7 +14,6 @@ import type { CheckpointRecord, FileIdentity } from "../../checkpoint/record.ts"
 import { lastingKeyOf } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
-import { targetOf } from "../disk/mount-table.ts";
 import { statOf } from "../disk/stat-of.ts";
 import type { NamedFile } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
@@ -84,21 +84,17 @@ export class FolderView {
 
   /** The files that are named like generations of the log at `path`, each once. */
   async namesakes({ path, records, live }: PathFacts): Promise<readonly Namesake[]> {
-    const found = new Map<string, Namesake>();
-    const hadOtherFile = records.some((record) => record.ino !== live?.place.stats.ino);
-    const keys = [...keysOfLog(path), ...(hadOtherFile ? this.#keysOfTarget(path) : [])];
-    for (const folder of await this.foldersFor(path, records)) {
-      const { all, byLog } = await this.names(folder);
-      // Another folder may have its own log of this name.
-      const isOfOther = ({ before }: GenerationName) =>
-        folder !== dirname(path) &&
-        (all.has(before) || all.has(basename(path)) || this.#context.isForeign(join(folder, before)));
-      for (const one of keys.flatMap((key) => byLog.get(key) ?? [])) {
-        const key = fileKeyOf(one.identity);
-        if (one.path !== path && !found.has(key) && !isOfOther(one.name)) found.set(key, one);
-      }
+    const found = await this.#namedAfter(path, keysOfLog(path), records);
+    const target = this.#context.deps.scans.mounts.linkTarget(path);
+    if (target !== undefined) {
+      // The target may be rotated itself. Or the link is switched from `app.6.log` to `app.7.log`.
+      const names = records.some(({ ino }) => ino !== live?.place.stats.ino) ? namesBefore(target) : [];
+      const switched = (names.find(({ mark }) => isDate(mark)) ?? names[0])?.gap ?? [];
+      found.push(...(await this.#namedAfter(target, [basename(target), switched].flat(), records)));
     }
-    return [...found.values()];
+    return [...Map.groupBy(found, ({ identity }) => fileKeyOf(identity)).values()].flatMap((same) =>
+      same.slice(0, 1),
+    );
   }
 
   async names(folder: string): Promise<Names> {
@@ -108,15 +104,25 @@ export class FolderView {
     return names;
   }
 
-  /** A link such as `current.log` leads to `app.7.log`. Its earlier targets differ from that in the mark. */
-  #keysOfTarget(path: string): readonly string[] {
-    const target =
-      this.#context.deps.scans.mounts.refusalBehind(path) === undefined ? targetOf(path) : undefined;
-    return target === undefined
-      ? []
-      : namesBefore(target)
-          .map(({ gap }) => gap)
-          .reverse();
+  async #namedAfter(
+    log: string,
+    keys: readonly string[],
+    records: readonly CheckpointRecord[],
+  ): Promise<Namesake[]> {
+    const found: Namesake[][] = [];
+    for (const folder of await this.foldersFor(log, records)) {
+      const { all, byLog } = await this.names(folder);
+      // Another folder may have its own log of this name.
+      const isOfOther = ({ before }: GenerationName) =>
+        folder !== dirname(log) &&
+        (all.has(before) || all.has(basename(log)) || this.#context.isForeign(join(folder, before)));
+      found.push(
+        keys
+          .flatMap((key) => byLog.get(key) ?? [])
+          .filter(({ path, name }) => path !== log && !isOfOther(name)),
+      );
+    }
+    return found.flat();
   }
 
   async list(folder: string): Promise<FolderInodes> {

@@ -8,7 +8,7 @@ import {
 } from "../../../base/generation-name.ts";
 import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
 import { isDone, NO_BYTES } from "../../checkpoint/record.ts";
-import { mayBeGrowing, mayBeMadeOf, mayBeMadeOfGone } from "../compressed/packed-times.ts";
+import { endedNs, mayBeGrowing, mayBeMadeOf, mayBeMadeOfGone } from "../compressed/packed-times.ts";
 import { bytesAt } from "../compressed/packing.ts";
 import { whyUnreadable } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
@@ -44,6 +44,9 @@ export type Origin =
   | { readonly kind: "changing" }
   | { readonly kind: "unreadable"; readonly problem: string };
 
+export const BEING_MADE: Origin = { kind: "being made" };
+export const CHANGING: Origin = { kind: "changing" };
+
 /** Where the content of a record is: in an open file, or where the search found it. */
 export type Whereabouts = Place | { readonly kind: "open"; readonly fd: number };
 
@@ -52,6 +55,8 @@ interface Question extends NamedFile {
   readonly lane: string;
   /** False: the file is too old for a new generation, so only records that miss their file matter. */
   readonly mayBeNew: boolean;
+  /** The file at `lane` has a record, so this may be a backup of it. */
+  readonly isLiveKnown?: boolean;
 }
 
 /**
@@ -65,7 +70,8 @@ export class Origins {
   readonly #byPath: ReadonlyMap<string, readonly CheckpointRecord[]>;
   readonly #byHash: ReadonlyMap<string, readonly CheckpointRecord[]>;
   readonly #headLengths: ReadonlySet<number>;
-  readonly #explained = new Set<CheckpointRecord>();
+  /** With the file that each was found in. */
+  readonly #explained = new Map<CheckpointRecord, string>();
 
   constructor(
     context: SourceContext,
@@ -103,14 +109,15 @@ export class Origins {
   /** Ask for the oldest file first. Rejects with the signal's reason. */
   async of(question: Question): Promise<Origin> {
     const opened = openAgain(question, this.#context.openLimits);
-    if (opened.kind === "gone") return { kind: "changing" };
+    if (opened.kind === "gone") return CHANGING;
     if (opened.kind === "refused") return { kind: "unreadable", problem: opened.problem };
     try {
       const origin = isCompressedName(question.path)
         ? await this.#ofPacked(opened, question)
         : this.#ofPlain(opened, question);
-      if (origin.kind === "copy") this.#explained.add(origin.record);
-      if (origin.kind === "new" && origin.blank !== undefined) this.#explained.add(origin.blank);
+      if (origin.kind === "copy") this.#explained.set(origin.record, question.path);
+      if (origin.kind === "new" && origin.blank !== undefined)
+        this.#explained.set(origin.blank, question.path);
       return origin;
     } catch (error) {
       if (this.#options.signal.aborted || errorCode(error) === undefined) throw error;
@@ -130,38 +137,62 @@ export class Origins {
       : { kind: "copy", record, digest, isOriginalGone: true };
   }
 
-  async #ofPacked({ fd, stats }: OpenedFile, { path, lane, mayBeNew }: Question): Promise<Origin> {
-    const { deps, openLimits } = this.#context;
+  async #ofPacked({ fd, stats }: OpenedFile, question: Question): Promise<Origin> {
+    const { path, lane, mayBeNew } = question;
     const { head, isIntact } = await packedHead(fd, this.#options);
-    const isGrowing = mayBeGrowing(stats, deps.clock.wallMs());
-    const isSource = (test: (source: number) => boolean) =>
-      peek(uncompressedPath(path), openLimits, (file) => test(file.fd)) === true;
-    const isBesideSource = isSource((source) => bytesAt(source, 0, head.byteLength).equals(head));
-    if (isBesideSource && isGrowing) return { kind: "being made" };
+    const isGrowing = mayBeGrowing(stats, this.#context.deps.clock.wallMs());
+    const beginsAlike = (other: number) => bytesAt(other, 0, head.byteLength).equals(head);
+    const isBesideSource = this.#testSource(question, beginsAlike);
+    if (isBesideSource && isGrowing) return BEING_MADE;
     const alike = isIntact ? this.#beginningLike(head, lane) : (this.#byPath.get(lane) ?? []);
+    // This search has just found a plain copy, which was compressed and deleted since.
+    if (!isBesideSource && alike.some((record) => this.#explained.get(record) === uncompressedPath(path)))
+      return CHANGING;
     const candidates = alike.filter(
       (record) => !this.#explained.has(record) && (mayBeNew || this.#isOrphan(record)),
     );
-    const mustCompare = !isIntact || isBesideSource || candidates.length > 0;
+    const mustCompare =
+      !isIntact || isBesideSource || candidates.length > 0 || this.#testLive(question, beginsAlike);
     const digest = mustCompare ? await digestOfPacked(fd, candidates, this.#options) : undefined;
     if (mustCompare && digest === undefined && isGrowing && whyUnreadable(fd) === "compressed, and damaged")
-      return { kind: "changing" };
-    if (isBesideSource && isSource((source) => isMadeOf({ stats, digest }, source)))
-      return { kind: "being made" };
+      return CHANGING;
+    if (isBesideSource && this.#testSource(question, (source) => isMadeOf({ stats, digest }, source)))
+      return BEING_MADE;
+    // The compressor has deleted or shredded its input meanwhile.
+    if (isBesideSource && !this.#testSource(question, beginsAlike)) return CHANGING;
     for (const record of candidates) {
       const place = this.#places.get(record);
-      if (place === undefined || place.kind === "taken" || place.kind === "unknown")
-        return { kind: "changing" };
+      if (place === undefined || place.kind === "taken" || place.kind === "unknown") return CHANGING;
       if (this.#isCopyOf({ stats, digest }, record, place))
         return { kind: "copy", record, digest, isOriginalGone: place.kind === "gone" };
     }
+    if (digest !== undefined && this.#testLive(question, (live) => beginsWith(live, digest)))
+      return BEING_MADE;
     const isBlank = (record: CheckpointRecord) =>
-      mayBeNew && record.fingerprint.length === 0 && mayBeMadeOfGone(stats, record, { hasMore: true });
+      record.fingerprint.length === 0 && mayBeMadeOfGone(stats, record, { hasMore: true });
     return {
       kind: "new",
       head: isIntact ? hashOf(head) : NO_BYTES,
-      blank: this.orphansAt(lane).find(isBlank),
+      blank: mayBeNew ? this.orphansAt(lane).find(isBlank) : undefined,
     };
+  }
+
+  /** Tests the file that has the name of a compressed one without its ending. */
+  #testSource({ path }: Question, test: (fd: number) => boolean): boolean {
+    return peek(uncompressedPath(path), this.#context.openLimits, ({ fd }) => test(fd)) === true;
+  }
+
+  /** Tests the live file, if the compressed one may be a backup of its present content. */
+  #testLive({ lane, stats, isLiveKnown }: Question, test: (fd: number) => boolean): boolean {
+    if (isLiveKnown !== true || this.#byPath.get(lane)?.some(({ cutBy }) => cutBy !== undefined))
+      return false;
+    return (
+      peek(
+        lane,
+        this.#context.openLimits,
+        (live) => live.stats.birthtimeNs < endedNs(stats) && test(live.fd),
+      ) === true
+    );
   }
 
   #isCopyOf(packed: Copy, record: CheckpointRecord, place: Whereabouts): boolean {

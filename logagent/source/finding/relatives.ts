@@ -1,14 +1,16 @@
 import { dirname, join } from "node:path";
-import type { GenerationName } from "../../../base/generation-name.ts";
 import { isCompressedName, namesBefore, uncompressedPath } from "../../../base/generation-name.ts";
 import type { CheckpointRecord, FileIdentity } from "../../checkpoint/record.ts";
 import { isParted, isUnjudged, lastingKeyOf, NO_BYTES } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
-import { targetOf } from "../disk/mount-table.ts";
+import { bornNs } from "../disk/file-stamp.ts";
+import { msOf } from "../disk/kernel-tick.ts";
+import { peek } from "../disk/open-file.ts";
 import { statOf } from "../disk/stat-of.ts";
-import { isWrittenAgain, repeatsLiveFile } from "../identity/cut.ts";
+import { COPY_WAIT_MS, isWrittenAgain, repeatsLiveFile } from "../identity/cut.ts";
+import { holdsFurthest, holdsShipped } from "../identity/file-hash.ts";
 import { ageOf, compareAges } from "../lanes/age.ts";
-import type { Suspect, Verdict } from "../lanes/evidence.ts";
+import type { Verdict } from "../lanes/evidence.ts";
 import { judgeSuspects } from "../lanes/evidence.ts";
 import { isBornSince } from "../lanes/gap.ts";
 import type { NamedFile, Sighting } from "../lanes/sighting.ts";
@@ -16,7 +18,7 @@ import { fileKeyOf } from "../lanes/sighting.ts";
 import type { FolderView, Namesake } from "./folder-view.ts";
 import type { Look, PathFacts, Relative } from "./look.ts";
 import type { Origin, Whereabouts } from "./origins.ts";
-import { Origins } from "./origins.ts";
+import { BEING_MADE, CHANGING, Origins } from "./origins.ts";
 
 const NEW: Origin = { kind: "new", head: NO_BYTES };
 const WAS_LIVE: Verdict = {
@@ -51,19 +53,28 @@ export class Relatives {
   async findNamedAfter(facts: PathFacts, isInGap: (file: NamedFile) => boolean): Promise<void> {
     const { look, context } = this.#parts;
     const { path: lane, live } = facts;
-    const { knownNames, unknown } = await this.#namesakesOf(facts);
-    const suspects: (Found & Suspect & { readonly origin: Origin })[] = [];
+    const { known, unknown } = await this.#namesakesOf(facts);
+    // Its copies can be told apart only when its record has been cut.
+    const isTruncated = unknown.length > 0 && this.#isTruncatedUnnoticed(facts);
+    const found: (Found & { readonly origin: Origin })[] = [];
     for (const file of unknown) {
       const mayBeNew =
         !context.isForeign(file.path) &&
         (isInGap(file) || context.deps.checkpoints.find(file.stats).some(isUnjudged));
-      const origin = await this.#originOf(file, facts, mayBeNew);
-      const isMatched = look.sightings.has(fileKeyOf(file.stats));
-      if (origin.kind === "copy") knownNames.push(file.name);
+      const origin: Origin = isTruncated ? CHANGING : await this.#originOf(file, facts, mayBeNew);
+      if (origin.kind === "copy") known.push(file);
       if (mayBeNew && (origin.kind === "new" || origin.kind === "unreadable"))
-        suspects.push({ ...file, origin, isMatched, isCompressed: isCompressedName(file.path) });
+        found.push({ ...file, origin });
       else this.#add({ ...file, lane, origin, verdict: undefined });
     }
+    const isBelow = (path: string) => dirname(dirname(path)) === dirname(lane);
+    const knownNames = known.map(({ path, name }) => ({ ...name, isBelow: isBelow(path) }));
+    const suspects = found.map((file) => ({
+      ...file,
+      name: { ...file.name, isBelow: isBelow(file.path) },
+      isMatched: look.sightings.get(fileKeyOf(file.stats))?.isMatched === true,
+      isCompressed: isCompressedName(file.path),
+    }));
     const liveBornNs = live?.place.stats.birthtimeNs || undefined;
     const verdicts = judgeSuspects(suspects, {
       knownNames,
@@ -124,14 +135,14 @@ export class Relatives {
   }
 
   /** The names of a path's known generations, and the unknown files that are named like them, the oldest first. */
-  async #namesakesOf(facts: PathFacts): Promise<{ knownNames: GenerationName[]; unknown: Found[] }> {
+  async #namesakesOf(facts: PathFacts): Promise<{ known: Omit<Namesake, "identity">[]; unknown: Found[] }> {
     const { look, view } = this.#parts;
     const { path, records } = facts;
     const wasCut = this.#origins.orphansAt(path).some(({ cutBy }) => cutBy !== undefined);
     const own = new Set(
       records.flatMap((record) => [isParted(record) ? undefined : lastingKeyOf(record), record.packedAs]),
     );
-    const knownNames: GenerationName[] = [];
+    const known: Omit<Namesake, "identity">[] = [];
     const unknown: Found[] = [];
     for (const namesake of await view.namesakes(facts)) {
       const { identity, name } = namesake;
@@ -140,11 +151,11 @@ export class Relatives {
       if (
         match?.place.kind === "live" &&
         match.lane !== namesake.path &&
-        (match.lane === path || targetOf(match.lane) !== undefined)
+        (match.lane === path || this.#parts.context.deps.scans.mounts.linkTarget(match.lane) !== undefined)
       )
         continue;
       if (isCompressedName(namesake.path)) look.packedLanes.add(path);
-      if (name.mark !== "" && own.has(lastingKeyOf(identity))) knownNames.push(name);
+      if (name.mark !== "" && own.has(lastingKeyOf(identity))) known.push(namesake);
       if (this.#isKnown(identity) && !(wasCut && this.#isCopiedOver(match))) continue;
       // `app.log.1.gz` belongs to `app.log`, also if the pattern has once found `app.log.1` as a log by itself.
       if (name.mark === "" && this.#isGenerationName(path)) continue;
@@ -152,7 +163,7 @@ export class Relatives {
       if (file === undefined) look.unsureLanes.add(path);
       else unknown.push({ ...file, name });
     }
-    return { knownNames, unknown: unknown.sort(byAge) };
+    return { known, unknown: unknown.sort(byAge) };
   }
 
   async #originOf(file: Found, { path: lane, live }: PathFacts, mayBeNew: boolean): Promise<Origin> {
@@ -161,13 +172,28 @@ export class Relatives {
     const mustRead = isPacked
       ? mayBeNew || orphans.length > 0
       : orphans.some((record) => this.#origins.mayHavePlainCopy(record));
-    const origin = mustRead ? await this.#origins.of({ ...file, lane, mayBeNew }) : NEW;
-    const isCopying =
-      origin.kind === "new" &&
-      !isPacked &&
-      live !== undefined &&
-      repeatsLiveFile(file, live, this.#parts.context);
-    return isCopying ? { kind: "being made" } : origin;
+    const origin = mustRead
+      ? await this.#origins.of({ ...file, lane, mayBeNew, isLiveKnown: live?.record !== undefined })
+      : NEW;
+    if (origin.kind !== "new" || isPacked || live?.record === undefined) return origin;
+    const { look, context } = this.#parts;
+    const isFresh =
+      context.deps.clock.wallMs() - msOf(file.name.isAppended ? file.stats.ctimeNs : bornNs(file.stats)) <
+      COPY_WAIT_MS;
+    const mayWait = look.sightings.has(fileKeyOf(file.stats)) ? isFresh : mayBeNew;
+    return mayWait && repeatsLiveFile(file, live.place, context) ? BEING_MADE : origin;
+  }
+
+  #isTruncatedUnnoticed({ live }: PathFacts): boolean {
+    const { record, place } = live ?? {};
+    if (record === undefined || place === undefined) return false;
+    return (
+      peek(
+        place.path,
+        this.#parts.context.openLimits,
+        ({ fd }) => holdsShipped(fd, record) && holdsFurthest(fd, record),
+      ) === false
+    );
   }
 
   /** Is another file at the path than the pattern has found there? */

@@ -2,25 +2,24 @@ import type { Dirent } from "node:fs";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { errorCode } from "../../../base/errors.ts";
-import type { GenerationName } from "../../../base/generation-name.ts";
-import { isCompressedName, isDate, isNamedAfter } from "../../../base/generation-name.ts";
+import { isCompressedName, isNamedAfter } from "../../../base/generation-name.ts";
 import { foldersOf } from "../../checkpoint/gone-records.ts";
 import type { CheckpointRecord, LossReason } from "../../checkpoint/record.ts";
-import { isDone } from "../../checkpoint/record.ts";
+import { isDone, isWrittenUnseen } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
 import { msOf } from "../disk/kernel-tick.ts";
+import type { OpenedFile } from "../disk/open-file.ts";
 import { peek } from "../disk/open-file.ts";
 import { statOf } from "../disk/stat-of.ts";
 import { lastAtPathMs } from "../lanes/gap.ts";
 import type { NamedFile } from "../lanes/sighting.ts";
-import { beginsWith, digestOfFile, holdsRecord } from "./digest.ts";
-import { holdsShipped } from "./file-hash.ts";
+import { beginsWith, digestOfFile } from "./digest.ts";
 
 /** A copy is made right before its file is truncated. A large one takes this long at most. */
 export const COPY_TAKES_MS = 600_000;
-/** A file that repeats the live file is left alone for this long after its last change. By then the truncation has followed, or never will. */
+/** A matched file that repeats the live file is left alone for this long. By then the truncation has followed, or never will. */
 export const COPY_WAIT_MS = 60_000;
 /** A larger folder is not read here, because thousands of its files may be truncated at once. The next search reads it once for all. */
 const FOLDER_BYTES_MAX = 8n * 1024n;
@@ -44,8 +43,9 @@ export function cut(
 
 /** Is it worth a search for a copy of this content? Only names and times are looked at. */
 export function mayHaveCopy(record: CheckpointRecord, { deps }: SourceContext): boolean {
+  const logs = [record.path, deps.scans.mounts.linkTarget(record.path) ?? []].flat();
   const isCandidate = (path: string) => {
-    const stats = isNamedAfter(path, { log: record.path }) ? statOf(path) : undefined;
+    const stats = logs.some((log) => isNamedAfter(path, { log })) ? statOf(path) : undefined;
     if (stats === undefined || !mayBeCopyByTime(stats, record)) return false;
     return (
       isCompressedName(path) ||
@@ -63,25 +63,11 @@ export function mayHaveCopy(record: CheckpointRecord, { deps }: SourceContext): 
   return foldersOf(record).some((folder) => hasCandidate(folder, 1));
 }
 
-/** Is this the copy of a `copytruncate` whose truncation has not happened, or was not noticed yet? */
-export function repeatsLiveFile(
-  { path, stats, name }: NamedFile & { readonly name: GenerationName },
-  { place, record }: { readonly place: NamedFile; readonly record: CheckpointRecord | undefined },
-  { deps, openLimits }: SourceContext,
-): boolean {
-  const isYounger = stats.birthtimeNs >= place.stats.birthtimeNs;
-  if (!isYounger || record === undefined || !(name.isAppended || isDate(name.mark))) return false;
-  // It may be the copy of any content since. The search after the cut puts them in order.
-  if (peek(place.path, openLimits, ({ fd }) => holdsShipped(fd, record)) === false) return true;
-  if (deps.clock.wallMs() - msOf(stats.ctimeNs) >= COPY_WAIT_MS) return false;
-  const repeats = peek(path, openLimits, ({ fd, stats: { size } }) => {
-    const digest = digestOfFile(fd, Number(size));
-    return (
-      holdsRecord(digest, record, { mayBeShorter: true }) ||
-      peek(place.path, openLimits, (file) => beginsWith(file.fd, digest))
-    );
-  });
-  return repeats === true;
+/** Is a file a copy of the live file's beginning? It may be a backup, or `copytruncate` is between its two steps. */
+export function repeatsLiveFile(file: NamedFile, live: NamedFile, { openLimits }: SourceContext): boolean {
+  const repeats = ({ fd, stats }: OpenedFile) =>
+    peek(live.path, openLimits, (other) => beginsWith(other.fd, digestOfFile(fd, Number(stats.size))));
+  return file.stats.birthtimeNs >= live.stats.birthtimeNs && peek(file.path, openLimits, repeats) === true;
 }
 
 /** An older copy is of an earlier content, even if it has the same bytes. */
@@ -94,7 +80,7 @@ export function mayBeCopyByTime(
 
 /** Was a file written after it had been shipped to its end? */
 export function isWrittenAgain(record: CheckpointRecord, { mtimeNs }: FileStamp): boolean {
-  return isDone(record) && msOf(mtimeNs) > (record.writtenAtMs ?? record.seenAtMs);
+  return isDone(record) && isWrittenUnseen(record, msOf(mtimeNs));
 }
 
 function entriesIn(folder: string): readonly Dirent[] {

@@ -1,5 +1,5 @@
 import type { GenerationName } from "../../../base/generation-name.ts";
-import { isDate, namesBefore } from "../../../base/generation-name.ts";
+import { compareMarks, isDate, namesBefore } from "../../../base/generation-name.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 
 /** Two events this close may belong to one rotation: a service may open its next log late. */
@@ -9,9 +9,14 @@ const SMALL_NUMBER_MAX = 99;
 /** A plain number. Times have more digits, and only counters are padded with zeros. */
 const NUMBER = /^[1-9]\d{0,6}$/;
 
+export interface PlacedName extends GenerationName {
+  /** The file is in a folder below the log's. */
+  readonly isBelow?: boolean;
+}
+
 /** A file that has the name of a generation, and was born while no look saw the log's path. */
 export interface Suspect {
-  readonly name: GenerationName;
+  readonly name: PlacedName;
   readonly stats: FileStamp;
   readonly isCompressed: boolean;
   /** The entry's pattern matches it. If it is no generation, it is shipped as a log by itself. */
@@ -21,7 +26,7 @@ export interface Suspect {
 /** What is known of the log. */
 export interface LogFacts {
   /** The names that its known generations have now. */
-  readonly knownNames: readonly GenerationName[];
+  readonly knownNames: readonly PlacedName[];
   /** The birth of the live file; undefined if there is none, or births are not kept. */
   readonly liveBornNs: bigint | undefined;
   /** The live file is a known one, so the log may be rotated by copies. */
@@ -65,9 +70,7 @@ type Signs = Readonly<Record<"isFormKnown" | "isFormRotated" | "isMarkInLine" | 
 function judge(suspect: Suspect, { knownNames, liveBornNs, isLiveKnown }: LogFacts, signs: Signs): Verdict {
   const { name, stats, isCompressed, isMatched } = suspect;
   const isYounger = !isCompressed && liveBornNs !== undefined && stats.birthtimeNs > liveBornNs;
-  const mayBeCopy = name.isAppended
-    ? isLiveKnown || !isMatched
-    : isLiveKnown && signs.isFormKnown && isDate(name.mark);
+  const mayBeCopy = name.isAppended ? isLiveKnown || !isMatched : isLiveKnown && signs.isFormKnown;
   if (isYounger && !mayBeCopy) return { kind: "other", why: "it is younger than the live file" };
   if (isMatched && liveBornNs === undefined && !isCompressed && !wasRenamed(stats) && !signs.isFormKnown)
     return { kind: "other", why: "it was written under the name that it has" };
@@ -82,18 +85,20 @@ function judge(suspect: Suspect, { knownNames, liveBornNs, isLiveKnown }: LogFac
       why: "its number does not continue those of the rotated files",
     };
   }
+  const alike = knownNames.filter(({ form }) => form === name.form);
+  if (name.isBelow === true && !isCompressed && alike.length > 0 && !alike.some(({ isBelow }) => isBelow))
+    return { kind: "unclear", why: "the log's rotated files are in another folder" };
   if (name.isAppended) return { kind: "generation", why: "its name continues the whole name of the log" };
+  if (isYounger) {
+    const isLaterCopy = alike.some(({ mark }) => compareMarks(mark, name.mark) < 0);
+    return { kind: isLaterCopy ? "generation" : "unclear", why: "it is named like a copy of the log" };
+  }
   if (!signs.isFormKnown && knownNames.length > 0)
     return {
       kind: signs.isFormRotated ? "unclear" : "other",
       why: "the log's rotated files have other names",
     };
-  if (
-    !isCompressed &&
-    !isYounger &&
-    liveBornNs !== undefined &&
-    stats.mtimeNs > liveBornNs + ROTATION_TAKES_NS
-  )
+  if (!isCompressed && liveBornNs !== undefined && stats.mtimeNs > liveBornNs + ROTATION_TAKES_NS)
     return { kind: "unclear", why: "it went on growing beside the live file" };
   if (signs.hasEnded && signs.isFormKnown)
     return { kind: "generation", why: "it is named like the log's rotated files" };

@@ -16,14 +16,15 @@ export function gapSinceMs(path: {
   readonly records: readonly CheckpointRecord[];
   /** Of the file that is there now, if it has a record. */
   readonly live: CheckpointRecord | undefined;
-  readonly isLiveHeld: boolean;
+  /** That file was written while it was closed. */
+  readonly isWrittenUnwatched: boolean;
   /** Since when an entry has covered the path. */
   readonly coveredSinceMs: () => number | undefined;
 }): number | undefined {
-  const { records, live, isLiveHeld } = path;
+  const { records, live, isWrittenUnwatched } = path;
   const seen = records.filter(wasAtPath);
-  // An empty file shows no trace of a truncation.
-  const mayBeTruncated = live?.seen === 0 && !isLiveHeld;
+  // A truncation leaves no trace in a file that was empty, or had only the header that each content begins with.
+  const mayBeTruncated = live?.seen === 0 || isWrittenUnwatched;
   if (live !== undefined && seen.includes(live) && live.leftAtMs === undefined && !mayBeTruncated)
     return undefined;
   if (seen.length > 0) return seen.reduce((latestMs, record) => Math.max(latestMs, lastAtPathMs(record)), 0);

@@ -1,5 +1,5 @@
 import type { LossReason } from "../../checkpoint/record.ts";
-import { NO_BYTES } from "../../checkpoint/record.ts";
+import { isWrittenUnseen, NO_BYTES } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import type { FileLook } from "../held/seen-file.ts";
@@ -17,6 +17,9 @@ export function followContent(file: TailedFile, look: FileLook, context: SourceC
     if (look.touched) replaceContent(file, "rewritten in place", context);
     return;
   }
+  const { recordOnDisk: record } = file;
+  // An empty file may have been filled, copied and truncated since the last look. This opens a gap for the next search.
+  if (record.seen === 0 && isWrittenUnseen(record, file.mtimeMs)) record.leftAtMs ??= record.seenAtMs;
   const change = contentChange(file, look, context);
   if (change === undefined) file.usage = usageOf(file, look.atMs);
   else replaceContent(file, change, context);

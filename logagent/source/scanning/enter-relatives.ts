@@ -79,6 +79,9 @@ function enterCopy(
   for (const earlier of checkpoints.find(stats)) drop(earlier, look, context);
   if (record.cutBy !== undefined && record.isResting !== true)
     noteTruncation(record, { copy: path, bytes: digest?.size }, context);
+  // The program went on writing after the copy was made. Then it has most likely written more than the agent saw.
+  if (record.cutBy !== undefined && digest !== undefined && digest.size < record.seen)
+    context.lostRest(record, record.seen, record.cutBy);
   // The agent may have read lines that were written after the copy was made.
   const isBehind = digest !== undefined && digest.size < held.sentTo(record);
   if (isOriginalGone && digest !== undefined) {

@@ -1,6 +1,8 @@
 import { invariant } from "../../../base/invariant.ts";
 import { Slice } from "../../../base/slice.ts";
+import { isWrittenUnseen } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
+import { msOf } from "../disk/kernel-tick.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import type { Generation } from "../lanes/generation.ts";
 import type { Step } from "../lanes/plan.ts";
@@ -150,7 +152,7 @@ export class Scanner {
   #needsVisit({ generation: { record }, file }: Opening): boolean {
     const size = Number(file.stats.size);
     if (record === undefined) return true;
-    if (record.seen === size) return false;
+    if (record.seen === size && !isWrittenUnseen(record, msOf(file.stats.mtimeNs))) return false;
     this.#visitsLeft -= 1;
     if (this.#visitsLeft < 0) this.#context.deps.checkpoints.saw(record, size);
     return this.#visitsLeft >= 0;

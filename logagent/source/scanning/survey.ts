@@ -1,7 +1,8 @@
 import { Slice } from "../../../base/slice.ts";
+import { isWrittenUnseen } from "../../checkpoint/record.ts";
 import { SEARCH_MS } from "../context/scan-timing.ts";
 import type { SourceContext } from "../context/source-context.ts";
-import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
+import { KERNEL_TICK_MS, msOf } from "../disk/kernel-tick.ts";
 import { sightMatch } from "../finding/known-files.ts";
 import type { GapRule, Look, PathFacts } from "../finding/look.ts";
 import { LookingSince } from "../finding/looking-since.ts";
@@ -132,11 +133,14 @@ export class Survey {
   }
 
   #gapOf({ path, records, live }: PathFacts): ReturnType<GapRule> {
-    const isLiveHeld = live !== undefined && this.#held.lanes.get(live.key)?.isHeld === true;
+    const isWrittenUnwatched =
+      live?.record !== undefined &&
+      this.#held.lanes.get(live.key)?.isHeld !== true &&
+      isWrittenUnseen(live.record, msOf(live.place.stats.mtimeNs));
     const sinceMs = gapSinceMs({
       records,
       live: live?.record,
-      isLiveHeld,
+      isWrittenUnwatched,
       coveredSinceMs: () => this.#lookingSince.at(path),
     });
     return sinceMs === undefined ? undefined : (file) => isBornSince(file, sinceMs);

@@ -121,6 +121,22 @@ function nameOf(path: string): GenerationName {
   return name;
 }
 
+test("judgeSuspects() doubts a file in a folder below, where the rotated files lie beside the log", () => {
+  const stats = { size: 1n, birthtimeNs: 1n, mtimeNs: 2n, ctimeNs: 3n };
+  const suspect = {
+    name: { ...nameOf("app.log.1"), isBelow: true },
+    stats,
+    isCompressed: false,
+    isMatched: false,
+  };
+  const [verdict] = judgeSuspects([suspect], {
+    knownNames: [nameOf("app.log.1")],
+    liveBornNs: 3n,
+    isLiveKnown: false,
+  });
+  assert.equal(verdict?.kind, "unclear");
+});
+
 suite("judgeSuspects()", () => {
   for (const [what, { files, known = [], live, isMatched = false, size = 100n }, expected] of CASES) {
     test(`${what}: ${expected}`, () => {

@@ -1,7 +1,18 @@
 import assert from "node:assert/strict";
-import { appendFileSync, copyFileSync, readFileSync, renameSync, truncateSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  copyFileSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { gzipSync } from "node:zlib";
+import { SEARCH_MS } from "../../../logagent/source/context/scan-timing.ts";
+import { Origins } from "../../../logagent/source/finding/origins.ts";
 import type { Running, SourceBed } from "../../support/source-bed.ts";
 import { copyTruncate, kernelTick, losses, numbered, openCase, SETTLED_MS, text } from "./tail-case.ts";
 
@@ -114,3 +125,37 @@ for (const entry of ["app.log", "app.log*"]) {
     await bed.stop(running);
   });
 }
+
+test("an empty log is filled, copied and truncated between two looks: the copy is shipped", async () => {
+  await using bed = await openCase();
+  writeFileSync(bed.path("app.log"), "");
+  const running = bed.start({ path: bed.path("app.log") });
+  await bed.step(running);
+  await kernelTick();
+  appendFileSync(bed.path("app.log"), "1\n");
+  copyTruncate(bed.path("app.log"), bed.path("app.log.1"));
+  appendFileSync(bed.path("app.log"), "2\n");
+  await bed.run(running, SEARCH_MS + SETTLED_MS);
+  assert.deepEqual(bed.sink.lines().toSorted(), ["1", "2"]);
+  await bed.stop(running);
+});
+
+test("a copy that is compressed while the search compares it comes once", async (t) => {
+  await using bed = await openCase();
+  writeFileSync(bed.path("app.log"), text(numbered("app", 0, 10)));
+  const running = bed.start({ path: bed.path("app.log") });
+  await bed.step(running);
+  appendFileSync(bed.path("app.log"), text(numbered("app", 10, 10)));
+  copyTruncate(bed.path("app.log"), bed.path("app.log.1"));
+  await kernelTick();
+  writeFileSync(bed.path("app.log.1.gz"), gzipSync(readFileSync(bed.path("app.log.1"))));
+  const { of } = Origins.prototype;
+  t.mock.method(Origins.prototype, "of", function (this: Origins, question: Parameters<typeof of>[0]) {
+    if (question.path.endsWith(".gz")) rmSync(bed.path("app.log.1"), { force: true });
+    return of.call(this, question);
+  });
+  await bed.run(running, SETTLED_MS);
+  assert.deepEqual(bed.sink.lines(), numbered("app", 0, 20));
+  assert.deepEqual(losses(bed), []);
+  await bed.stop(running);
+});

@@ -17,7 +17,7 @@ async function rotateUnseen(bed: SourceBed): Promise<Running> {
   writeFileSync(bed.path("app.log"), text(numbered("app", 0, 10)));
   const running = bed.start({ path: bed.path("app.log") });
   await bed.step(running);
-  renameSync(bed.path("app.log"), bed.path("app.log.1"));
+  renameSync(bed.path("app.log"), bed.path("old/app.log.2"));
   await kernelTick();
   writeFileSync(bed.path("app.log"), text(numbered("app", 10, 10)));
   await kernelTick();

@@ -1,5 +1,13 @@
 import assert from "node:assert/strict";
-import { appendFileSync, renameSync, symlinkSync, unlinkSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  copyFileSync,
+  mkdirSync,
+  renameSync,
+  symlinkSync,
+  unlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { suite, test } from "node:test";
 import type { SourceBed } from "../../support/source-bed.ts";
 import {
@@ -60,6 +68,64 @@ suite("while no agent runs", () => {
       });
     }
   }
+
+  for (const entry of ["app.log", "*.log"]) {
+    for (const copyName of [
+      (turn: number) => `app.${4 - turn}.log`,
+      (turn: number) => `app__2026-12-0${turn}_00-00-00.log`,
+    ]) {
+      test(`${entry} is copied to names like ${copyName(1)}, and truncated`, async () => {
+        await using bed = await openCase();
+        await away(bed, { entry, first: "app.log" }, async () => {
+          for (const turn of [1, 2, 3]) {
+            write(bed, "app.log", turn);
+            copyTruncate(bed.path("app.log"), bed.path(copyName(turn)));
+            await kernelTick();
+          }
+        });
+        assertWhole(bed, 4);
+      });
+    }
+  }
+
+  test("a log with only its header is filled, copied and begun again: the copy comes, and a backup does not", async () => {
+    await using bed = await openCase();
+    await away(bed, { entry: "app.log", first: "app.log" }, async () => {
+      write(bed, "app.log", 1);
+      copyTruncate(bed.path("app.log"), bed.path("app.log.1"));
+      for (const turn of [0, 2]) write(bed, "app.log", turn);
+      for (const name of ["app.log.20261201", "app.log.20261202"])
+        copyFileSync(bed.path("app.log"), bed.path(name));
+      compress(bed.path("app.log.20261202"), "gz");
+    });
+    assert.deepEqual(bed.sink.lines(), [...numbered("app", 0, 10), ...numbered("app", 0, 30)]);
+  });
+
+  test("the target of a link is rotated three times, as the kubelet does it", async () => {
+    await using bed = await openCase();
+    for (const folder of ["containers", "pods"]) mkdirSync(bed.path(folder));
+    symlinkSync("../pods/0.log", bed.path("containers/app.log"));
+    await away(bed, { entry: "containers/*.log", first: "pods/0.log" }, async () => {
+      for (const turn of [1, 2, 3]) {
+        await kernelTick();
+        renameSync(bed.path("pods/0.log"), bed.path(`pods/0.log.2026120${turn}-100000`));
+        write(bed, "pods/0.log", turn);
+      }
+    });
+    assertWhole(bed, 4);
+  });
+
+  test("a link is switched to the next day: the log of another node is not shipped", async () => {
+    await using bed = await openCase();
+    symlinkSync("node1-2026-12-01.log", bed.path("app.log"));
+    await away(bed, { entry: "app.log", first: "app.log" }, async () => {
+      writeFileSync(bed.path("node2-2026-12-02.log"), "secret\n");
+      unlinkSync(bed.path("app.log"));
+      symlinkSync("node1-2026-12-02.log", bed.path("app.log"));
+      write(bed, "app.log", 1);
+    });
+    assertWhole(bed, 2);
+  });
 
   test("a link is switched three times: the targets in between come too", async () => {
     await using bed = await openCase();
