@@ -6,6 +6,7 @@ import type { BytesHash, CheckpointRecord } from "./record.ts";
 /** Its file has had so many bytes when it was looked at. */
 export function see(record: CheckpointRecord, size: number): boolean {
   if (size <= record.seen) return false;
+  if (record.isResting === true) record.isResting = false;
   record.account.seen += size - record.seen;
   record.seen = size;
   return true;

@@ -22,6 +22,8 @@ function isFindable(content: Content, facts: Facts, records: readonly Checkpoint
   if (content.packedAt !== undefined) return isFindablePacked(content, content.packedAt, facts, records);
   const paths = [...content.inode.paths];
   if (facts.hasMatch(content)) return true;
+  // It has another identity, and a name that is not its log's.
+  if (content.inode.formerIno !== undefined && content.isOdd) return false;
   if (paths.some((path) => isUnseenRotated(content, path, facts, records))) return true;
   const about = records.filter((record) => facts.isAbout(record, content));
   return paths.map(dirname).some((folder) =>
@@ -43,6 +45,8 @@ function isFindablePacked(
   if (facts.world.inodes.some((other) => other.ino === ino && other.birthNs === birthNs)) return false;
   // What could not be read is known by nothing but its number.
   if (content.unreadFrom !== undefined) return false;
+  // Its times have to agree with those of its record.
+  if (facts.plan.ops.some(({ kind }) => kind === "jump clock")) return false;
   const known = records.filter((record) => facts.isAbout(record, content));
   if (known.some((record) => record.fingerprint.length >= KNOWN_BYTES_MIN && record.isResting !== true))
     return true;

@@ -51,7 +51,9 @@ export class IdBook {
     // By a clock that went back what was compressed long ago is younger than who was seen after it.
     // And what was shipped of a file, and not acknowledged, may come again from its packed copy, which is also read as what it is.
     const mayComeAgain = content?.packedAt !== undefined && (!isClockSteady || content.isCopy);
-    if (content !== undefined && facts.contents.length === 1 && !mayComeAgain)
+    // A file that has another identity, and also a name that is not its log's, is known by nothing.
+    const isUnknowable = content?.inode.formerIno !== undefined && content.isOdd;
+    if (content !== undefined && facts.contents.length === 1 && !mayComeAgain && !isUnknowable)
       this.#requireSoleId(id, content);
     return holders;
   }
@@ -88,6 +90,10 @@ export class IdBook {
       if (contents?.length === 1 && contents[0] === content && !this.#ended.has(id)) return id;
     }
     return undefined;
+  }
+
+  hasOwnId(content: Content): boolean {
+    return this.#ids.values().some(({ mintedFor }) => mintedFor === content);
   }
 
   /** Under how many ids was the first line of this content sent? */

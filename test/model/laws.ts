@@ -111,6 +111,9 @@ export function checkOrderOfLanes({ plan }: Facts, arrivals: readonly Arrival[])
 /** Only what was at a path of the entry once is the agent's. */
 function isPromised(content: Content, facts: Facts): boolean {
   if (content.isPacked || content.isNoise) return false;
+  // Without births, a new content in a file that has left its path may be a stranger's.
+  if (!facts.plan.hasBirthTimes && content.missed && content.hasMoved && !facts.ids.hasOwnId(content))
+    return false;
   return facts.matches(content.lane) || (content.seen > 0 && !content.isSibling);
 }
 

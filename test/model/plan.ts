@@ -129,8 +129,8 @@ export function planOf(seed: number): Plan {
     from,
     chunkPoolBytes,
     openFilesMax,
-    // Nobody can tell zeros from text in a file that can't be read.
-    ops: woven(habit === "preallocate" ? ops : woven(ops, seed, READS), seed, habits),
+    // In a file that can't be read, nothing tells zeros from text, or a copy from another file.
+    ops: woven(habit === "preallocate" || habit === "copy up" ? ops : woven(ops, seed, READS), seed, habits),
   };
 }
 

@@ -50,9 +50,11 @@ export function mayBeMadeOf(
 /** Can it be a copy of a record's file, which is gone? `hasMore`: it has more bytes than were seen of that file. */
 export function mayBeMadeOfGone(
   packed: PackedTimes,
-  { birthtimeNs, seenAtMs }: Pick<CheckpointRecord, "birthtimeNs" | "seenAtMs">,
+  { birthtimeNs, seenAtMs, writtenAtMs }: Pick<CheckpointRecord, "birthtimeNs" | "seenAtMs" | "writtenAtMs">,
   { hasMore }: { readonly hasMore: boolean },
 ): boolean {
+  // This holds also if the clock was set since.
+  if (Math.ceil(msOf(packed.mtimeNs)) === writtenAtMs) return true;
   const writtenNs = endedNs(packed);
   if (writtenNs + STEP_NS < birthtimeNs) return false;
   // If the whole content was seen, its last write cannot be later than that look.

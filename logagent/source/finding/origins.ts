@@ -13,14 +13,15 @@ import { bytesAt } from "../compressed/packing.ts";
 import { whyUnreadable } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
-import { KERNEL_TICK_MS, msOf } from "../disk/kernel-tick.ts";
+import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
 import type { OpenedFile } from "../disk/open-file.ts";
 import { openAgain, peek } from "../disk/open-file.ts";
 import { mayRenumber } from "../disk/renumbering.ts";
-import { mayBeCopyByTime } from "../identity/cut.ts";
+import { copiedAtMs, mayBeCopyByTime } from "../identity/cut.ts";
 import type { Digest } from "../identity/digest.ts";
 import { beginsWith, digestOfFile, digestOfPacked, holdsRecord, packedHead } from "../identity/digest.ts";
 import { hashOf, holdsShipped } from "../identity/file-hash.ts";
+import { writtenSize } from "../identity/written-end.ts";
 import { ageOf, compareAges } from "../lanes/age.ts";
 import type { NamedFile, Place } from "../lanes/sighting.ts";
 
@@ -213,7 +214,7 @@ export class Origins {
     );
   }
 
-  /** The records of the lane come first, each group with its oldest first. */
+  /** The records of the lane come first. Then open files, which can be compared whole. Then those that know most, and the oldest. */
   #beginningLike(head: Buffer, lane: string): readonly CheckpointRecord[] {
     const lengths = [...this.#headLengths].filter((length) => length > 0 && length <= head.byteLength);
     const alike = lengths.flatMap((length) => this.#byHash.get(hashOf(head.subarray(0, length)).hash) ?? []);
@@ -221,13 +222,17 @@ export class Origins {
       [lane, ...clearPathsBefore(lane)].some((log) => path === log || isNamedAfter(path, { log }));
     const age = (record: CheckpointRecord) => ageOf({ record, place: { kind: "gone" } });
     // An open file may have grown from nothing, or may have been rewritten, since its last look.
-    const near = [this.#byPath.get(lane) ?? [], this.#byHash.get(NO_BYTES.hash) ?? []].flat();
+    const near = [alike, this.#byPath.get(lane) ?? [], this.#byHash.get(NO_BYTES.hash) ?? []].flat();
     const open = near.filter((one) => this.#places.get(one)?.kind === "open");
     const tellable = alike.filter(
       (record) => isOfLane(record) || record.fingerprint.length >= KNOWN_BYTES_MIN,
     );
     return [...new Set([...tellable, ...open])].sort(
-      (a, b) => Number(isOfLane(b)) - Number(isOfLane(a)) || compareAges(age(a), age(b)),
+      (a, b) =>
+        Number(isOfLane(b)) - Number(isOfLane(a)) ||
+        Number(open.includes(b)) - Number(open.includes(a)) ||
+        b.seen - a.seen ||
+        compareAges(age(a), age(b)),
     );
   }
 
@@ -246,7 +251,7 @@ interface Copy {
 function isMadeOf({ stats, digest }: Copy, fd: number): boolean {
   const original = fstatSync(fd, { bigint: true });
   if (digest === undefined) return mayBeMadeOf(stats, original, { hasGrown: false });
-  const hasGrown = digest.size < original.size;
+  const hasGrown = digest.size < writtenSize(fd, Number(original.size));
   if (hasGrown && (original.nlink > 0n || digest.size < KNOWN_BYTES_MIN)) return false;
   return mayBeMadeOf(stats, original, { hasGrown }) && beginsWith(fd, digest);
 }
@@ -256,8 +261,8 @@ function isMadeOfGone({ stats, digest }: Copy, record: CheckpointRecord): boolea
   const isInTime = isCut
     ? mayBeCopyByTime(stats, record)
     : mayBeMadeOfGone(stats, record, { hasMore: (digest?.size ?? 0) > record.seen });
-  // Less of a shorter copy can be compared, so it has to be younger than the record.
-  const mayBeShorter =
-    isCut && msOf(stats.birthtimeNs || stats.ctimeNs) >= (record.foundAtMs ?? 0) - KERNEL_TICK_MS;
+  // Little can be compared of a short content, or of a shorter copy. Then the copy has to be younger than the record.
+  const mayBeShorter = isCut && copiedAtMs(stats) >= (record.foundAtMs ?? 0) - KERNEL_TICK_MS;
+  if (isCut && !mayBeShorter && record.fingerprint.length < KNOWN_BYTES_MIN) return false;
   return isInTime && (digest === undefined || holdsRecord(digest, record, { mayBeShorter }));
 }

@@ -26,6 +26,11 @@ const WAS_LIVE: Verdict = {
   why: "the entry matches the name that it had before it was compressed",
 };
 
+const NO_BIRTH: Verdict = {
+  kind: "unclear",
+  why: "without birth times, a compressed file can't be told from one that was shipped",
+};
+
 interface Parts {
   readonly look: Look;
   readonly view: FolderView;
@@ -82,7 +87,8 @@ export class Relatives {
       isLiveKnown: live?.record !== undefined,
     });
     for (const [at, suspect] of suspects.entries()) this.#add({ ...suspect, lane, verdict: verdicts[at] });
-    if (unknown.length > 0 && this.#wasRotatedMeanwhile(facts)) look.unsureLanes.add(lane);
+    if (unknown.length + this.#origins.orphansAt(lane).length > 0 && this.#wasRotatedMeanwhile(facts))
+      look.unsureLanes.add(lane);
     // Such a file must not begin a lane under its rotated name.
     if (look.unsureLanes.has(lane)) for (const { path } of unknown) look.unsureLanes.add(path);
   }
@@ -239,7 +245,9 @@ export class Relatives {
     const { origin, verdict, lane, stats } = relative;
     if (origin.kind === "changing") this.#parts.look.unsureLanes.add(lane);
     if (origin.kind !== "new" || verdict?.kind === "generation") this.#explained.add(lastingKeyOf(stats));
-    this.#parts.look.relatives.push(relative);
+    const isUntraceable =
+      verdict?.kind === "generation" && stats.birthtimeNs === 0n && isCompressedName(relative.path);
+    this.#parts.look.relatives.push(isUntraceable ? { ...relative, verdict: NO_BIRTH } : relative);
   }
 }
 

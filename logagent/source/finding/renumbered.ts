@@ -82,7 +82,8 @@ async function renewCopies(
       const alike = byContent.get(`${size} ${head}`)?.filter((record) => !renewed.has(record)) ?? [];
       const record =
         alike.find((one) => one.path === path) ?? alike.find((one) => foldersOf(one).includes(folder));
-      if (record !== undefined && (await renewFrom([path], record, parts))) renewed.add(record);
+      if (record === undefined || (await parts.view.locate(record)) !== "gone") continue;
+      if (await renewFrom([path], record, parts)) renewed.add(record);
     }
   }
   return renewed;

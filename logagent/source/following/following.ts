@@ -211,7 +211,8 @@ export class Following {
 
   #nextInSeries(file: TailedFile): TailedFile | undefined {
     const next = this.#held.series.reachedEnd(file);
-    if (next !== undefined && hasEndedBefore(file, next)) this.#noteRest(file);
+    if (next !== undefined && file.size > 0 && file.record.birthtimeNs !== 0n && hasEndedBefore(file, next))
+      this.#noteRest(file);
     return next;
   }
 

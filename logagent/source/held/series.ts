@@ -8,7 +8,7 @@ import type { TailedFile } from "./tailed-file.ts";
 /** A date, with the time or the counter behind it. */
 const DATE = /(?:19|20)\d\d[._:-]?[01]\d[._:-]?[0-3]\d(?:[\d._:T-]*\d)?/;
 /** The last number of a name, with what separates it. */
-const LAST_NUMBER = /[._-]?\d+(?=\D*$)/;
+const LAST_NUMBER = /[._-]?(\d+)(?=\D*$)/;
 /** A counter behind the extension. */
 const APPENDED_NUMBER = /\.\d+$/;
 
@@ -17,6 +17,8 @@ interface Member {
   /** The same for all files of a series. */
   readonly key: string;
   readonly date: string | undefined;
+  /** The last one in its name; 0 if there is none. */
+  readonly number: number;
   /** The file that has to reach its end before this one is read. */
   waitsFor: Member | undefined;
   next: Member | undefined;
@@ -48,6 +50,7 @@ export class Series {
       file,
       key: `${topic} ${dirname(lane)}/${stem}`,
       date,
+      number: Number(LAST_NUMBER.exec(name)?.[1] ?? 0),
       waitsFor: undefined,
       next: undefined,
     };
@@ -70,7 +73,9 @@ export class Series {
       );
       for (const [at, member] of members.entries()) {
         const isWaiting = this.#opened.has(member) || member.waitsFor !== undefined;
-        member.waitsFor = isWaiting ? members[at - 1] : undefined;
+        const before = members[at - 1];
+        const isNext = member.date !== undefined || Math.abs(member.number - (before?.number ?? 0)) === 1;
+        member.waitsFor = isWaiting && isNext ? before : undefined;
         member.next = members[at + 1];
         if (member.waitsFor?.file.failedReads === 0) member.waitsFor.file.lookAt(0);
       }

@@ -67,15 +67,17 @@ export function mayHaveCopy(record: CheckpointRecord, { deps }: SourceContext): 
 export function repeatsLiveFile(file: NamedFile, live: NamedFile, { openLimits }: SourceContext): boolean {
   const repeats = ({ fd, stats }: OpenedFile) =>
     peek(live.path, openLimits, (other) => beginsWith(other.fd, digestOfFile(fd, Number(stats.size))));
-  return file.stats.birthtimeNs >= live.stats.birthtimeNs && peek(file.path, openLimits, repeats) === true;
+  return file.stats.birthtimeNs > live.stats.birthtimeNs && peek(file.path, openLimits, repeats) === true;
 }
 
 /** An older copy is of an earlier content, even if it has the same bytes. */
-export function mayBeCopyByTime(
-  { birthtimeNs, mtimeNs, ctimeNs }: FileStamp,
-  record: CheckpointRecord,
-): boolean {
-  return Math.max(msOf(birthtimeNs || ctimeNs), msOf(mtimeNs)) >= lastAtPathMs(record) - COPY_TAKES_MS;
+export function mayBeCopyByTime(stats: FileStamp, record: CheckpointRecord): boolean {
+  return copiedAtMs(stats) >= lastAtPathMs(record) - COPY_TAKES_MS;
+}
+
+/** When a copy was made. It may have been written into an older file. */
+export function copiedAtMs({ birthtimeNs, mtimeNs, ctimeNs }: FileStamp): number {
+  return Math.max(msOf(birthtimeNs || ctimeNs), msOf(mtimeNs));
 }
 
 /** Was a file written after it had been shipped to its end? */

@@ -31,7 +31,11 @@ export function compareAges(a: Age, b: Age): number {
 }
 
 export function ageOf({ place, record }: Pick<Sighting, "place" | "record">): Age {
-  const bornMs = record === undefined || record.isPacked === true ? 0 : msOf(record.birthtimeNs);
+  // All contents of a truncated file share its birth.
+  const bornMs =
+    record === undefined || record.isPacked === true || record.cutBy !== undefined
+      ? 0
+      : msOf(record.birthtimeNs);
   if (!("stats" in place)) return { ...UNKNOWN_AGE, bornMs };
   const { kind, path, stats } = place;
   const isSeen = kind === "live" || (record !== undefined && wasAtPath(record));

@@ -35,19 +35,15 @@ export class Lanes {
     // Nearly every sighting is of a live file that is still open.
     if (isLive && generation.isLive && generation.isHeld) return generation;
     const isBack = isLive && !generation.isLive;
-    // A generation that was never opened may have got its place from a look that was overtaken by a rotation.
-    const isPlaced =
-      generation.lane === sighting.lane &&
-      (generation.isHeld || (generation.state !== "found" && generation.hasTrueAge)) &&
-      !isBack;
+    const wasInOrder = generation.isHeld || generation.hasTrueAge;
     if (isLive) generation.movedAtMs = undefined;
     else generation.movedAtMs ??= nowMs;
     generation.isMatched = sighting.isMatched;
     generation.age = ageOf(sighting);
     if (!generation.isHeld) generation.record = sighting.record;
     if (isBack && generation.state === "drained") generation.become("open", nowMs);
-    const needsPlace = known?.lane !== sighting.lane || isLive || generation.hasTrueAge;
-    if (!isPlaced && needsPlace) this.#place(generation, sighting.lane);
+    if (known?.lane !== sighting.lane || isBack || (!wasInOrder && generation.hasTrueAge))
+      this.#place(generation, sighting.lane);
     return generation;
   }
 

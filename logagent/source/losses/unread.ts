@@ -46,7 +46,8 @@ export function noteWaiting(
     // The failure is reported when the file has its turn.
     if (errorCode(error) === undefined) throw error;
   }
-  if (isDistinct(record)) return;
+  // A record that could be any file's is kept only if no pattern would find its bytes again.
+  if (isDistinct(record) || (record.seen > 0 && record.leftAtMs !== undefined)) return;
   checkpoints.unwritten(record, record.offset);
   checkpoints.remove(record);
 }

@@ -58,7 +58,15 @@ function update(
   const file = files.get(generation);
   generation.isLeaving = context.isForeign(generation.lane);
   if (file !== undefined && generation.isLive && sighting?.place.kind !== "live") held.noteFolder(file);
-  if (sighting !== undefined) {
+  // It may have got its place from a look that a rotation overtook, so it is entered anew.
+  if (
+    hasSearched &&
+    generation.state === "found" &&
+    !generation.startsAtEnd &&
+    generation.lastClose === undefined
+  )
+    lanes.remove(generation);
+  else if (sighting !== undefined) {
     lanes.enter(sighting, nowMs);
     if (file !== undefined && "stats" in sighting.place) passedBy(file, sighting.place.stats.size);
   } else if (file !== undefined) {

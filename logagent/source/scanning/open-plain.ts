@@ -97,8 +97,8 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
     held.hold(generation, { fd, record }).doubtedSize = isCompared ? 0 : sizeSeen;
     return "open";
   }
-  if (!isCompared) checkpoints.doubted(record, sizeSeen);
-  noteWaiting({ fd, size: Number(stats.size) }, record, checkpoints);
+  if (isCompared) noteWaiting({ fd, size: Number(stats.size) }, record, checkpoints);
+  else checkpoints.doubted(record, sizeSeen);
   return wasCut || isInWrongLane ? "changed" : "waiting";
 }
 
@@ -106,7 +106,14 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
 function laneOfNewContent({ generation, file: { path, stats } }: Opening): string | undefined {
   const { lane, isLive, isMatched, record } = generation;
   // A finished copy is overwritten by the next copy, or by a job that redacts it.
-  if (!isLive && record !== undefined && isDone(record) && record.seen > 0 && isClearlyOf(path, { lane }))
+  if (
+    !isLive &&
+    record !== undefined &&
+    isDone(record) &&
+    record.leftAtMs !== undefined &&
+    record.seen > 0 &&
+    isClearlyOf(path, { lane })
+  )
     return undefined;
   // Without births a stranger's file may have the inode number of a known one.
   if (isLive || record === undefined || stats.birthtimeNs !== 0n || isClearlyOf(path, { lane })) return lane;

@@ -4,6 +4,7 @@ import { newAccount } from "../../../logagent/checkpoint/account.ts";
 import type { CheckpointRecord } from "../../../logagent/checkpoint/record.ts";
 import { identityOf, NO_BYTES } from "../../../logagent/checkpoint/record.ts";
 import { NS_PER_MS } from "../../../logagent/source/disk/kernel-tick.ts";
+import { ageOf, compareAges } from "../../../logagent/source/lanes/age.ts";
 import { Generation } from "../../../logagent/source/lanes/generation.ts";
 import { Lanes } from "../../../logagent/source/lanes/lanes.ts";
 import type { Action, Circumstances, Step } from "../../../logagent/source/lanes/plan.ts";
@@ -177,4 +178,11 @@ test("Lanes.enter() does not order generations by one that is gone", () => {
   );
   const younger = lanes.enter(sighting("younger", "moved", { birthtimeNs: at(20), mtimeNs: at(30) }), 0);
   assert.equal(lanes.of(younger).generations.at(-1), younger);
+});
+
+test("ageOf() does not give a content the birth of the file that it was cut from", () => {
+  const earlier = sighting("app.log.2", "moved", { birthtimeNs: 10n * NS_PER_MS, mtimeNs: 10n * NS_PER_MS });
+  const times = { birthtimeNs: 21n * NS_PER_MS, mtimeNs: 20n * NS_PER_MS };
+  const later = sighting("app.log.1.gz", "compressed", times, recordWith({ cutBy: "rewritten in place" }));
+  assert.ok(compareAges(ageOf(earlier), ageOf(later)) < 0);
 });
