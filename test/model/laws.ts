@@ -20,6 +20,11 @@ export function checkEnd(facts: Facts): void {
       gone.addAll(next.held);
     }
     for (const before of content.unnoticedPredecessors(contents)) gone.addAll(before.settled);
+    const isCopied = facts.copied.some((id) => facts.ids.mayBe(id, content));
+    // The copy may be of a later, shorter content with the same head. No hash tells it from a copy that was made early.
+    const isAlike = (next: Content) =>
+      next.inode === content.inode && next.number > content.number && next.isOdd;
+    if (isCopied) for (const next of contents.filter(isAlike)) gone.addAll(next.settled);
     const seenGap = gone.firstGap(content.seen);
     hold("what was seen is settled, held or lost", seenGap === undefined, () => say(content, seenGap));
     if (content.isCut) {
@@ -29,7 +34,7 @@ export function checkEnd(facts: Facts): void {
       const isSaid =
         isSettled ||
         isShreddedLate ||
-        facts.copied.some((id) => facts.ids.mayBe(id, content)) ||
+        isCopied ||
         content.isUnnoticed(contents) ||
         gone.has(content.seen, Number.POSITIVE_INFINITY);
       hold("what nobody saw go may be lost", isSaid, () => `${content}`);

@@ -56,8 +56,11 @@ export class Looks implements FsWatcher {
     const inode = world.byRealIno(BigInt(stats.ino));
     if (inode === undefined) return;
     const { content } = inode;
+    // The agent asks who is at a name, and not about this file: it closes another one, or has lost track of this one.
+    const isInPassing = this.#facts.isEnding || content.missed;
     // A file that has no id yet is being opened, and a name alone binds to nothing.
-    const isKnown = path === undefined ? ids.isMintedFor(content, knownIds) : content.seen > 0;
+    const isKnown =
+      path === undefined ? ids.isMintedFor(content, knownIds) : content.seen > 0 && !isInPassing;
     if (isKnown) content.seen = Math.max(content.seen, Number(stats.size) > content.size ? 0 : content.size);
     show(stats, inode);
   }

@@ -120,6 +120,7 @@ export function planOf(seed: number): Plan {
   const openFilesMax = pick(OPEN_FILES_MAX, seededRandom(seed + SEED_OF_LIMIT).next());
   const habit = pick(HABITS, seededRandom(seed + SEED_OF_HABIT).next());
   const habits = { seed: SEED_OF_HABIT + SEED_OF_LIMIT, weights: { [habit]: 1 }, share: 0.5, ofOps: 0.1 };
+  const hasHabit = woven(ops, seed, habits) !== ops;
   return {
     seed,
     glob,
@@ -129,8 +130,12 @@ export function planOf(seed: number): Plan {
     from,
     chunkPoolBytes,
     openFilesMax,
-    // In a file that can't be read, nothing tells zeros from text, or a copy from another file.
-    ops: woven(habit === "preallocate" || habit === "copy up" ? ops : woven(ops, seed, READS), seed, habits),
+    // In a file that can't be read, nothing tells zeros or noise from text, or a copy from another file.
+    ops: woven(
+      hasHabit && habit !== "sibling" && habit !== "repeat" ? ops : woven(ops, seed, READS),
+      seed,
+      habits,
+    ),
   };
 }
 

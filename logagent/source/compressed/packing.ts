@@ -64,7 +64,8 @@ function hasName(fd: number, name: RegExp): boolean {
   return name.test(presentPath(fd) ?? "");
 }
 
-function isText(fd: number): boolean {
+/** Does a file begin with plain text? Then it is neither compressed nor noise. */
+export function isText(fd: number): boolean {
   const head = bytesAt(fd, 0, TEXT_BYTES);
   return head.byteLength > 0 && !NOT_TEXT.test(head.toString("latin1"));
 }

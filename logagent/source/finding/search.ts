@@ -25,7 +25,7 @@ export async function search(look: Look, held: HeldFiles, options: SearchOptions
   const places = await locateRecords(look, held, view, options);
   const paths = pathsOf(look, places.keys());
   const relatives = new Relatives({ look, view, places, paths, context }, options);
-  const newNames = logsOfNewFiles(paths);
+  const newNames = places.size === 0 ? new Set<string>() : logsOfNewFiles(paths);
   const slice = new Slice(context.deps.clock);
   const searched: string[] = [];
   for (const facts of paths.values()) {

@@ -4,6 +4,7 @@ import { clearPathsBefore, isCompressedName } from "../../../base/generation-nam
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { isDistinct, isDone } from "../../checkpoint/record.ts";
 import { topicOfFile } from "../../rules/file-texts.ts";
+import { isText } from "../compressed/packing.ts";
 import { isCompressed } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { msOf } from "../disk/kernel-tick.ts";
@@ -72,8 +73,8 @@ function byContent(
 ): CheckpointRecord | undefined {
   const { fd, stats } = file;
   const plain = known.filter(({ isPacked }) => isPacked !== true);
-  const isRotated = file.path !== file.lane || clearPathsBefore(file.path).length > 0;
-  const mayBeLines = !isCompressed(fd) && !(isRotated && isNoise(fd));
+  const isRotated = () => file.path !== file.lane || clearPathsBefore(file.path).length > 0;
+  const mayBeLines = isText(fd) || !(isCompressed(fd) || (isRotated() && isNoise(fd)));
   const fits = (one: CheckpointRecord) =>
     (mayBeLines ? isDistinct(one) : one.fingerprint.length > 0) &&
     mayGoOn(one, fd, Number(stats.size)) &&

@@ -41,7 +41,7 @@ export function replaceContent(file: TailedFile, reason: LossReason, context: So
   const isCut = file.usage !== "overwritten" && mayHaveCopy(before, context);
   if (isCut) {
     // The copy of a file that no look saw a byte of counts as a generation by itself.
-    before.isResting = wasAtRest(file) || before.seen === 0;
+    before.isResting = wasAtRest(file) || (before.seen === 0 && file.failedReads === 0);
     cut(before, { reason, successor: record }, context);
     file.isBehindCopies = true;
   } else {

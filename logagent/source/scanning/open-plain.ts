@@ -90,7 +90,7 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
   if (before.length === 0 && (isUnsure || !generation.isLive)) record.leftAtMs = neverAtPathMs(record);
   const sizeSeen = Math.max(Number(file.stats.size), Number(stats.size), record.doubted ?? 0);
   delete record.doubted;
-  if (isCompared) noteSize({ fd, record, sizeSeen: isKnown ? sizeSeen : 0 }, context);
+  if (isCompared && isKnown) noteSize({ fd, record, sizeSeen }, context);
   const isInWrongLane = !isKnown && lane !== generation.lane;
   if (isInWrongLane) held.lanes.remove(generation);
   if (hasTurn && !wasCut && !isInWrongLane && !held.isInFlight(record)) {
