@@ -245,8 +245,8 @@ export class CheckpointStore implements AsyncDisposable {
     return this.#applied.all();
   }
 
-  markApplied(entryPath: string): void {
-    this.#applied.mark(entryPath, this.#options.clock.wallMs());
+  markApplied(entryPath: string, atMs: number = this.#options.clock.wallMs()): void {
+    this.#applied.mark(entryPath, atMs);
     this.touch();
   }
 

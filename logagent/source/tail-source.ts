@@ -90,7 +90,9 @@ export class TailSource {
         isOurs = true;
       }
     }
-    if (hint.kind === "name") isOurs ||= this.#scanner.survey.pattern.mayMatch(hint.path);
+    // A program that starts may create a lock file or a link's target first, and a watch reports only its first event.
+    if (hint.kind === "name")
+      isOurs ||= this.#withoutFilesSinceMs !== undefined || this.#scanner.survey.pattern.mayMatch(hint.path);
     if (isOurs && hint.kind !== "content") this.#context.timing.hurry();
     return isOurs;
   }

@@ -88,7 +88,11 @@ export class FolderView {
     const target = this.#context.deps.scans.mounts.linkTarget(path);
     if (target !== undefined) {
       // The target may be rotated itself. Or the link is switched from `app.6.log` to `app.7.log`.
-      const names = records.some(({ ino }) => ino !== live?.place.stats.ino) ? namesBefore(target) : [];
+      const mayBeSwitched =
+        records.length === 0
+          ? path === this.#context.entry.path
+          : records.some(({ ino }) => ino !== live?.place.stats.ino);
+      const names = mayBeSwitched ? namesBefore(target) : [];
       const switched = (names.find(({ mark }) => isDate(mark)) ?? names[0])?.gap ?? [];
       found.push(...(await this.#namedAfter(target, [basename(target), switched].flat(), records)));
     }

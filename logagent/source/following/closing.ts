@@ -35,7 +35,7 @@ export function closeFile(file: TailedFile, held: HeldFiles, stamp?: FileStamp):
 export function stepAside(file: TailedFile, held: HeldFiles): boolean {
   const { record, hold, generation } = file;
   file.givesWaySinceMs = undefined;
-  const isFoundAgain = hold.kind !== "bound" && (isDistinct(record) || record.seen === 0);
+  const isFoundAgain = hold.kind !== "bound" && (isDistinct(record) || record.seen + file.doubtedSize === 0);
   const stamp = hold.kind === "lingering" ? file.stamp() : statAt(generation.lane, file);
   if (!isFoundAgain || stamp === undefined) {
     file.isBehindCopies = false;

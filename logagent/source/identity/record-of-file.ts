@@ -131,7 +131,8 @@ function replace(
     return;
   }
   // A record that knew nothing of its file is simply made anew.
-  const isRenewed = !isDistinct(record) && record.seen <= record.offset && successor !== undefined;
+  const isRenewed =
+    !isDistinct(record) && (record.doubted ?? record.seen) <= record.offset && successor !== undefined;
   if (!isDone(record) && !isRenewed) context.lostRest(record, settling.sentTo(record), reason);
   settling.retire(record);
 }

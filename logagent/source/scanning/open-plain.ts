@@ -72,7 +72,7 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
   const { checkpoints } = context.deps;
   const { generation, file, hasTurn, isUnsure } = opening;
   const before = checkpoints.find(stats);
-  const lane = laneOfNewContent(opening);
+  const lane = laneOfNewContent(opening, before.at(-1));
   const { record, isKnown, isCompared } = recognize(
     { fd, stats, path: file.path, lane, startsAtEnd: generation.startsAtEnd },
     context,
@@ -103,8 +103,11 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
 }
 
 /** The path whose lines a new content in this file would be. Undefined: a search has to judge the file like an unknown one. */
-function laneOfNewContent({ generation, file: { path, stats } }: Opening): string | undefined {
-  const { lane, isLive, isMatched, record } = generation;
+function laneOfNewContent(
+  { generation, file: { path, stats } }: Opening,
+  record: CheckpointRecord | undefined,
+): string | undefined {
+  const { lane, isLive, isMatched } = generation;
   // A finished copy is overwritten by the next copy, or by a job that redacts it.
   if (
     !isLive &&

@@ -35,7 +35,7 @@ export class Scanner {
   /** By lane: in how many scans in a row it was unsure. */
   #unsureScans: ReadonlyMap<string, number> = new Map();
   #visitsLeft = 0;
-  #isFirst = true;
+  #isMarked = false;
 
   constructor(held: HeldFiles) {
     this.#context = held.context;
@@ -57,9 +57,12 @@ export class Scanner {
     this.#clearProblems(plan);
     await this.#act(plan, options);
     this.#held.series.link();
-    if (this.#isFirst) deps.checkpoints.markApplied(entry.path);
-    this.#isFirst = false;
     const { unsureLanes } = plan.look;
+    // The next run takes this time as the start of each gap that has no record. So only a sure look may move it on.
+    if (!this.#isMarked && (unsureLanes.size === 0 || !deps.checkpoints.wasApplied(entry.path))) {
+      deps.checkpoints.markApplied(entry.path, plan.atMs);
+      this.#isMarked = true;
+    }
     this.#unsureScans = new Map(
       unsureLanes.values().map((lane) => [lane, (this.#unsureScans.get(lane) ?? 0) + 1]),
     );

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, renameSync, unlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
+import { Survey } from "../../../logagent/source/scanning/survey.ts";
 import {
   afterKill,
   compress,
@@ -9,6 +10,7 @@ import {
   numbered,
   openCase,
   rotate,
+  rotateAgain,
   SETTLED_MS,
   text,
 } from "./tail-case.ts";
@@ -50,4 +52,24 @@ suite("a rotated file that was shipped to its end, and is deleted after a kill",
     assert.deepEqual(losses(bed), []);
     await bed.stop(running);
   });
+});
+
+test("a rotation overtakes the first look of a run, and the agent is killed: the next run finds all files", async (t) => {
+  await using bed = await openCase();
+  let running = bed.start({ path: bed.path("*.log") });
+  await bed.step(running);
+  const names = (generation: number) => `app.log.${generation}`;
+  running = await afterKill(bed, running, () => rotateAgain(bed, names, 2, 0));
+  const { take } = Survey.prototype;
+  const overtaken = async function (this: Survey, options: Parameters<typeof take>[0]) {
+    const plan = await take.call(this, options);
+    await rotateAgain(bed, names, 1, 30);
+    return plan;
+  };
+  t.mock.method(Survey.prototype, "take", overtaken, { times: 1 });
+  await bed.step(running);
+  running = await afterKill(bed, running);
+  await bed.run(running, SETTLED_MS);
+  assert.deepEqual(bed.sink.lines(), numbered("app", 0, 50));
+  await bed.stop(running);
 });
