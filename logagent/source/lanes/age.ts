@@ -1,4 +1,4 @@
-import { compareMarks, namesBefore } from "../../../base/generation-name.ts";
+import { compareMarks, isDate, namesBefore } from "../../../base/generation-name.ts";
 import { endedNs } from "../compressed/packed-times.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { wasAtPath } from "./gap.ts";
@@ -26,8 +26,12 @@ export const UNKNOWN_AGE: Age = { bornMs: 0, writtenMs: 0, rank: RANK.seen, path
 /** The one answer to "which of these two files is older?". Negative: `a` is. 0: nothing tells. */
 export function compareAges(a: Age, b: Age): number {
   if (a.bornMs !== 0 && b.bornMs !== 0 && a.bornMs !== b.bornMs) return a.bornMs - b.bornMs;
+  const marks = [markOf(a.path), markOf(b.path)] as const;
+  // The kubelet compresses a file one rotation later, and does not keep its time. The date in its name is still right.
+  const byDate = marks.every(isDate) ? compareMarks(...marks) : 0;
+  if (byDate !== 0) return byDate;
   if (Math.abs(a.writtenMs - b.writtenMs) > ROUNDING_MS) return a.writtenMs - b.writtenMs;
-  return a.rank - b.rank || compareMarks(markOf(a.path), markOf(b.path));
+  return a.rank - b.rank || compareMarks(...marks);
 }
 
 export function ageOf({ place, record }: Pick<Sighting, "place" | "record">): Age {

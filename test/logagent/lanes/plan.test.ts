@@ -186,3 +186,9 @@ test("ageOf() does not give a content the birth of the file that it was cut from
   const later = sighting("app.log.1.gz", "compressed", times, recordWith({ cutBy: "rewritten in place" }));
   assert.ok(compareAges(ageOf(earlier), ageOf(later)) < 0);
 });
+
+test("compareAges() goes by the dates in the names if a file was compressed late", () => {
+  const late = { birthtimeNs: 50n * NS_PER_MS, mtimeNs: 50n * NS_PER_MS };
+  const older = sighting("0.log.20261201-100000.gz", "compressed", late, recordWith({ isPacked: true }));
+  assert.ok(compareAges(ageOf(older), ageOf(sighting("0.log.20261201-110000", "moved"))) < 0);
+});
