@@ -29,6 +29,11 @@ suite(`the tail path against a model of every byte that ever was in a file, from
     });
   }
 
+  test("ships no stranger that got a known inode number where births are not kept", async () => {
+    for (const seed of [7112, 11071, 40044, 48939])
+      assert.equal((await runPlan(planOf(seed))).violation, undefined, `seed ${seed}`);
+  });
+
   test("lives the same sequence again from the same seed", async () => {
     for (const seed of [3, 7, 11]) {
       const [one, again] = [await runPlan(planOf(seed)), await runPlan(planOf(seed))];

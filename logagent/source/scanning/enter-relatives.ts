@@ -130,7 +130,7 @@ function sightPlain(
     lane,
     record,
     place: { kind: "moved", path, stats },
-    isMatched: sightings.has(key),
+    isMatched: sightings.get(key)?.isMatched === true,
   });
 }
 
