@@ -10,6 +10,9 @@ import type { Connections } from "./connections.ts";
 import { type Failure, failureOf } from "./failure.ts";
 import type { Method } from "./method.ts";
 
+/** A timer may fire this much before its time. */
+const TIMER_SLACK_MS = 5;
+
 /** What every call of one client shares. */
 export interface CallContext {
   readonly connections: Connections;
@@ -64,8 +67,10 @@ export async function callWithRetries<Result>(
     const connection = plan.connection ?? connections.current();
     const failure = await tryOnce(context, plan, { connection, endsAtMs, attempt });
     if ("result" in failure) return failure.result;
-    tried.set(connection.endpoint.text, failure.detail);
     const leftMs = endsAtMs - clock.monotonicMs();
+    // A try that the call's deadline has cut short says less about the endpoint than the one before it.
+    const isCutShort = leftMs < TIMER_SLACK_MS && !failure.answered && tried.has(connection.endpoint.text);
+    if (!isCutShort) tried.set(connection.endpoint.text, failure.detail);
     const waitMs = backoffMs(Math.floor(tries / connections.endpointCount), backoffLimits(limits), random);
     if (failure.transient) {
       const { detail: reason, answered } = failure;
