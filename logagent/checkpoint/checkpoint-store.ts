@@ -19,6 +19,8 @@ import { CURRENT_FILE, readNewest } from "./read-newest.ts";
 import type { BytesHash, CheckpointRecord, FileIdentity } from "./record.ts";
 import { changeFolder, cutBack, passOver, reach, see, unsee } from "./record-changes.ts";
 import { RecordIndex } from "./record-index.ts";
+import type { LifeEvent } from "./record-life.ts";
+import { applyEvent } from "./record-life.ts";
 import { writeNewest } from "./write-newest.ts";
 
 export interface CheckpointStoreOptions {
@@ -152,6 +154,11 @@ export class CheckpointStore implements AsyncDisposable {
     this.touch();
   }
 
+  /** Enters what has happened to a content. */
+  note(record: CheckpointRecord, event: LifeEvent): void {
+    if (applyEvent(record, event)) this.touch();
+  }
+
   /** A file has had so many bytes when it was looked at. */
   saw(record: CheckpointRecord, size: number): void {
     if (see(record, size)) this.touch();
@@ -219,6 +226,7 @@ export class CheckpointStore implements AsyncDisposable {
   /** The content is in a file with this identity from now on. */
   reidentify(record: CheckpointRecord, file: FileIdentity): void {
     this.#records.reidentify(record, file);
+    applyEvent(record, { kind: "found" });
     this.touch();
   }
 

@@ -1,12 +1,13 @@
 import { dirname } from "node:path";
 import type { BytesHash, CheckpointRecord } from "./record.ts";
+import { applyEvent } from "./record-life.ts";
 
 // Those that give a boolean give true when they changed the record.
 
 /** Its file has had so many bytes when it was looked at. */
 export function see(record: CheckpointRecord, size: number): boolean {
   if (size <= record.seen) return false;
-  if (record.isResting === true) record.isResting = false;
+  applyEvent(record, { kind: "in use" });
   record.account.seen += size - record.seen;
   record.seen = size;
   return true;

@@ -38,8 +38,6 @@ export class RecordIndex {
 
   reidentify(record: CheckpointRecord, file: FileIdentity): void {
     this.setReplaced(record, true);
-    delete record.cutBy;
-    delete record.isGone;
     this.setReplaced(Object.assign(record, identityOf(file)), false);
   }
 

@@ -59,25 +59,25 @@ export interface CheckpointRecord extends FileIdentity {
    */
   furthest?: { readonly to: number; readonly tail: BytesHash };
   /** When the file was last held or matched, milliseconds since the Unix epoch. */
-  seenAtMs: number;
+  readonly seenAtMs: number;
   /** When it was at its path last, if it is not there any more: others may have been there since then. */
-  leftAtMs?: number;
+  readonly leftAtMs?: number;
   /** What became of its bytes. */
   readonly account: FileAccount;
   /** It was rotated, shipped to its end and quiet for long when it was let go: if it goes, nothing is lost. */
-  isResting?: boolean;
+  readonly isResting?: boolean;
   /** An agent has seen that it is gone: a file like it that comes to its path is another one. */
-  isGone?: boolean;
+  readonly isGone?: boolean;
   /** An agent that held it has died, and none has held it since: more may have been sent of its file than this says. */
   isUnsure?: boolean;
   /** The file is compressed, and nobody saw it before it was: offsets and sizes are of what is in it. */
   readonly isPacked?: boolean;
   /** The compressed file that was made of this content, by its {@link lastingKeyOf}. */
-  packedAs?: string;
+  readonly packedAs?: string;
   /** The file has another content by now, and this one may live on in a copy. If no copy is found, this is the reason of the loss. */
-  cutBy?: LossReason;
+  readonly cutBy?: LossReason;
   /** The file's modification time when it was seen last. A server's clock may differ from ours. */
-  writtenAtMs?: number;
+  readonly writtenAtMs?: number;
   /** Files that may be older generations of this path, or the logs of other programs. They are not shipped. */
   unclear?: readonly string[];
   /** When the record was made, milliseconds since the Unix epoch. Records of older agents do not have it. */

@@ -54,7 +54,7 @@ export class TailSource {
 
   /** Those that lines go to, or went to of late. */
   get topics(): readonly string[] {
-    return this.#shipping.stuckTopic.names;
+    return this.#shipping.topicTurns.names;
   }
 
   get backlog(): Backlog {
@@ -76,7 +76,7 @@ export class TailSource {
    * ships or is not acknowledged.
    */
   get dueMs(): number {
-    const isBusy = this.#shipping.stuckTopic.isShipping || this.#context.settling.ledgers.size > 0;
+    const isBusy = this.#shipping.topicTurns.isShipping || this.#context.settling.ledgers.size > 0;
     const busyMs = isBusy ? this.#following.lookedAtMs + LOOK_MS : Number.POSITIVE_INFINITY;
     return Math.min(this.#context.timing.nextMs, this.#held.looks.firstMs, busyMs);
   }

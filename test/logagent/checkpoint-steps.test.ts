@@ -148,7 +148,7 @@ suite("CheckpointStore with thousands of records", () => {
     // Something happens to all files whenever others have their turn.
     const loop = () => {
       turns += 1;
-      for (const one of records) one.seenAtMs = turns;
+      for (const one of records) Object.assign(one, { seenAtMs: turns });
       if (turnsUntilWritten === 0) setImmediate(loop);
     };
     setImmediate(loop);

@@ -3,7 +3,7 @@ import { appendFileSync, mkdirSync, renameSync } from "node:fs";
 import { dirname } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { TOPIC_KEPT_MS, TOPICS_PER_ENTRY_MAX } from "../../logagent/source/reading/stuck-topic.ts";
+import { TOPIC_KEPT_MS, TOPICS_PER_ENTRY_MAX } from "../../logagent/source/reading/topic-turns.ts";
 import { SMALL_CHUNK_BYTES } from "../../logagent/source/shared/chunk-pool.ts";
 import { tailStatus } from "../../logagent/task/tail-status.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";

@@ -20,7 +20,7 @@ async function deliveringToClosedTopic(): Promise<{ bed: SourceBed; running: Run
   return { bed, running };
 }
 
-suite("StuckTopic", () => {
+suite("TopicTurns", () => {
   test("aborts each file that ships once, however many of them wait", async () => {
     const { bed, running } = await deliveringToClosedTopic();
     await using _ = bed;

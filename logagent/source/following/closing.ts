@@ -21,13 +21,11 @@ export function closeFile(file: TailedFile, held: HeldFiles, stamp?: FileStamp):
   if (file.replacement !== undefined || file.isBehindCopies) file.generation.lastClose = undefined;
   takeReplacement(file, held);
   const { record } = file;
-  if (!file.isDeleted && statAt(record.path, file) !== undefined) record.seenAtMs = clock.wallMs();
+  if (!file.isDeleted && statAt(record.path, file) !== undefined)
+    checkpoints.note(record, { kind: "seen", atMs: clock.wallMs() });
   held.release(file);
   if (!handOn(file, context)) closeSync(file.fd);
-  if (file.isDeleted && file.isShipped) {
-    record.isResting = true;
-    record.isGone = true;
-  }
+  if (file.isDeleted && file.isShipped) checkpoints.note(record, { kind: "deleted" });
   checkpoints.touch();
 }
 
@@ -42,7 +40,7 @@ export function stepAside(file: TailedFile, held: HeldFiles): boolean {
     return false;
   }
   // It has not waited out its time for late writes.
-  if (!file.isDeleted && !file.isUnpacked) record.isResting = false;
+  if (!file.isDeleted && !file.isUnpacked) held.context.deps.checkpoints.note(record, { kind: "in use" });
   closeFile(file, held, stamp);
   if (!isDistinct(record) && record.seen === 0) held.context.deps.checkpoints.remove(record);
   return true;

@@ -62,18 +62,18 @@ export class Following {
       await slice.giveTurn();
       nowMs = clock.monotonicMs();
     }
-    this.#shipping.stuckTopic.free(nowMs);
+    this.#shipping.topicTurns.free(nowMs);
     this.#context.settling.dropSettled();
   }
 
   /** Starts to ship a file to its end. `flush` says whether an unfinished last line or record goes too. */
   ship(file: TailedFile, flush: Flush): void {
-    if (this.#signal.aborted || !this.#shipping.stuckTopic.mayShip) return;
+    if (this.#signal.aborted || !this.#shipping.topicTurns.mayShip) return;
     if (file.generation.state === "drained") this.#warnLate(file);
-    if (file.record.isResting === true) file.record.isResting = false;
+    this.#context.deps.checkpoints.note(file.record, { kind: "in use" });
     const shipment = { abort: new AbortController(), chunkTo: 0, deliveringSinceMs: undefined };
     file.shipment = shipment;
-    this.#shipping.stuckTopic.began(file);
+    this.#shipping.topicTurns.began(file);
     const running = this.#shipToEnd(file, { shipment, flush }).finally(() => this.#running.delete(running));
     this.#running.add(running);
   }
@@ -170,9 +170,7 @@ export class Following {
 
   /** No more bytes are expected in a file. If it is deleted while no agent runs, the next run reports no loss. */
   #noteRest({ record }: TailedFile): void {
-    if (record.isResting === true) return;
-    record.isResting = true;
-    this.#context.deps.checkpoints.touch();
+    this.#context.deps.checkpoints.note(record, { kind: "ended" });
   }
 
   #warnLate(file: TailedFile): void {
@@ -204,7 +202,7 @@ export class Following {
       readFailed(file, error, context);
     } finally {
       file.shipment = undefined;
-      this.#shipping.stuckTopic.ended(file);
+      this.#shipping.topicTurns.ended(file);
     }
     if (!file.hasUnread) await this.#passTurn(file);
   }

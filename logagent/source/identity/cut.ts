@@ -33,11 +33,11 @@ export function cut(
   { reason, successor }: { readonly reason: LossReason; readonly successor: CheckpointRecord | undefined },
   { deps, timing }: SourceContext,
 ): void {
-  record.cutBy = reason;
+  deps.checkpoints.note(record, { kind: "cut", reason });
   delete record.doubted;
-  // This opens a gap: the file may have had more contents since the last look.
-  if (successor !== undefined) successor.leftAtMs = record.leftAtMs ?? record.seenAtMs;
-  deps.checkpoints.touch();
+  // The file may have had more contents since the last look.
+  if (successor !== undefined)
+    deps.checkpoints.note(successor, { kind: "gap opened", sinceMs: record.leftAtMs ?? record.seenAtMs });
   timing.searchSoon();
 }
 

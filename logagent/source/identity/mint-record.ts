@@ -6,7 +6,6 @@ import type { SourceContext } from "../context/source-context.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";
 import type { NamedFile } from "../lanes/sighting.ts";
 import { hashBefore, hashHead } from "./file-hash.ts";
-import { noteWritten } from "./same-file.ts";
 import { writtenSize } from "./written-end.ts";
 
 /** How far back from the end of a file `from: end` looks for the start of a line that is being written. */
@@ -37,7 +36,7 @@ export function mintRecord(
     seen: Math.max(writtenSize(file.fd, size), offset),
     seenAtMs: clock.wallMs(),
   });
-  noteWritten(record, mtimeMs);
+  checkpoints.note(record, { kind: "written", mtimeMs });
   return record;
 }
 
@@ -49,8 +48,10 @@ export function mintSuccessor(
 ): CheckpointRecord {
   const record = mintRecord({ path: before.path, ...file }, { offset: 0 }, context);
   // As far as its path goes nothing is new.
-  record.seenAtMs = before.seenAtMs;
-  if (before.leftAtMs !== undefined) record.leftAtMs = before.leftAtMs;
+  const { checkpoints } = context.deps;
+  checkpoints.note(record, { kind: "seen", atMs: before.seenAtMs });
+  if (before.leftAtMs !== undefined)
+    checkpoints.note(record, { kind: "gap opened", sinceMs: before.leftAtMs });
   return record;
 }
 

@@ -13,7 +13,7 @@ import { cut, mayHaveCopy } from "./cut.ts";
 import { holdsFurthest, holdsShipped } from "./file-hash.ts";
 import { lastLineStart, mintRecord, mintSuccessor } from "./mint-record.ts";
 import { isNoise } from "./noise.ts";
-import { isWrittenSince, noteWritten } from "./same-file.ts";
+import { isWrittenSince } from "./same-file.ts";
 import { writtenSize } from "./written-end.ts";
 
 /** An open file whose content is to be recognized. */
@@ -125,7 +125,8 @@ function replace(
   const { settling } = context;
   const reason = settling.ledgers.has(record) ? "rewritten in place" : "replaced while the agent was down";
   // New lines in the same file show that it was in use after all.
-  if (successor !== undefined && record.birthtimeNs !== 0n) record.isResting = false;
+  if (successor !== undefined && record.birthtimeNs !== 0n)
+    context.deps.checkpoints.note(record, { kind: "in use" });
   if (isDistinct(record) && mayHaveCopy(record, context)) {
     cut(record, { reason, successor }, context);
     return;
@@ -154,11 +155,13 @@ function goOnWith(
   { path, stats }: Candidate,
   context: SourceContext,
 ): CheckpointRecord {
+  const { checkpoints, clock } = context.deps;
   resume(record, context);
   record.dev = stats.dev;
-  delete record.isGone;
-  noteWritten(record, msOf(stats.mtimeNs));
-  if (path === record.path) record.seenAtMs = context.deps.clock.wallMs();
-  if (path === record.path || Number(stats.size) !== record.offset) record.isResting = false;
+  checkpoints.note(record, { kind: "found" });
+  checkpoints.note(record, { kind: "written", mtimeMs: msOf(stats.mtimeNs) });
+  if (path === record.path) checkpoints.note(record, { kind: "seen", atMs: clock.wallMs() });
+  if (path === record.path || Number(stats.size) !== record.offset)
+    checkpoints.note(record, { kind: "in use" });
   return record;
 }

@@ -36,8 +36,3 @@ export function isWrittenSince(
 ): boolean {
   return Number(mtimeMs) > Math.max(seenAtMs, writtenAtMs) + (birthtimeNs === 0n ? SEEN_LATE_MS : 0);
 }
-
-/** Keeps what {@link isWrittenSince} needs. */
-export function noteWritten(record: CheckpointRecord, mtimeMs: number): void {
-  record.writtenAtMs = Math.ceil(mtimeMs);
-}

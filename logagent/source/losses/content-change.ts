@@ -7,7 +7,6 @@ import type { TailedFile } from "../held/tailed-file.ts";
 import { cut, mayHaveCopy } from "../identity/cut.ts";
 import { hashBefore, holdsFurthest, holdsShipped } from "../identity/file-hash.ts";
 import { mintSuccessor } from "../identity/mint-record.ts";
-import { noteWritten } from "../identity/same-file.ts";
 import { isOverwritten, isRotated, isShredded, usageOf, wasAtRest } from "./overwritten.ts";
 import { noteSeen } from "./unread.ts";
 
@@ -17,13 +16,15 @@ export function followContent(file: TailedFile, look: FileLook, context: SourceC
     if (look.touched) replaceContent(file, "rewritten in place", context);
     return;
   }
+  const { checkpoints } = context.deps;
   const { recordOnDisk: record } = file;
   // An empty file may have been filled, copied and truncated since the last look. This opens a gap for the next search.
-  if (record.seen === 0 && isWrittenUnseen(record, file.mtimeMs)) record.leftAtMs ??= record.seenAtMs;
+  if (record.seen === 0 && isWrittenUnseen(record, file.mtimeMs))
+    checkpoints.note(record, { kind: "gap opened" });
   const change = contentChange(file, look, context);
   if (change === undefined) file.usage = usageOf(file, look.atMs);
   else replaceContent(file, change, context);
-  noteWritten(file.recordOnDisk, file.mtimeMs);
+  checkpoints.note(file.recordOnDisk, { kind: "written", mtimeMs: file.mtimeMs });
 }
 
 /**
@@ -41,7 +42,8 @@ export function replaceContent(file: TailedFile, reason: LossReason, context: So
   const isCut = file.usage !== "overwritten" && mayHaveCopy(before, context);
   if (isCut) {
     // The copy of a file that no look saw a byte of counts as a generation by itself.
-    before.isResting = wasAtRest(file) || (before.seen === 0 && file.failedReads === 0);
+    const hasEnded = wasAtRest(file) || (before.seen === 0 && file.failedReads === 0);
+    checkpoints.note(before, { kind: hasEnded ? "ended" : "in use" });
     cut(before, { reason, successor: record }, context);
     file.isBehindCopies = true;
   } else {
@@ -51,7 +53,7 @@ export function replaceContent(file: TailedFile, reason: LossReason, context: So
     if (pending !== undefined) checkpoints.remove(before);
   }
   // `shred` empties a file in the end.
-  if (isOver || (record.seen === 0 && isRotated(file))) record.isResting = true;
+  if (isOver || (record.seen === 0 && isRotated(file))) checkpoints.note(record, { kind: "ended" });
   file.usage = isOver ? "overwritten" : "in use";
   file.replacement = { lostBy: isCut ? undefined : reason, ...pending, record };
   file.generation.record = record;

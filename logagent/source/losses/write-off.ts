@@ -10,8 +10,7 @@ export function writeOff(record: CheckpointRecord, reason: LossReason, context: 
   if (record.cutBy !== undefined && record.isResting === true)
     context.lostSeen(record, record.offset, reason);
   else context.lostRest(record, record.offset, reason);
-  record.isResting = true;
-  checkpoints.touch();
+  checkpoints.note(record, { kind: "ended" });
 }
 
 /** A content ends where its copy does. Bytes that were seen behind that are lost. */

@@ -35,7 +35,7 @@ export async function shipFile(file: TailedFile, shipping: Shipping, options: Sh
   const { context } = shipping;
   const { chunks } = context.deps;
   const { signal } = options.shipment.abort;
-  if (!shipping.stuckTopic.hasTurn(file)) return "stopped";
+  if (!shipping.topicTurns.hasTurn(file)) return "stopped";
   let needsLarge = false;
   try {
     // Mostly what the wait before the first delivery is for; here it holds no chunk.
@@ -70,7 +70,7 @@ function chunkBytes(
   // Whatever is read is shipped, so that little is read beyond a limit.
   if (shipping.rateLimit !== undefined) return SMALL_CHUNK_BYTES;
   const unread = file.size - file.cursor.offset + file.cursor.tail.length;
-  return unread <= SMALL_CHUNK_BYTES || shipping.stuckTopic.isStuckFor(file)
+  return unread <= SMALL_CHUNK_BYTES || shipping.topicTurns.isStuckFor(file)
     ? SMALL_CHUNK_BYTES
     : LARGE_CHUNK_BYTES;
 }
@@ -214,7 +214,7 @@ async function deliver(
     shipment.deliveringSinceMs = undefined;
   }
   shipping.rateLimit?.taken({ bytes: spans.to - spans.from, lines: spans.count }, clock.monotonicMs());
-  shipping.stuckTopic.took(file);
+  shipping.topicTurns.took(file);
   cursor.advance(spans.to, tail, position);
   file.refresh();
 }

@@ -2,14 +2,14 @@ import { RateLimit } from "../../rules/rate-limit.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { FileEncodings } from "./file-encodings.ts";
 import { LineReport } from "./line-report.ts";
-import { StuckTopic } from "./stuck-topic.ts";
+import { TopicTurns } from "./topic-turns.ts";
 
 /** The state that the files of one entry share while their lines are shipped. */
 export class Shipping {
   readonly context: SourceContext;
   /** Turns bytes into records, using the encoding of each file. */
   readonly encodings: FileEncodings;
-  readonly stuckTopic: StuckTopic;
+  readonly topicTurns: TopicTurns;
   /** One limit for all files of the entry together. */
   readonly rateLimit: RateLimit | undefined;
   readonly report: LineReport;
@@ -19,7 +19,7 @@ export class Shipping {
     const { entry, problems } = context;
     this.context = context;
     this.encodings = new FileEncodings(entry, problems);
-    this.stuckTopic = new StuckTopic(context);
+    this.topicTurns = new TopicTurns(context);
     this.rateLimit = entry.rateLimit === undefined ? undefined : new RateLimit(entry.rateLimit);
     this.report = new LineReport(context);
   }

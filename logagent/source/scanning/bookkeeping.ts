@@ -11,19 +11,17 @@ export const FINISHED_KEPT_MAX = 1_000;
 
 /** After a search: writes into the records where their files were. This ends the gap of each lane that the search was sure of. */
 export function noteSightings({ look, atMs }: ScanPlan, { lanes, context }: HeldFiles): void {
+  const { checkpoints } = context.deps;
   for (const { key, lane, record, isHeld } of lanes.generations) {
     if (record === undefined || look.unsureLanes.has(lane)) continue;
     const { place, isMatched = false, record: sighted } = look.sightings.get(key) ?? {};
     // The file was truncated during the scan, which opens another gap.
     if (sighted !== undefined && sighted !== record) continue;
-    if (place?.kind === "moved" && isAtRest(record, place, atMs)) record.isResting = true;
+    if (place?.kind === "moved" && isAtRest(record, place, atMs)) checkpoints.note(record, { kind: "ended" });
     if (!isHeld && !isMatched && (isDone(record) || place?.kind !== "compressed")) continue;
-    if (place?.kind !== "live" || lane !== record.path) record.leftAtMs ??= record.seenAtMs;
-    else if (record.leftAtMs !== undefined) {
-      delete record.leftAtMs;
-      context.deps.checkpoints.touch();
-    }
-    record.seenAtMs = atMs;
+    const isAtPath = place?.kind === "live" && lane === record.path;
+    checkpoints.note(record, { kind: isAtPath ? "gap closed" : "gap opened" });
+    checkpoints.note(record, { kind: "seen", atMs });
   }
 }
 

@@ -7,7 +7,6 @@ import type { Look, Relative } from "../finding/look.ts";
 import type { Origin } from "../finding/origins.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { mintUnseen } from "../identity/mint-record.ts";
-import { noteWritten } from "../identity/same-file.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";
 import type { Place } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
@@ -86,27 +85,26 @@ function enterCopy(
   const isBehind = digest !== undefined && digest.size < held.sentTo(record);
   if (isOriginalGone && digest !== undefined) {
     if (!isBehind) endWithCopy(record, digest, context);
-    record.isResting = true;
+    checkpoints.note(record, { kind: "ended" });
   }
   if (isCompressedName(path)) {
     context.logger.info({ path, file: record.id }, "compressed file is made of one that is known");
-    record.packedAs = lastingKeyOf(stats);
+    checkpoints.note(record, { kind: "compressed", into: lastingKeyOf(stats) });
     if (isOriginalGone) sightContent(record, { kind: "compressed", path, stats }, look);
   } else if (isBehind) {
     const own = mintUnseen(copy, { fingerprint: record.fingerprint, seen: digest.size }, context);
     endWithCopy(own, digest, context);
     checkpoints.passOver(own, digest.tail);
-    own.isResting = true;
+    checkpoints.note(own, { kind: "ended" });
     sightPlain(copy, own, look);
   } else {
     checkpoints.reidentify(record, stats);
-    record.leftAtMs = neverAtPathMs(stats);
-    noteWritten(record, msOf(stats.mtimeNs));
-    record.seenAtMs = context.deps.clock.wallMs();
+    checkpoints.note(record, { kind: "gap opened", sinceMs: neverAtPathMs(stats) });
+    checkpoints.note(record, { kind: "written", mtimeMs: msOf(stats.mtimeNs) });
+    checkpoints.note(record, { kind: "seen", atMs: context.deps.clock.wallMs() });
     look.sightings.delete(record.id);
     sightPlain(copy, record, look);
   }
-  checkpoints.touch();
 }
 
 /** No tool can see the lines between a copy and the truncation. Mostly there are none, so this is counted, and is no loss record. */

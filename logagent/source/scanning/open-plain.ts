@@ -87,7 +87,8 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
     return wasCut || !generation.isLive ? "changed" : "closed";
   }
   checkpoints.foundIn(record, dirname(realPath));
-  if (before.length === 0 && (isUnsure || !generation.isLive)) record.leftAtMs = neverAtPathMs(record);
+  if (before.length === 0 && (isUnsure || !generation.isLive))
+    checkpoints.note(record, { kind: "gap opened", sinceMs: neverAtPathMs(record) });
   const sizeSeen = Math.max(Number(file.stats.size), Number(stats.size), record.doubted ?? 0);
   delete record.doubted;
   if (isCompared && isKnown) noteSize({ fd, record, sizeSeen }, context);

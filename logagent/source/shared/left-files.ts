@@ -116,8 +116,7 @@ export class LeftFiles {
     for (const loss of lossesOfRest(record, record.offset, "deleted, and left by its entry"))
       logger.error({ loss: checkpoints.lost(record, loss) }, "bytes are lost");
     record.seen = record.offset;
-    record.isResting = true;
-    checkpoints.touch();
+    checkpoints.note(record, { kind: "ended" });
     this.#drop(waiting);
   }
 

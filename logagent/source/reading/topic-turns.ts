@@ -20,7 +20,7 @@ interface Topic {
  * Tracks the shipping files of one task by topic. When a topic accepts nothing, its files release the chunks that others need.
  * Then one file at a time retries with a small chunk, until the topic accepts lines again.
  */
-export class StuckTopic {
+export class TopicTurns {
   readonly #context: SourceContext;
   readonly #topics = new Map<string, Topic>();
   #shipping = 0;
