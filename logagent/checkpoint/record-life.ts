@@ -4,6 +4,8 @@ import type { CheckpointRecord, LossReason } from "./record.ts";
 export type LifeEvent =
   /** No more bytes are expected: the file is drained or written off, its copy is found, or its writer has gone on to the next name. */
   | { readonly kind: "ended" }
+  /** It has ended, and its writer uses the same names again and again. */
+  | { readonly kind: "ended in a ring" }
   /** It has grown, or may grow again. */
   | { readonly kind: "in use" }
   /** Its file is deleted, and nothing is left to ship. */
@@ -25,7 +27,7 @@ export type LifeEvent =
 type Life = {
   -readonly [Field in keyof Pick<
     CheckpointRecord,
-    "isResting" | "isGone" | "cutBy" | "packedAs" | "leftAtMs" | "seenAtMs" | "writtenAtMs"
+    "isResting" | "mayComeRound" | "isGone" | "cutBy" | "packedAs" | "leftAtMs" | "seenAtMs" | "writtenAtMs"
   >]: CheckpointRecord[Field];
 };
 
@@ -34,8 +36,10 @@ export function applyEvent(life: Life, event: LifeEvent): boolean {
   switch (event.kind) {
     case "ended":
       return set(life, "isResting", true);
+    case "ended in a ring":
+      return [set(life, "isResting", true), set(life, "mayComeRound", true)].includes(true);
     case "in use":
-      return set(life, "isResting", undefined);
+      return [set(life, "isResting", undefined), set(life, "mayComeRound", undefined)].includes(true);
     case "deleted":
       return [set(life, "isResting", true), set(life, "isGone", true)].includes(true);
     case "cut":

@@ -78,6 +78,10 @@ export interface CheckpointRecord extends FileIdentity {
   readonly cutBy?: LossReason;
   /** The file's modification time when it was seen last. A server's clock may differ from ours. */
   readonly writtenAtMs?: number;
+  /** Its writer has gone on to the next name, and will empty this file when it comes round. That loses nothing. */
+  readonly mayComeRound?: boolean;
+  /** Its writer came round to this name again and emptied the file. The content began by this time, and not at the file's birth. */
+  readonly cameRoundAtMs?: number;
   /** Files that may be older generations of this path, or the logs of other programs. They are not shipped. */
   unclear?: readonly string[];
   /** When the record was made, milliseconds since the Unix epoch. Records of older agents do not have it. */
@@ -109,6 +113,11 @@ export function isDistinct({ birthtimeNs, fingerprint }: CheckpointRecord): bool
 /** Is every byte acknowledged or written off, and are no more expected? */
 export function isDone({ isResting, seen, offset }: CheckpointRecord): boolean {
   return isResting === true && seen <= offset;
+}
+
+/** Has it ended without leaving its path? Its writer has gone on to the next name, and may come round to this one again. */
+export function hasEndedInPlace({ mayComeRound, leftAtMs }: CheckpointRecord): boolean {
+  return mayComeRound === true && leftAtMs === undefined;
 }
 
 /** Is it about a compressed file that could not be read yet? That file may still turn out to be made of a known one. */

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { KERNEL_TICK_MS } from "../../logagent/source/disk/kernel-tick.ts";
 import { losses, openCase } from "./peer-cases/tail-case.ts";
 
 const DAY_MS = 24 * 3_600_000;
@@ -23,3 +25,43 @@ test("a log that begins again when its name comes round, as PostgreSQL's, has lo
   assert.deepEqual(losses(bed), []);
   await bed.stop(running);
 });
+
+const RINGS = [
+  ["db-Sat.log", "db-Sun.log", "db-Mon.log", "db-Tue.log"],
+  ["web.log", "web.log.1", "web.log.2", "web.log.3"],
+];
+
+for (const names of RINGS) {
+  for (const [before, away] of [
+    [1, 2],
+    [3, 3],
+    [4, 2],
+    [6, 3],
+    [4, 4],
+  ] as const) {
+    const isLapped = away === names.length;
+    test(`${names[1]}: ${away} rotations in a pause after ${before} files ${isLapped ? "leave a loss record" : "keep the order, and lose nothing"}`, async () => {
+      await using bed = await openCase();
+      const written: string[] = [];
+      const writeNext = async () => {
+        await sleep(2 * KERNEL_TICK_MS);
+        const line = `file ${written.length}`;
+        writeFileSync(bed.path(names[written.length % names.length] ?? ""), `${line}\n`);
+        written.push(line);
+      };
+      const entry = { path: bed.path("*.log*") };
+      const first = bed.start(entry);
+      for (let count = 0; count < before; count += 1) {
+        await writeNext();
+        await bed.run(first, 2_000);
+      }
+      await bed.stop(first);
+      for (let count = 0; count < away; count += 1) await writeNext();
+      const second = bed.start(entry);
+      await bed.run(second, 15_000);
+      await bed.stop(second);
+      assert.deepEqual(isLapped ? bed.sink.lines().toSorted() : bed.sink.lines(), written);
+      assert.equal(losses(bed).length, isLapped ? 1 : 0);
+    });
+  }
+}

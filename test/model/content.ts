@@ -51,6 +51,9 @@ export class Content {
   #room = Buffer.alloc(256);
   #length = 0;
 
+  /** False: the agent has seen its size at most. */
+  #wasRead = false;
+
   constructor(number: number, inode: Inode, lane: string) {
     this.number = number;
     this.inode = inode;
@@ -92,6 +95,7 @@ export class Content {
   }
 
   noteRead(from: number, to: number): void {
+    this.#wasRead = true;
     const { unreadFrom } = this;
     if (unreadFrom === undefined || from > unreadFrom || to <= unreadFrom) return;
     this.unreadFrom = to < this.size ? to : undefined;
@@ -153,7 +157,7 @@ export class Content {
 
   /** That were in the file after it and begin with all that was seen of it, or, where no more than its size was seen, are as large. */
   unnoticedSuccessors(contents: readonly Content[]): readonly Content[] {
-    const { seen, unreadFrom = seen } = this;
+    const { seen, unreadFrom = this.#wasRead ? seen : 0 } = this;
     const known = this.bytes.subarray(0, Math.min(seen, unreadFrom));
     return contents.filter((next) => {
       if (next.inode !== this.inode || next.number <= this.number) return false;

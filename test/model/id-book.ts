@@ -50,7 +50,17 @@ export class IdBook {
     const [content] = facts.contents;
     // By a clock that went back what was compressed long ago is younger than who was seen after it.
     // And what was shipped of a file, and not acknowledged, may come again from its packed copy, which is also read as what it is.
-    const mayComeAgain = content?.packedAt !== undefined && (!isClockSteady || content.isCopy);
+    // The compressed twin of a file that grew and was deleted looks like a copy of that file, so the true copy counts as new.
+    const hasPackedTwin = contents.some(
+      (other) =>
+        other !== content &&
+        other.packedAt !== undefined &&
+        other.firstTwin !== undefined &&
+        other.firstTwin === content?.firstTwin,
+    );
+    const mayComeAgain =
+      content?.packedAt !== undefined &&
+      (!isClockSteady || content.isCopy || (content.isLate && hasPackedTwin));
     // A file that has another identity, and also a name that is not its log's, is known by nothing.
     const isUnknowable = content?.inode.formerIno !== undefined && content.isOdd;
     if (content !== undefined && facts.contents.length === 1 && !mayComeAgain && !isUnknowable)

@@ -21,9 +21,11 @@ export function checkEnd(facts: Facts): void {
     }
     for (const before of content.unnoticedPredecessors(contents)) gone.addAll(before.settled);
     const isCopied = facts.copied.some((id) => facts.ids.mayBe(id, content));
-    // The copy may be of a later, shorter content with the same head. No hash tells it from a copy that was made early.
+    // The copy may be of a later, shorter content with the same head, or its twin. No hash tells it from a copy that was made early.
     const isAlike = (next: Content) =>
-      next.inode === content.inode && next.number > content.number && next.isOdd;
+      [next, next.firstTwin].some(
+        (one) => one?.inode === content.inode && one.number > content.number && one.isOdd,
+      );
     if (isCopied) for (const next of contents.filter(isAlike)) gone.addAll(next.settled);
     const seenGap = gone.firstGap(content.seen);
     hold("what was seen is settled, held or lost", seenGap === undefined, () => say(content, seenGap));
@@ -57,7 +59,15 @@ export function checkEnd(facts: Facts): void {
     const isTrue = about.some((content) => content.isCut || content.unheld);
     hold("what is lost is not there", isTrue, () => `${JSON.stringify(loss)} ${about.join(", ")}`);
     const { to } = loss;
-    const wasThere = to === "unknown" || about.some((content) => content.size >= to || content.isCutAmid);
+    // Of a file that can't be read, only the size is known. That may be the size of its next content.
+    const isSizeOfNext = (content: Content) =>
+      contents.some(
+        (next) => next.inode === content.inode && next.unreadFrom !== undefined && next.size >= Number(to),
+      );
+    const wasThere =
+      to === "unknown" ||
+      about.some(isSizeOfNext) ||
+      about.some((content) => content.size >= to || content.isCutAmid);
     hold("what is lost was there", wasThere, () => `${JSON.stringify(loss)} ${about.join(", ")}`);
   }
 }
@@ -66,6 +76,9 @@ export function checkEnd(facts: Facts): void {
 export function checkTwins({ plan, world, ids }: Facts): void {
   if (!plan.hasBirthTimes || plan.from === "end" || plan.ops.some(({ kind }) => kind === "jump clock"))
     return;
+  // Nor does anything tell apart two files that got one inode number within one tick of the clock.
+  const inodes = new Set(world.contents.map(({ inode }) => inode));
+  if (new Set(inodes.values().map(({ ino, birthNs }) => `${ino}:${birthNs}`)).size < inodes.size) return;
   const owed = world.contents.filter(({ isCut, missed }) => !isCut && !missed);
   for (const [first, twins] of Map.groupBy(owed, ({ firstTwin }) => firstTwin)) {
     if (first !== undefined)

@@ -34,6 +34,11 @@ suite(`the tail path against a model of every byte that ever was in a file, from
       assert.equal((await runPlan(planOf(seed))).violation, undefined, `seed ${seed}`);
   });
 
+  test("keeps its laws in sequences that once broke them", async () => {
+    for (const seed of [2399, 45459, 47394, 48976, 51124, 51982, 52619, 58307, 59608])
+      assert.equal((await runPlan(planOf(seed))).violation, undefined, `seed ${seed}`);
+  });
+
   test("lives the same sequence again from the same seed", async () => {
     for (const seed of [3, 7, 11]) {
       const [one, again] = [await runPlan(planOf(seed)), await runPlan(planOf(seed))];

@@ -95,7 +95,7 @@ export const WRITERS: readonly Writer[] = [
   { name: "svlogd", folder: "runit", runtime: "debian", live: "app/current", pattern: "*/current" },
   { name: "multilog", folder: "daemontools", runtime: "debian", live: "app/current", pattern: "*/current" },
   { ...APACHE, name: "apache-time", mode: "time", live: "app.log", pattern: "app-*.log" },
-  { ...APACHE, name: "apache-count", mode: "count", live: "app.log*", pattern: "*" },
+  { ...APACHE, name: "apache-circle", mode: "circle", live: "app.log*", pattern: "*" },
   { name: "nginx", folder: "nginx", runtime: "debian", live: "access.log", pattern: "*.log" },
   {
     ...CONTAINERS,

@@ -1,4 +1,4 @@
-import { isNamedAfter } from "../../../base/generation-name.ts";
+import { isCompressedName, isNamedAfter } from "../../../base/generation-name.ts";
 import { Slice } from "../../../base/slice.ts";
 import type { CheckpointRecord, FileIdentity } from "../../checkpoint/record.ts";
 import { isDone, isParted, lastingKeyOf } from "../../checkpoint/record.ts";
@@ -68,7 +68,14 @@ export async function locateRecords(
 }
 
 async function placeOf(record: CheckpointRecord, view: FolderView, { unsureLanes }: Look): Promise<Place> {
-  const own = !isParted(record) ? await view.locate(record) : "gone";
+  const there = isParted(record) ? "gone" : await view.locate(record);
+  // Without births a compressed file may have the inode number of a deleted log.
+  const isReused =
+    typeof there !== "string" &&
+    record.birthtimeNs === 0n &&
+    record.isPacked !== true &&
+    isCompressedName(there.path);
+  const own = isReused ? "gone" : there;
   const [ino, birthtimeNs] = record.packedAs?.split(":").map(BigInt) ?? [];
   const isInCopy = own === "gone" && ino !== undefined && birthtimeNs !== undefined;
   const found = isInCopy ? await view.locate(record, { ino, birthtimeNs }) : own;

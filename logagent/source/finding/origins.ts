@@ -4,6 +4,7 @@ import {
   clearPathsBefore,
   isCompressedName,
   isNamedAfter,
+  namesBefore,
   uncompressedPath,
 } from "../../../base/generation-name.ts";
 import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
@@ -15,8 +16,9 @@ import type { SourceContext } from "../context/source-context.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
 import type { OpenedFile } from "../disk/open-file.ts";
-import { openAgain, peek } from "../disk/open-file.ts";
+import { openAgain, peek, presentPath } from "../disk/open-file.ts";
 import { mayRenumber } from "../disk/renumbering.ts";
+import { statOf } from "../disk/stat-of.ts";
 import { copiedAtMs, mayBeCopyByTime } from "../identity/cut.ts";
 import type { Digest } from "../identity/digest.ts";
 import { beginsWith, digestOfFile, digestOfPacked, holdsRecord, packedHead } from "../identity/digest.ts";
@@ -144,7 +146,7 @@ export class Origins {
     const isGrowing = mayBeGrowing(stats, this.#context.deps.clock.wallMs());
     const beginsAlike = (other: number) => bytesAt(other, 0, head.byteLength).equals(head);
     const isBesideSource = this.#testSource(question, beginsAlike);
-    if (isBesideSource && isGrowing) return BEING_MADE;
+    if (isBesideSource && isGrowing && this.orphansAt(lane).length === 0) return BEING_MADE;
     const alike = isIntact ? this.#beginningLike(head, lane) : (this.#byPath.get(lane) ?? []);
     // This search has just found a plain copy, which was compressed and deleted since.
     if (!isBesideSource && alike.some((record) => this.#explained.get(record) === uncompressedPath(path)))
@@ -164,7 +166,7 @@ export class Origins {
     for (const record of candidates) {
       const place = this.#places.get(record);
       if (place === undefined || place.kind === "taken" || place.kind === "unknown") return CHANGING;
-      if (this.#isCopyOf({ stats, digest }, record, place))
+      if (!isOtherGeneration(place, path) && this.#isCopyOf({ stats, digest }, record, place))
         return { kind: "copy", record, digest, isOriginalGone: place.kind === "gone" };
     }
     if (digest !== undefined && this.#testLive(question, (live) => beginsWith(live, digest)))
@@ -240,6 +242,19 @@ export class Origins {
     const isExpected = !isDone(record) || (record.cutBy !== undefined && record.packedAs === undefined);
     return isExpected && this.#places.get(record)?.kind === "gone";
   }
+}
+
+/** `app.log.1.gz` is not made of a file that is still there as `app.log.2`. */
+function isOtherGeneration(place: Whereabouts, packedPath: string): boolean {
+  const path =
+    place.kind === "open" ? presentPath(place.fd) : place.kind === "moved" ? place.path : undefined;
+  const [plain, packed] = [namesBefore(path ?? "").at(-1), namesBefore(uncompressedPath(packedPath)).at(-1)];
+  return (
+    plain !== undefined &&
+    plain.form === packed?.form &&
+    plain.mark !== packed.mark &&
+    statOf(path ?? "") !== undefined
+  );
 }
 
 interface Copy {

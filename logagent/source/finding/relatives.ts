@@ -1,7 +1,7 @@
 import { dirname, join } from "node:path";
 import { isCompressedName, namesBefore, uncompressedPath } from "../../../base/generation-name.ts";
-import type { CheckpointRecord, FileIdentity } from "../../checkpoint/record.ts";
-import { isParted, isUnjudged, lastingKeyOf, NO_BYTES } from "../../checkpoint/record.ts";
+import type { CheckpointRecord } from "../../checkpoint/record.ts";
+import { hasEndedInPlace, isParted, isUnjudged, lastingKeyOf, NO_BYTES } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { bornNs } from "../disk/file-stamp.ts";
 import { msOf } from "../disk/kernel-tick.ts";
@@ -12,7 +12,7 @@ import { holdsFurthest, holdsShipped } from "../identity/file-hash.ts";
 import { ageOf, compareAges } from "../lanes/age.ts";
 import type { Verdict } from "../lanes/evidence.ts";
 import { judgeSuspects } from "../lanes/evidence.ts";
-import { isBornSince } from "../lanes/gap.ts";
+import { isBornSince, lastAtPathMs } from "../lanes/gap.ts";
 import type { NamedFile, Sighting } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
 import type { FolderView, Namesake } from "./folder-view.ts";
@@ -59,13 +59,17 @@ export class Relatives {
     const { look, context } = this.#parts;
     const { path: lane, live } = facts;
     const { known, unknown } = await this.#namesakesOf(facts);
+    const countsOn = this.#countsOn(facts);
+    const hasComeRound = countsOn && live?.record !== undefined && hasEndedInPlace(live.record);
     // Its copies can be told apart only when its record has been cut.
-    const isTruncated = unknown.length > 0 && this.#isTruncatedUnnoticed(facts);
+    const isTruncated = unknown.length > 0 && !hasComeRound && this.#isTruncatedUnnoticed(facts);
     const found: (Found & { readonly origin: Origin })[] = [];
     for (const file of unknown) {
       const mayBeNew =
         !context.isForeign(file.path) &&
-        (isInGap(file) || context.deps.checkpoints.find(file.stats).some(isUnjudged));
+        (isInGap(file) ||
+          this.#mayBeOfBlank(file, lane) ||
+          context.deps.checkpoints.find(file.stats).some(isUnjudged));
       const origin: Origin = isTruncated ? CHANGING : await this.#originOf(file, facts, mayBeNew);
       if (origin.kind === "copy") known.push(file);
       if (mayBeNew && (origin.kind === "new" || origin.kind === "unreadable"))
@@ -85,6 +89,7 @@ export class Relatives {
       knownNames,
       liveBornNs,
       isLiveKnown: live?.record !== undefined,
+      countsOn,
     });
     for (const [at, suspect] of suspects.entries()) this.#add({ ...suspect, lane, verdict: verdicts[at] });
     if (unknown.length + this.#origins.orphansAt(lane).length > 0 && this.#wasRotatedMeanwhile(facts))
@@ -124,7 +129,8 @@ export class Relatives {
     const { view } = this.#parts;
     const { compressed } = await view.names(folder);
     const unknown = compressed.filter(
-      ({ path, identity }) => !this.#isKnown(identity) && (hasOrphans || this.#mayHaveBeenLive(path)),
+      ({ path, identity }) =>
+        !this.#isKnown({ path, identity }) && (hasOrphans || this.#mayHaveBeenLive(path)),
     );
     const files = unknown.flatMap((one) => view.stat(one) ?? []).sort(byAge);
     let isSure = files.length === unknown.length;
@@ -162,7 +168,7 @@ export class Relatives {
         continue;
       if (isCompressedName(namesake.path)) look.packedLanes.add(path);
       if (name.mark !== "" && own.has(lastingKeyOf(identity))) known.push(namesake);
-      if (this.#isKnown(identity) && !(wasCut && this.#isCopiedOver(match))) continue;
+      if (this.#isKnown(namesake) && !(wasCut && this.#isCopiedOver(match))) continue;
       // `app.log.1.gz` belongs to `app.log`, also if the pattern has once found `app.log.1` as a log by itself.
       if (name.mark === "" && this.#isGenerationName(path)) continue;
       const file = view.stat(namesake);
@@ -188,6 +194,23 @@ export class Relatives {
       COPY_WAIT_MS;
     const mayWait = look.sightings.has(fileKeyOf(file.stats)) ? isFresh : mayBeNew;
     return mayWait && repeatsLiveFile(file, live.place, context) ? BEING_MADE : origin;
+  }
+
+  /** May it be made of a file that is gone, and that was empty when it was last seen? */
+  #mayBeOfBlank(file: NamedFile, lane: string): boolean {
+    return (
+      isCompressedName(file.path) &&
+      this.#origins
+        .orphansAt(lane)
+        .some((record) => record.seen === 0 && isBornSince(file, lastAtPathMs(record)))
+    );
+  }
+
+  /** A copy is made before its file is truncated. So a first number that was written later is no copy, and neither is a known log. */
+  #countsOn({ path, live }: PathFacts): boolean {
+    const first = this.#parts.paths.get(`${path}.1`)?.live;
+    if (first === undefined || live === undefined) return false;
+    return first.record !== undefined || first.place.stats.mtimeNs > live.place.stats.mtimeNs;
   }
 
   #isTruncatedUnnoticed({ live }: PathFacts): boolean {
@@ -234,10 +257,14 @@ export class Relatives {
     );
   }
 
-  #isKnown(file: FileIdentity): boolean {
+  #isKnown({ path, identity }: Omit<Namesake, "name">): boolean {
+    // Without births a compressed file may have the inode number of a deleted log.
+    const needsPacked = identity.birthtimeNs === 0n && isCompressedName(path);
+    const isItsRecord = (record: CheckpointRecord) =>
+      !isUnjudged(record) && (!needsPacked || record.isPacked === true || record.path === path);
     return (
-      this.#explained.has(lastingKeyOf(file)) ||
-      !this.#parts.context.deps.checkpoints.find(file).every(isUnjudged)
+      this.#explained.has(lastingKeyOf(identity)) ||
+      this.#parts.context.deps.checkpoints.find(identity).some(isItsRecord)
     );
   }
 

@@ -205,11 +205,17 @@ function identityIfSame(
     const size = Number(stats.size);
     const hasLostBirth = stats.ino === record.ino && (record.birthtimeNs === 0n || stats.birthtimeNs === 0n);
     const mount = context.deps.scans.mounts.mountOf(realPath);
+    const mayBeRenumbered = isCopied || hasLostBirth || (mount !== undefined && mayRenumber(mount, record));
+    // A copy that keeps its times has a last write from before its birth.
+    const isWrittenAnew =
+      record.birthtimeNs !== 0n &&
+      stats.birthtimeNs > record.birthtimeNs &&
+      stats.mtimeNs >= stats.birthtimeNs;
     const isSame = isSameFile({
       holdsAll: size >= record.seen && holdsShipped(fd, record) && holdsFurthest(fd, record),
       hasGrown: size > record.seen || record.seen === 0,
-      isWrittenSince: isWrittenSince(record, stats),
-      mayBeRenumbered: isCopied || hasLostBirth || (mount !== undefined && mayRenumber(mount, record)),
+      isWrittenSince: isWrittenSince(record, stats) || (isWrittenAnew && !mayBeRenumbered),
+      mayBeRenumbered,
     });
     return isSame ? stats : undefined;
   });

@@ -40,7 +40,8 @@ export function stepAside(file: TailedFile, held: HeldFiles): boolean {
     return false;
   }
   // It has not waited out its time for late writes.
-  if (!file.isDeleted && !file.isUnpacked) held.context.deps.checkpoints.note(record, { kind: "in use" });
+  if (!generation.isLive && !file.isDeleted && !file.isUnpacked)
+    held.context.deps.checkpoints.note(record, { kind: "in use" });
   closeFile(file, held, stamp);
   if (!isDistinct(record) && record.seen === 0) held.context.deps.checkpoints.remove(record);
   return true;

@@ -6,7 +6,6 @@ import { topicOfFile } from "../../rules/file-texts.ts";
 import { flushDue, timeoutsOfFile } from "../../rules/flush-due.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { HeldFiles } from "../held/held-files.ts";
-import { hasEndedBefore } from "../held/series.ts";
 import type { Shipment } from "../held/tailed-file.ts";
 import { TailedFile } from "../held/tailed-file.ts";
 import { followContent, replaceContent, takeReplacement } from "../losses/content-change.ts";
@@ -156,7 +155,9 @@ export class Following {
     const next = nextForRotated(file, nowMs);
     if (next === "finish") this.ship(file, FINAL_FLUSH);
     if (next === "drain") this.#drain(file, nowMs);
-    if (file.generation.state === "drained") this.#noteRest(file);
+    // If it is deleted while no agent runs, the next run reports no loss.
+    if (file.generation.state === "drained")
+      this.#context.deps.checkpoints.note(file.record, { kind: "ended" });
     if (next === "close") closeFile(file, this.#held, file.stamp());
   }
 
@@ -166,11 +167,6 @@ export class Following {
     if (generation.state !== "open" || generation.isLive || !this.#held.mayShip(file, nowMs)) return;
     generation.become("drained", nowMs);
     for (const other of this.#held.at(generation.lane)) other.lookAt(0);
-  }
-
-  /** No more bytes are expected in a file. If it is deleted while no agent runs, the next run reports no loss. */
-  #noteRest({ record }: TailedFile): void {
-    this.#context.deps.checkpoints.note(record, { kind: "ended" });
   }
 
   #warnLate(file: TailedFile): void {
@@ -208,14 +204,16 @@ export class Following {
   }
 
   #nextInSeries(file: TailedFile): TailedFile | undefined {
-    const next = this.#held.series.reachedEnd(file);
-    if (next !== undefined && file.size > 0 && file.record.birthtimeNs !== 0n && hasEndedBefore(file, next))
-      this.#noteRest(file);
-    return next;
+    const { series } = this.#held;
+    const end = series.endOf(file);
+    if (end !== undefined) this.#context.deps.checkpoints.note(file.record, { kind: end });
+    return series.reachedEnd(file);
   }
 
   /** Thousands of files of a series may wait for each other, so the next one is not left to its next look. */
   async #passTurn(file: TailedFile): Promise<void> {
+    // The file may have grown since it was read. Its next look tells.
+    if (this.#held.looks.isDue(file, 0)) return;
     const next = this.#nextInSeries(file);
     if (next === undefined) return;
     await nextTurn();

@@ -97,6 +97,7 @@ export class HeldFiles {
     this.#shippers.delete(file.record);
     this.#shippers.set(record, file);
     file.startOver(this.context.newLedger(record), this.context.deps.clock.monotonicMs());
+    this.series.startedOver(file);
   }
 
   /** Gives up a file that is not shipping. The caller closes the descriptor, or hands it on. */

@@ -7,6 +7,8 @@ import type { TailedFile } from "./tailed-file.ts";
 
 /** A date, with the time or the counter behind it. */
 const DATE = /(?:19|20)\d\d[._:-]?[01]\d[._:-]?[0-3]\d(?:[\d._:T-]*\d)?/;
+/** As `%a` or `%A` of strftime gives it. */
+const WEEKDAY = /(?<![a-z])(?:mon|tue|wed|thu|fri|sat|sun)(?:[a-z]{0,3}day)?(?![a-z])/i;
 /** The last number of a name, with what separates it. */
 const LAST_NUMBER = /[._-]?(\d+)(?=\D*$)/;
 /** A counter behind the extension. */
@@ -19,15 +21,18 @@ interface Member {
   readonly date: string | undefined;
   /** The last one in its name; 0 if there is none. */
   readonly number: number;
-  /** The file that has to reach its end before this one is read. */
-  waitsFor: Member | undefined;
+  readonly hasWeekday: boolean;
+  /** The files that the writer used before and after this one. The last file comes before the first, for names that come round. */
+  before: Member | undefined;
   next: Member | undefined;
+  /** It is not read until the file before it has reached its end. */
+  isWaiting: boolean;
 }
 
 /**
  * Keeps the order of a log whose live file changes its name: `app-2026-12-19.log`, then `-20`; or `app.1.log`, then `app.2.log`. Each of
- * these files has its own lane. A file that was just opened waits until the one before it has been read to its end. After that both grow
- * side by side, if they do.
+ * these files has its own lane. A file that was just opened, or whose name has come round again, waits until the one before it has
+ * been read to its end. After that both grow side by side, if they do.
  */
 export class Series {
   readonly #members = new Map<TailedFile, Member>();
@@ -42,17 +47,18 @@ export class Series {
     const { lane } = file.generation;
     const name = basename(lane);
     const date = DATE.exec(name)?.[0];
-    const stem =
-      date === undefined
-        ? name.replace(LAST_NUMBER, "")
-        : name.replace(date, "*").replace(APPENDED_NUMBER, "");
+    const hasWeekday = WEEKDAY.test(name);
+    const undated = hasWeekday ? name.replace(WEEKDAY, "*") : name.replace(LAST_NUMBER, "");
+    const stem = date === undefined ? undated : name.replace(date, "*").replace(APPENDED_NUMBER, "");
     const member = {
       file,
       key: `${topic} ${dirname(lane)}/${stem}`,
       date,
       number: Number(LAST_NUMBER.exec(name)?.[1] ?? 0),
-      waitsFor: undefined,
+      hasWeekday,
+      before: undefined,
       next: undefined,
+      isWaiting: true,
     };
     this.#members.set(file, member);
     this.#opened.add(member);
@@ -72,34 +78,52 @@ export class Series {
           compareAges(a.file.generation.age, b.file.generation.age),
       );
       for (const [at, member] of members.entries()) {
-        const isWaiting = this.#opened.has(member) || member.waitsFor !== undefined;
-        const before = members[at - 1];
-        const isNext = member.date !== undefined || Math.abs(member.number - (before?.number ?? 0)) === 1;
-        member.waitsFor = isWaiting && isNext ? before : undefined;
-        member.next = members[at + 1];
-        if (member.waitsFor?.file.failedReads === 0) member.waitsFor.file.lookAt(0);
+        const before = members.at(at - 1);
+        const isNext =
+          at === 0 ? member.date === undefined : before !== undefined && areNeighbours(before, member);
+        member.before = isNext && before !== member ? before : undefined;
+        member.next = members[(at + 1) % members.length];
+        if (member.isWaiting) wait(member, { isFirst: at === 0 });
       }
+      if (members[0] !== undefined) breakRing(members[0]);
     }
     this.#opened.clear();
   }
 
+  /** A file has got a new content. */
+  startedOver(file: TailedFile): void {
+    const member = this.#members.get(file);
+    if (member === undefined || !comesRound(member)) return;
+    wait(member, { isFirst: false });
+    breakRing(member);
+  }
+
   mayRead(file: TailedFile): boolean {
     const member = this.#members.get(file);
-    if (member?.waitsFor === undefined) return true;
-    const before = member.waitsFor.file;
-    const mayEnd = before.failedReads === 0 && this.#members.has(before);
-    if (mayEnd && this.#isLastInLane(file) && follows(member, before)) return false;
-    member.waitsFor = undefined;
-    return true;
+    if (member?.isWaiting !== true) return true;
+    const before = member.before?.file;
+    const mayEnd = before?.failedReads === 0 && this.#members.has(before);
+    // A number may also tell apart the logs of workers, which are written at the same time.
+    member.isWaiting =
+      mayEnd && this.#isLastInLane(file) && (member.date !== undefined || hasEndedBefore(before, member));
+    return !member.isWaiting;
   }
 
   /** A file has nothing unread. Returns the file that has waited for that. */
   reachedEnd(file: TailedFile): TailedFile | undefined {
-    const member = this.#members.get(file);
-    if (member?.next === undefined || member.next.waitsFor !== member || !this.mayRead(file))
-      return undefined;
-    member.next.waitsFor = undefined;
-    return member.next.file;
+    const next = this.#nextOf(file);
+    if (next?.isWaiting !== true || !this.mayRead(file)) return undefined;
+    next.isWaiting = false;
+    return next.file;
+  }
+
+  /** A file has ended if the next one began after its last write. Undefined: it has not. */
+  endOf(file: TailedFile): "ended" | "ended in a ring" | undefined {
+    const next = this.#nextOf(file);
+    if (next?.before === undefined || file.size === 0 || file.record.birthtimeNs === 0n) return undefined;
+    if (beganAtMs(next.before) > beganAtMs(next) || !hasEndedBefore(file, next)) return undefined;
+    // `worker-1.log` may only be quiet, so its truncation is still reported.
+    return comesRound(next) || APPENDED_NUMBER.test(next.file.generation.lane) ? "ended in a ring" : "ended";
   }
 
   remove(file: TailedFile): void {
@@ -107,8 +131,13 @@ export class Series {
     if (member === undefined) return;
     this.#members.delete(file);
     this.#opened.delete(member);
-    member.waitsFor = undefined;
+    member.before = undefined;
     member.next = undefined;
+  }
+
+  #nextOf(file: TailedFile): Member | undefined {
+    const next = this.#members.get(file)?.next;
+    return next?.before?.file === file ? next : undefined;
   }
 
   /** No file of its lane waits for such a file. So two files never wait for each other. */
@@ -117,12 +146,35 @@ export class Series {
   }
 }
 
-/** A number may also tell apart the logs of workers, which are written at the same time. */
-function follows({ date, file }: Member, before: TailedFile): boolean {
-  return date !== undefined || hasEndedBefore(before, file);
+function areNeighbours(before: Member, { date, hasWeekday, number }: Member): boolean {
+  return date !== undefined || hasWeekday || Math.abs(number - before.number) === 1;
+}
+
+function comesRound({ hasWeekday, file }: Member): boolean {
+  return hasWeekday || file.record.cameRoundAtMs !== undefined;
+}
+
+function wait(member: Member, { isFirst }: { readonly isFirst: boolean }): void {
+  const before = member.before?.file;
+  member.isWaiting = before !== undefined && (!isFirst || comesRound(member));
+  if (member.isWaiting && before?.failedReads === 0) before.lookAt(0);
+}
+
+/** If all files of a series wait for each other, the one with the oldest content goes first. */
+function breakRing(start: Member): void {
+  const ring = new Set<Member>();
+  let member: Member | undefined = start;
+  for (; member?.isWaiting === true && !ring.has(member); member = member.before) ring.add(member);
+  if (member?.isWaiting === true)
+    [...ring].reduce((a, b) => (b.file.mtimeMs < a.file.mtimeMs ? b : a)).isWaiting = false;
 }
 
 /** Has the program gone on from one file to the other? */
-export function hasEndedBefore({ mtimeMs }: TailedFile, { generation: { age } }: TailedFile): boolean {
-  return mtimeMs <= (age.bornMs || age.writtenMs) + KERNEL_TICK_MS;
+function hasEndedBefore({ mtimeMs }: TailedFile, next: Member): boolean {
+  return mtimeMs <= beganAtMs(next) + KERNEL_TICK_MS;
+}
+
+/** The content began at this time, or before. Two weekdays are never written at the same time, so there the last write will do. */
+function beganAtMs({ hasWeekday, file: { record, generation, mtimeMs } }: Member): number {
+  return hasWeekday ? mtimeMs : (record.cameRoundAtMs ?? (generation.age.bornMs || generation.age.writtenMs));
 }

@@ -3,9 +3,10 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { errorCode } from "../../../base/errors.ts";
 import { isCompressedName, isNamedAfter } from "../../../base/generation-name.ts";
+import type { CheckpointStore } from "../../checkpoint/checkpoint-store.ts";
 import { foldersOf } from "../../checkpoint/gone-records.ts";
 import type { CheckpointRecord, LossReason } from "../../checkpoint/record.ts";
-import { isDone, isWrittenUnseen } from "../../checkpoint/record.ts";
+import { hasEndedInPlace, isDone, isWrittenUnseen } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
@@ -43,6 +44,8 @@ export function cut(
 
 /** Is it worth a search for a copy of this content? Only names and times are looked at. */
 export function mayHaveCopy(record: CheckpointRecord, { deps }: SourceContext): boolean {
+  // `rotatelogs -n` has come round to its first name. The files beside it are logs by themselves.
+  if (hasEndedInPlace(record) && isKnownLog(`${record.path}.1`, deps.checkpoints)) return false;
   const logs = [record.path, deps.scans.mounts.linkTarget(record.path) ?? []].flat();
   const isCandidate = (path: string) => {
     const stats = logs.some((log) => isNamedAfter(path, { log })) ? statOf(path) : undefined;
@@ -83,6 +86,11 @@ export function copiedAtMs({ birthtimeNs, mtimeNs, ctimeNs }: FileStamp): number
 /** Was a file written after it had been shipped to its end? */
 export function isWrittenAgain(record: CheckpointRecord, { mtimeNs }: FileStamp): boolean {
   return isDone(record) && isWrittenUnseen(record, msOf(mtimeNs));
+}
+
+function isKnownLog(path: string, checkpoints: CheckpointStore): boolean {
+  const stats = statOf(path);
+  return stats !== undefined && checkpoints.find(stats).some((record) => record.path === path);
 }
 
 function entriesIn(folder: string): readonly Dirent[] {

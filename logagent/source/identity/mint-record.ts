@@ -1,6 +1,12 @@
 import { fstatSync, readSync } from "node:fs";
 import { dirname } from "node:path";
-import { type CheckpointRecord, type FileIdentity, identityOf, NO_BYTES } from "../../checkpoint/record.ts";
+import {
+  type CheckpointRecord,
+  type FileIdentity,
+  hasEndedInPlace,
+  identityOf,
+  NO_BYTES,
+} from "../../checkpoint/record.ts";
 import { topicOfFile } from "../../rules/file-texts.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";
@@ -14,7 +20,11 @@ const UNFINISHED_LINE_BYTES_MAX = 64 * 1024;
 /** A record for content that was never shipped. It is read from `offset`. While it cannot be read, it is known as an empty one is. */
 export function mintRecord(
   file: { readonly path: string; readonly fd: number; readonly identity: FileIdentity },
-  { offset, isReadable = true }: { readonly offset: number; readonly isReadable?: boolean },
+  {
+    offset,
+    isReadable = true,
+    hasComeRound = false,
+  }: { readonly offset: number; readonly isReadable?: boolean; readonly hasComeRound?: boolean },
   context: SourceContext,
 ): CheckpointRecord {
   const { checkpoints, claims, clock } = context.deps;
@@ -35,6 +45,7 @@ export function mintRecord(
     tail: hashBefore(file.fd, offset),
     seen: Math.max(writtenSize(file.fd, size), offset),
     seenAtMs: clock.wallMs(),
+    ...(hasComeRound && { cameRoundAtMs: Math.ceil(mtimeMs) }),
   });
   checkpoints.note(record, { kind: "written", mtimeMs });
   return record;
@@ -46,7 +57,11 @@ export function mintSuccessor(
   file: { readonly fd: number; readonly identity: FileIdentity },
   context: SourceContext,
 ): CheckpointRecord {
-  const record = mintRecord({ path: before.path, ...file }, { offset: 0 }, context);
+  const record = mintRecord(
+    { path: before.path, ...file },
+    { offset: 0, hasComeRound: hasEndedInPlace(before) },
+    context,
+  );
   // As far as its path goes nothing is new.
   const { checkpoints } = context.deps;
   checkpoints.note(record, { kind: "seen", atMs: before.seenAtMs });

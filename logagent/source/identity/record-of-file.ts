@@ -2,7 +2,7 @@ import type { BigIntStats } from "node:fs";
 import { errorCode } from "../../../base/errors.ts";
 import { clearPathsBefore, isCompressedName } from "../../../base/generation-name.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
-import { isDistinct, isDone } from "../../checkpoint/record.ts";
+import { hasEndedInPlace, isDistinct, isDone } from "../../checkpoint/record.ts";
 import { topicOfFile } from "../../rules/file-texts.ts";
 import { isText } from "../compressed/packing.ts";
 import { isCompressed } from "../compressed/unpack.ts";
@@ -83,7 +83,8 @@ function byContent(
   // All reads come first: one that fails must leave the other records as they are.
   const record = found ?? (mayBeLines ? mintFor(file, plain[0], context) : undefined);
   for (const other of plain)
-    if (other !== found && !isElsewhere(other, file, context)) replace(other, record, context);
+    if (other !== found && !isElsewhere(other, file, context))
+      replace(other, { successor: record, isKnown: found !== undefined }, context);
   return found === undefined ? record : goOnWith(found, file, context);
 }
 
@@ -99,7 +100,8 @@ function byIdentity(
     return stats.birthtimeNs === 0n || only.isPacked === true ? undefined : goOnWith(only, file, context);
   if (lane === undefined || file.startsAtEnd || isCompressedName(file.path)) return undefined;
   const record = mintRecord({ path: lane, fd, identity: stats }, { offset: 0, isReadable: false }, context);
-  if (only !== undefined && !isElsewhere(only, file, context)) replace(only, record, context);
+  if (only !== undefined && !isElsewhere(only, file, context))
+    replace(only, { successor: record, isKnown: false }, context);
   return record;
 }
 
@@ -116,18 +118,18 @@ function isElsewhere(other: CheckpointRecord, { path, stats }: Candidate, { deps
   return mount !== undefined && makesUpNumbers(mount);
 }
 
-/** The content of a record is no longer in its file. */
+/** The content of a record is no longer in its file. `isKnown`: an earlier run saw the successor, and found no copy then. */
 function replace(
   record: CheckpointRecord,
-  successor: CheckpointRecord | undefined,
+  { successor, isKnown }: { readonly successor: CheckpointRecord | undefined; readonly isKnown: boolean },
   context: SourceContext,
 ): void {
   const { settling } = context;
   const reason = settling.ledgers.has(record) ? "rewritten in place" : "replaced while the agent was down";
   // New lines in the same file show that it was in use after all.
-  if (successor !== undefined && record.birthtimeNs !== 0n)
+  if (successor !== undefined && record.birthtimeNs !== 0n && !hasEndedInPlace(record))
     context.deps.checkpoints.note(record, { kind: "in use" });
-  if (isDistinct(record) && mayHaveCopy(record, context)) {
+  if (!isKnown && isDistinct(record) && mayHaveCopy(record, context)) {
     cut(record, { reason, successor }, context);
     return;
   }
@@ -156,12 +158,12 @@ function goOnWith(
   context: SourceContext,
 ): CheckpointRecord {
   const { checkpoints, clock } = context.deps;
+  const isBack = path === record.path && !hasEndedInPlace(record);
   resume(record, context);
   record.dev = stats.dev;
   checkpoints.note(record, { kind: "found" });
   checkpoints.note(record, { kind: "written", mtimeMs: msOf(stats.mtimeNs) });
   if (path === record.path) checkpoints.note(record, { kind: "seen", atMs: clock.wallMs() });
-  if (path === record.path || Number(stats.size) !== record.offset)
-    checkpoints.note(record, { kind: "in use" });
+  if (isBack || Number(stats.size) !== record.offset) checkpoints.note(record, { kind: "in use" });
   return record;
 }

@@ -31,7 +31,13 @@ export function compareAges(a: Age, b: Age): number {
   const byDate = marks.every(isDate) ? compareMarks(...marks) : 0;
   if (byDate !== 0) return byDate;
   if (Math.abs(a.writtenMs - b.writtenMs) > ROUNDING_MS) return a.writtenMs - b.writtenMs;
-  return a.rank - b.rank || compareMarks(...marks);
+  // Both ended in one tick of the clock. Numbers may count either way, so they come first only if a birth agrees.
+  const byMark = compareMarks(...marks);
+  return byMark !== 0 && isBornEarlier(byMark < 0 ? a : b) ? byMark : a.rank - b.rank || byMark;
+}
+
+function isBornEarlier({ bornMs, writtenMs }: Age): boolean {
+  return bornMs !== 0 && writtenMs - bornMs > ROUNDING_MS;
 }
 
 export function ageOf({ place, record }: Pick<Sighting, "place" | "record">): Age {

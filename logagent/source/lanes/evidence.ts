@@ -31,6 +31,8 @@ export interface LogFacts {
   readonly liveBornNs: bigint | undefined;
   /** The live file is a known one, so the log may be rotated by copies. */
   readonly isLiveKnown: boolean;
+  /** The writer goes on from name to name, as `rotatelogs -n` does: `app.log.1` is written after `app.log`, under that name. */
+  readonly countsOn?: boolean;
 }
 
 export interface Verdict {
@@ -67,10 +69,16 @@ export function isClearlyOf(path: string, { lane }: { readonly lane: string }): 
 
 type Signs = Readonly<Record<"isFormKnown" | "isFormRotated" | "isMarkInLine" | "hasEnded", boolean>>;
 
-function judge(suspect: Suspect, { knownNames, liveBornNs, isLiveKnown }: LogFacts, signs: Signs): Verdict {
+function judge(
+  suspect: Suspect,
+  { knownNames, liveBornNs, isLiveKnown, countsOn }: LogFacts,
+  signs: Signs,
+): Verdict {
   const { name, stats, isCompressed, isMatched } = suspect;
   const isYounger = !isCompressed && liveBornNs !== undefined && stats.birthtimeNs > liveBornNs;
-  const mayBeCopy = name.isAppended ? isLiveKnown || !isMatched : isLiveKnown && signs.isFormKnown;
+  const mayBeCopy = name.isAppended
+    ? (isLiveKnown && countsOn !== true) || !isMatched
+    : isLiveKnown && signs.isFormKnown;
   if (isYounger && !mayBeCopy) return { kind: "other", why: "it is younger than the live file" };
   if (isMatched && liveBornNs === undefined && !isCompressed && !wasRenamed(stats) && !signs.isFormKnown)
     return { kind: "other", why: "it was written under the name that it has" };

@@ -37,6 +37,7 @@ export function replaceContent(file: TailedFile, reason: LossReason, context: So
   // All reads come first: one that fails must leave the old record as it is.
   const isOver = reason === "rewritten in place" ? isOverwritten(file) : isShredded(file);
   const noise = isOver ? hashBefore(file.fd, file.size) : undefined;
+  if (file.usage === "idle") checkpoints.note(before, { kind: "ended in a ring" });
   const record = mintSuccessor(before, { fd: file.fd, identity: before }, context);
   if (noise !== undefined) checkpoints.passOver(record, record.seen === file.size ? noise : NO_BYTES);
   const isCut = file.usage !== "overwritten" && mayHaveCopy(before, context);

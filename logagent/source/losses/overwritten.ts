@@ -1,5 +1,6 @@
 import { fstatSync } from "node:fs";
 import { clearPathsBefore, isNamedAfter } from "../../../base/generation-name.ts";
+import { hasEndedInPlace } from "../../checkpoint/record.ts";
 import { presentPath } from "../disk/open-file.ts";
 import type { TailedFile, Usage } from "../held/tailed-file.ts";
 import { isNoise } from "../identity/noise.ts";
@@ -26,11 +27,14 @@ export function isOverwritten(file: TailedFile): boolean {
 
 /** Is it a rotated file with noise in it? A pattern may have found it first under its rotated name. */
 export function isShredded(file: TailedFile): boolean {
-  return isNoise(file.fd) && (isRotated(file) || clearPathsBefore(presentPath(file.fd) ?? "").length > 0);
+  if (!isNoise(file.fd)) return false;
+  const path = presentPath(file.fd);
+  return path === undefined || isRotated(file) || clearPathsBefore(path).length > 0;
 }
 
 /** Did the last look see all that the file had before it changed? */
 export function wasAtRest(file: TailedFile): boolean {
+  if (file.generation.isLive && hasEndedInPlace(file.recordOnDisk)) return true;
   return (
     file.usage === "idle" || file.usage === "overwritten" || (file.usage === "at rest" && isRotated(file))
   );

@@ -75,7 +75,8 @@ function enterCopy(
   const { context } = held;
   const { checkpoints } = context.deps;
   const { path, stats } = copy;
-  for (const earlier of checkpoints.find(stats)) drop(earlier, look, context);
+  for (const earlier of checkpoints.find(stats))
+    if (earlier.isPacked === true || !isCompressedName(path)) drop(earlier, look, context);
   if (record.cutBy !== undefined && record.isResting !== true)
     noteTruncation(record, { copy: path, bytes: digest?.size }, context);
   // The program went on writing after the copy was made. Then it has most likely written more than the agent saw.
