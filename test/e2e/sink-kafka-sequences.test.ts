@@ -4,7 +4,7 @@ import { alterClientQuotasV1, Connection } from "@platformatic/kafka";
 import { systemClock } from "../../base/clock.ts";
 import { seededRandom } from "../../base/random.ts";
 import { DeliveryError, type ProducerStamp } from "../../logagent/sink/destination.ts";
-import { CLIENT_ID } from "../../logagent/sink/kafka/dial.ts";
+import { CLIENT_ID } from "../../logagent/sink/kafka/connection/dial.ts";
 import { KafkaDestination } from "../../logagent/sink/kafka/kafka-destination.ts";
 import { openSink } from "../../logagent/sink/open-sink.ts";
 import type { SinkDeps, SinkOptions } from "../../logagent/sink/options.ts";

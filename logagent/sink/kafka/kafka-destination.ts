@@ -10,9 +10,8 @@ import {
 } from "../destination.ts";
 import type { SinkDeps } from "../options.ts";
 import type { Delivery } from "../port.ts";
-import { BATCH_HEADER_BYTES, NO_PRODUCER } from "./batch-header.ts";
-import { Cluster, type TopicConfig, type TopicMetadata } from "./cluster.ts";
-import { HeaderTemplates, KafkaBatch, newKafkaBatch } from "./kafka-batch.ts";
+import { Cluster, type TopicConfig, type TopicMetadata } from "./cluster/cluster.ts";
+import { ProducerIds } from "./cluster/producer-ids.ts";
 import {
   codeName,
   DUPLICATE_SEQUENCE_NUMBER,
@@ -20,8 +19,9 @@ import {
   protocolError,
   UNKNOWN_TOPIC_OR_PARTITION,
 } from "./kafka-errors.ts";
-import { ProducerIds } from "./producer-ids.ts";
-import { RecordBuffers } from "./record-buffers.ts";
+import { BATCH_HEADER_BYTES, NO_PRODUCER } from "./records/batch-header.ts";
+import { HeaderTemplates, KafkaBatch, newKafkaBatch } from "./records/kafka-batch.ts";
+import { RecordBuffers } from "./records/record-buffers.ts";
 import {
   BATCH_BYTES_MAX,
   type KafkaOptions,

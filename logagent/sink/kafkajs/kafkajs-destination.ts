@@ -10,14 +10,14 @@ import {
   type SendTarget,
   type TopicInfo,
 } from "../destination.ts";
-import { compress, decompress } from "../kafka/compress.ts";
-import { CLIENT_ID } from "../kafka/dial.ts";
+import { CLIENT_ID } from "../kafka/connection/dial.ts";
 import {
   connectionError,
   protocolError,
   tlsFileError,
   UNKNOWN_TOPIC_OR_PARTITION,
 } from "../kafka/kafka-errors.ts";
+import { compress, decompress } from "../kafka/records/compress.ts";
 import {
   BATCH_BYTES_MAX,
   type KafkaOptions,

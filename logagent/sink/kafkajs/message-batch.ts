@@ -2,7 +2,11 @@ import type { Message } from "kafkajs";
 import { type RuntimeStamps, STREAM_NAMES } from "../../framing/runtime-stamps.ts";
 import { BatchLedger } from "../batch-ledger.ts";
 import type { Batch } from "../destination.ts";
-import { PART_HEADER_BYTES_MAX, partHeader, STAMP_HEADERS_BYTES_MAX } from "../kafka/header-template.ts";
+import {
+  PART_HEADER_BYTES_MAX,
+  partHeader,
+  STAMP_HEADERS_BYTES_MAX,
+} from "../kafka/records/header-template.ts";
 import type { Delivery } from "../port.ts";
 
 /** What an object, its headers and its buffer take for each line. */

@@ -3,7 +3,7 @@ import { EventEmitter } from "node:events";
 import { suite, test } from "node:test";
 import type { Connection } from "@platformatic/kafka";
 import fc from "fast-check";
-import { BrokerSocket } from "../../../../logagent/sink/kafka/broker-socket.ts";
+import { BrokerSocket } from "../../../../logagent/sink/kafka/connection/broker-socket.ts";
 
 /** A socket on which a broker's bytes arrive as the test says. */
 class FakeSocket extends EventEmitter {

@@ -3,15 +3,15 @@ import { createRequire } from "node:module";
 import { describe, it } from "node:test";
 import { createRecordsBatch, jsCRC32C } from "@platformatic/kafka";
 import fc from "fast-check";
-import { NO_PRODUCER, sealBatchHeader } from "../../../../logagent/sink/kafka/batch-header.ts";
-import { HeaderTemplate } from "../../../../logagent/sink/kafka/header-template.ts";
-import { HeaderTemplates, newKafkaBatch } from "../../../../logagent/sink/kafka/kafka-batch.ts";
+import { NO_PRODUCER, sealBatchHeader } from "../../../../logagent/sink/kafka/records/batch-header.ts";
+import { HeaderTemplate } from "../../../../logagent/sink/kafka/records/header-template.ts";
+import { HeaderTemplates, newKafkaBatch } from "../../../../logagent/sink/kafka/records/kafka-batch.ts";
 import {
   RECORD_OVERHEAD_BYTES_MAX,
   RecordBatchEncoder,
-} from "../../../../logagent/sink/kafka/record-batch.ts";
-import { RecordBuffers } from "../../../../logagent/sink/kafka/record-buffers.ts";
-import { splitRecords } from "../../../../logagent/sink/kafka/records-split.ts";
+} from "../../../../logagent/sink/kafka/records/record-batch.ts";
+import { RecordBuffers } from "../../../../logagent/sink/kafka/records/record-buffers.ts";
+import { splitRecords } from "../../../../logagent/sink/kafka/records/records-split.ts";
 import type { Delivery } from "../../../../logagent/sink/port.ts";
 import { RecordedFile, spansOf } from "../recorded-file.ts";
 

@@ -3,13 +3,13 @@ import { createRequire } from "node:module";
 import { suite, test } from "node:test";
 import fc from "fast-check";
 import type { LineSpans, PartMark } from "../../../../logagent/framing/types.ts";
-import { NO_PRODUCER } from "../../../../logagent/sink/kafka/batch-header.ts";
+import { NO_PRODUCER } from "../../../../logagent/sink/kafka/records/batch-header.ts";
 import {
   HeaderTemplates,
   type KafkaBatch,
   newKafkaBatch,
-} from "../../../../logagent/sink/kafka/kafka-batch.ts";
-import { RecordBuffers } from "../../../../logagent/sink/kafka/record-buffers.ts";
+} from "../../../../logagent/sink/kafka/records/kafka-batch.ts";
+import { RecordBuffers } from "../../../../logagent/sink/kafka/records/record-buffers.ts";
 import { MessageBatch } from "../../../../logagent/sink/kafkajs/message-batch.ts";
 import { keptBytesPerLine } from "../../../../logagent/sink/line-overhead.ts";
 import { RecordedFile } from "../recorded-file.ts";

@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import type { Connection } from "@platformatic/kafka";
-import { CodedError } from "../../../base/errors.ts";
-import { invariant } from "../../../base/invariant.ts";
+import { CodedError } from "../../../../base/errors.ts";
+import { invariant } from "../../../../base/invariant.ts";
 
 /** Ids from here on are ours; the connection counts its own from 1. */
 const OUR_IDS_FROM = 0x4000_0000;

@@ -1,6 +1,6 @@
-import type { RuntimeStamps } from "../../framing/runtime-stamps.ts";
-import type { LineSpans, PartMark } from "../../framing/types.ts";
-import { copyBytes } from "../copy-bytes.ts";
+import type { RuntimeStamps } from "../../../framing/runtime-stamps.ts";
+import type { LineSpans, PartMark } from "../../../framing/types.ts";
+import { copyBytes } from "../../copy-bytes.ts";
 import { type HeaderTemplate, onlyPartHeader } from "./header-template.ts";
 
 const DIGIT_0 = 48;

@@ -1,10 +1,10 @@
 import { isIP } from "node:net";
 import type { ConnectionOptions, SASLOptions } from "@platformatic/kafka";
-import { type HostPort, hostPortText } from "../../../base/host-port.ts";
-import { readTlsFiles } from "../../../base/tls-files.ts";
-import type { SinkOptions } from "../options.ts";
+import { type HostPort, hostPortText } from "../../../../base/host-port.ts";
+import { readTlsFiles } from "../../../../base/tls-files.ts";
+import type { SinkOptions } from "../../options.ts";
+import { connectionError, tlsFileError } from "../kafka-errors.ts";
 import { BrokerSocket } from "./broker-socket.ts";
-import { connectionError, tlsFileError } from "./kafka-errors.ts";
 
 export const CLIENT_ID = "logagent";
 const CONNECT_TIMEOUT_MS = 5_000;

@@ -1,15 +1,15 @@
-import { backoffMs } from "../../../base/backoff.ts";
-import { sleepUnlessAborted } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { type HostPort, hostPortText } from "../../../base/host-port.ts";
-import type { DeliveryError, ProducerStamp } from "../destination.ts";
-import type { SinkDeps } from "../options.ts";
-import type { BrokerSocket } from "./broker-socket.ts";
-import { CLIENT_ID, type Dialer } from "./dial.ts";
-import type { KafkaBatch } from "./kafka-batch.ts";
-import { connectionError } from "./kafka-errors.ts";
-import { encodeProduceRequest, type PartitionBatch } from "./produce-request.ts";
-import { decodeProduceResponse, type PartitionResult } from "./produce-response.ts";
+import { backoffMs } from "../../../../base/backoff.ts";
+import { sleepUnlessAborted } from "../../../../base/clock.ts";
+import { CodedError } from "../../../../base/errors.ts";
+import { type HostPort, hostPortText } from "../../../../base/host-port.ts";
+import type { DeliveryError, ProducerStamp } from "../../destination.ts";
+import type { SinkDeps } from "../../options.ts";
+import type { BrokerSocket } from "../connection/broker-socket.ts";
+import { CLIENT_ID, type Dialer } from "../connection/dial.ts";
+import { connectionError } from "../kafka-errors.ts";
+import { encodeProduceRequest, type PartitionBatch } from "../protocol/produce-request.ts";
+import { decodeProduceResponse, type PartitionResult } from "../protocol/produce-response.ts";
+import type { KafkaBatch } from "../records/kafka-batch.ts";
 
 /** Requests on a connection that wait for their answer. */
 const REQUESTS_IN_FLIGHT_MAX = 5;

@@ -1,10 +1,10 @@
-import type { LineSpans } from "../../framing/types.ts";
-import { copyBytes } from "../copy-bytes.ts";
-import type { Delivery } from "../port.ts";
+import type { LineSpans } from "../../../framing/types.ts";
+import { copyBytes } from "../../copy-bytes.ts";
+import type { Delivery } from "../../port.ts";
+import { varintBytes, varlong, writeVarint } from "../protocol/varint.ts";
 import type { HeaderTemplate } from "./header-template.ts";
 import type { RecordBuffers } from "./record-buffers.ts";
 import { RecordHeaders } from "./record-headers.ts";
-import { varintBytes, varlong, writeVarint } from "./varint.ts";
 
 /** What a record without headers takes beyond its value, at most: length, attributes, two deltas, key, value length, header count. */
 export const RECORD_OVERHEAD_BYTES_MAX = 5 + 1 + 8 + 5 + 1 + 5 + 1;

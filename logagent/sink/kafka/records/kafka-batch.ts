@@ -1,7 +1,7 @@
-import { invariant } from "../../../base/invariant.ts";
-import { BatchLedger } from "../batch-ledger.ts";
-import type { Batch, ProducerStamp } from "../destination.ts";
-import type { Delivery, ShippedFile } from "../port.ts";
+import { invariant } from "../../../../base/invariant.ts";
+import { BatchLedger } from "../../batch-ledger.ts";
+import type { Batch, ProducerStamp } from "../../destination.ts";
+import type { Delivery, ShippedFile } from "../../port.ts";
 import { type Compression, sealBatchHeader } from "./batch-header.ts";
 import { compress, decompress } from "./compress.ts";
 import { HeaderTemplate, PART_HEADER_BYTES_MAX, STAMP_HEADERS_BYTES_MAX } from "./header-template.ts";

@@ -1,7 +1,7 @@
-import { STREAM_NAMES } from "../../framing/runtime-stamps.ts";
-import type { PartMark } from "../../framing/types.ts";
-import type { ShippedFile } from "../port.ts";
-import { varintBytes, writeVarint } from "./varint.ts";
+import { STREAM_NAMES } from "../../../framing/runtime-stamps.ts";
+import type { PartMark } from "../../../framing/types.ts";
+import type { ShippedFile } from "../../port.ts";
+import { varintBytes, writeVarint } from "../protocol/varint.ts";
 
 /** Digits of the largest safe integer. */
 const DIGITS_MAX = 16;

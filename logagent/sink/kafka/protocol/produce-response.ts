@@ -1,4 +1,4 @@
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError } from "../../../../base/errors.ts";
 
 /** What became of one partition's batch. */
 export interface PartitionResult {

@@ -1,5 +1,5 @@
-import { SharedPromise } from "../../../base/shared-promise.ts";
-import type { ProducerIdentity } from "../destination.ts";
+import { SharedPromise } from "../../../../base/shared-promise.ts";
+import type { ProducerIdentity } from "../../destination.ts";
 
 /** The producer ids of a sink: one that its partitions share, and others for those that cannot go on with it. */
 export class ProducerIds {

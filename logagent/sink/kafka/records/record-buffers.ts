@@ -1,4 +1,4 @@
-import { invariant } from "../../../base/invariant.ts";
+import { invariant } from "../../../../base/invariant.ts";
 
 const SMALLEST_BYTES = 16 * 1024;
 const STEP_BYTES = 1024 * 1024;

@@ -1,5 +1,5 @@
-import { invariant } from "../../../base/invariant.ts";
-import { varintBytes, writeVarint } from "./varint.ts";
+import { invariant } from "../../../../base/invariant.ts";
+import { varintBytes, writeVarint } from "../protocol/varint.ts";
 
 /**
  * Cuts encoded records in two, the first part with `count` of them. Offset deltas of the second part start at 0 again, so its

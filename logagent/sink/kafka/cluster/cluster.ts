@@ -1,18 +1,18 @@
 import type { Connection } from "@platformatic/kafka";
-import { CodedError, errorMessage } from "../../../base/errors.ts";
-import { type HostPort, hostPortText, splitHostPort } from "../../../base/host-port.ts";
-import { DeliveryError, type ProducerIdentity } from "../destination.ts";
-import type { SinkDeps, SinkOptions } from "../options.ts";
-import { Broker } from "./broker.ts";
-import type { BrokerSocket } from "./broker-socket.ts";
-import { Dialer } from "./dial.ts";
+import { CodedError, errorMessage } from "../../../../base/errors.ts";
+import { type HostPort, hostPortText, splitHostPort } from "../../../../base/host-port.ts";
+import { DeliveryError, type ProducerIdentity } from "../../destination.ts";
+import type { SinkDeps, SinkOptions } from "../../options.ts";
+import type { BrokerSocket } from "../connection/broker-socket.ts";
+import { Dialer } from "../connection/dial.ts";
 import {
   connectionError,
   LEADER_NOT_AVAILABLE,
   protocolError,
   TOPIC_ALREADY_EXISTS,
   UNKNOWN_TOPIC_OR_PARTITION,
-} from "./kafka-errors.ts";
+} from "../kafka-errors.ts";
+import { Broker } from "./broker.ts";
 import { TopicQuestions } from "./topic-questions.ts";
 
 const CREATE_TIMEOUT_MS = 10_000;
