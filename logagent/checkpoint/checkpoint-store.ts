@@ -17,7 +17,7 @@ import type { Loss, LossRecord } from "./loss.ts";
 import { LossJournal } from "./loss-journal.ts";
 import { CURRENT_FILE, readNewest } from "./read-newest.ts";
 import type { BytesHash, CheckpointRecord, FileIdentity } from "./record.ts";
-import { changeFolder, cutBack, passOver, reach, see, unsee } from "./record-changes.ts";
+import { changeFolder, cutBack, doubt, passOver, reach, see, unsee } from "./record-changes.ts";
 import { RecordIndex } from "./record-index.ts";
 import type { LifeEvent } from "./record-life.ts";
 import { applyEvent } from "./record-life.ts";
@@ -109,10 +109,7 @@ export class CheckpointStore implements AsyncDisposable {
   }
 
   /** An entry ships the file from now on. */
-  assign(
-    record: CheckpointRecord,
-    { entry, topic }: { readonly entry: string; readonly topic: string },
-  ): void {
+  assign(record: CheckpointRecord, { entry, topic }: Pick<CheckpointRecord, "entry" | "topic">): void {
     this.#records.assign(record, entry);
     record.topic = topic;
     this.touch();
@@ -177,9 +174,7 @@ export class CheckpointStore implements AsyncDisposable {
 
   /** A file was seen to have so many bytes, and nothing could be compared. */
   doubted(record: CheckpointRecord, size: number): void {
-    if (size <= Math.max(record.seen, record.doubted ?? 0)) return;
-    record.doubted = size;
-    this.touch();
+    if (doubt(record, size)) this.touch();
   }
 
   /** What was doubted of a file that is gone counts as seen. */
@@ -199,11 +194,7 @@ export class CheckpointStore implements AsyncDisposable {
   }
 
   /** A file has become as short as `size`; what was read of it, as far as `read`, is as it was. */
-  cutBack(
-    record: CheckpointRecord,
-    size: number,
-    read: { readonly offset: number; readonly tail: BytesHash },
-  ): void {
+  cutBack(record: CheckpointRecord, size: number, read: Pick<CheckpointRecord, "offset" | "tail">): void {
     if (cutBack(record, size, read)) this.touch();
   }
 

@@ -53,3 +53,10 @@ export function passOver(record: CheckpointRecord, tail: BytesHash): void {
   record.offset = record.seen;
   record.tail = tail;
 }
+
+/** Its file was seen to have so many bytes, and nothing could be compared. */
+export function doubt(record: CheckpointRecord, size: number): boolean {
+  if (size <= Math.max(record.seen, record.doubted ?? 0)) return false;
+  record.doubted = size;
+  return true;
+}

@@ -3,6 +3,7 @@ import { appendFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { KERNEL_TICK_MS } from "../../logagent/source/disk/kernel-tick.ts";
+import { compareAges, UNKNOWN_AGE } from "../../logagent/source/lanes/age.ts";
 import { losses, openCase } from "./peer-cases/tail-case.ts";
 
 const DAY_MS = 24 * 3_600_000;
@@ -65,3 +66,13 @@ for (const names of RINGS) {
     });
   }
 }
+
+test("a counter behind a date may come round, so the times tell the older file", () => {
+  const age = (mark: string, writtenMs: number) => ({
+    ...UNKNOWN_AGE,
+    writtenMs,
+    path: `/logs/${mark}-app.log.gz`,
+  });
+  assert.ok(compareAges(age("20261225-0354-21", 1), age("20261225-0354-01", 2)) < 0);
+  assert.ok(compareAges(age("2026-12-24", 2), age("2026-12-25", 1)) < 0);
+});

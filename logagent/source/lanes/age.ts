@@ -28,7 +28,7 @@ export function compareAges(a: Age, b: Age): number {
   if (a.bornMs !== 0 && b.bornMs !== 0 && a.bornMs !== b.bornMs) return a.bornMs - b.bornMs;
   const marks = [markOf(a.path), markOf(b.path)] as const;
   // The kubelet compresses a file one rotation later, and does not keep its time. The date in its name is still right.
-  const byDate = marks.every(isDate) ? compareMarks(...marks) : 0;
+  const byDate = marks.every(isDate) ? compareMarks(withoutCounter(marks[0]), withoutCounter(marks[1])) : 0;
   if (byDate !== 0) return byDate;
   if (Math.abs(a.writtenMs - b.writtenMs) > ROUNDING_MS) return a.writtenMs - b.writtenMs;
   // Both ended in one tick of the clock. Numbers may count either way, so they come first only if a birth agrees.
@@ -55,6 +55,12 @@ export function ageOf({ place, record }: Pick<Sighting, "place" | "record">): Ag
   }
   const rank = isSeen ? RANK.seen : RANK.unseen;
   return { bornMs: msOf(stats.birthtimeNs), writtenMs: msOf(stats.mtimeNs), rank, path };
+}
+
+/** A counter behind a date is used again as soon as its file is deleted. */
+function withoutCounter(mark: string): string {
+  const date = mark.replace(/[._-]\d{1,3}$/, "");
+  return date.replaceAll(/\D/g, "").length >= "YYYYMMDD".length ? date : mark;
 }
 
 function markOf(path: string): string {
