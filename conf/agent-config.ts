@@ -47,16 +47,49 @@ const tlsSchema = z.strictObject({
 const saslSchema = z
   .strictObject({
     mechanism: z
-      .enum(["none", "plain", "scram-sha-256", "scram-sha-512"])
+      .enum(["none", "plain", "scram-sha-256", "scram-sha-512", "oauthbearer"])
       .default("none")
-      .describe("How to log in to the brokers: none, plain, scram-sha-256 or scram-sha-512."),
-    username: z.string().default("").describe("Used unless the mechanism is none."),
-    password: z.string().default("").describe("Better set by its variable than in the file."),
+      .describe("How to log in to the brokers: none, plain, scram-sha-256, scram-sha-512 or oauthbearer."),
+
+    tokenFile: ownPath
+      .optional()
+      .describe("For oauthbearer: a file with the token. It is read at each login."),
+    tokenUrl: z
+      .string()
+      .refine(
+        (url) => /^https?:\/\//i.test(url) && URL.canParse(url),
+        "a URL that begins with https:// or http://",
+      )
+      .optional()
+      .describe("For oauthbearer: the endpoint that gives tokens for client credentials."),
+    scope: z.string().optional().describe("The scope that is asked for at tokenUrl."),
+    extensions: z
+      .array(z.string().regex(/^(?!auth=)[A-Za-z]+=[ -~]+$/, "name=value, with a name of letters"))
+      .max(32)
+      .optional()
+      .describe("For oauthbearer: a list of name=value, which some hosted clusters ask for."),
+    username: z.string().default("").describe("The user; with tokenUrl, the client id."),
+    password: z
+      .string()
+      .default("")
+      .describe("Better set by its variable than in the file; with tokenUrl, the client secret."),
   })
-  .refine(({ mechanism, username }) => mechanism === "none" || username !== "", {
-    path: ["username"],
-    error: "a user to log in as, or mechanism: none",
-  });
+  .refine(
+    ({ mechanism, tokenFile, tokenUrl }) =>
+      mechanism !== "oauthbearer" || (tokenFile === undefined) !== (tokenUrl === undefined),
+    {
+      path: ["mechanism"],
+      error: "either tokenFile or tokenUrl beside it",
+    },
+  )
+  .refine(
+    ({ mechanism, username, tokenUrl }) =>
+      mechanism === "none" || (mechanism === "oauthbearer" && tokenUrl === undefined) || username !== "",
+    {
+      path: ["username"],
+      error: "a user to log in as, or mechanism: none",
+    },
+  );
 
 /** Where the lines go. */
 const sinkSchema = z.strictObject({
@@ -70,6 +103,14 @@ const sinkSchema = z.strictObject({
     .max(256)
     .default(["127.0.0.1:9092"])
     .describe("Kafka brokers to start from; the others are learned from them."),
+  clusterId: z
+    .string()
+    .overwrite((text) => readWord(text, ["auto", "any"]))
+    .regex(/^\S{1,255}$/, "auto, any, or the id of a cluster")
+    .default("auto")
+    .describe(
+      "The only cluster that gets lines (type kafka): auto (the first one that answers), an id, or any (the one at sink.brokers).",
+    ),
   compression: z
     .enum(["none", "zstd", "gzip"])
     .default("zstd")

@@ -162,7 +162,12 @@ function openAgentSink(config: AgentConfig, logger: Logger, observer: SinkObserv
   const { maxInFlightBytes } = config.memory;
   const deadLetterFolder = join(config.dataDir, "dead-letters");
   return openSink(
-    { ...config.sink, maxInFlightBytes, deadLetterFolder },
+    {
+      ...config.sink,
+      maxInFlightBytes,
+      deadLetterFolder,
+      clusterFile: join(config.dataDir, "kafka-cluster.json"),
+    },
     { clock, random, logger, observer },
   );
 }

@@ -29,6 +29,8 @@ sink:
   type: kafka
   # Kafka brokers to start from; the others are learned from them. [LOGAGENT_SINK_BROKERS]
   brokers: [127.0.0.1:9092]
+  # The only cluster that gets lines (type kafka): auto (the first one that answers), an id, or any (the one at sink.brokers). [LOGAGENT_SINK_CLUSTER_ID]
+  clusterId: auto
   # Of the record batches: none, zstd or gzip. [LOGAGENT_SINK_COMPRESSION]
   compression: zstd
   # Create a topic that does not exist. Off: a typo in a config must not become a topic. [LOGAGENT_SINK_CREATE_TOPICS]
@@ -51,11 +53,19 @@ sink:
     # key:
 
   sasl:
-    # How to log in to the brokers: none, plain, scram-sha-256 or scram-sha-512. [LOGAGENT_SINK_SASL_MECHANISM]
+    # How to log in to the brokers: none, plain, scram-sha-256, scram-sha-512 or oauthbearer. [LOGAGENT_SINK_SASL_MECHANISM]
     mechanism: none
-    # Used unless the mechanism is none. [LOGAGENT_SINK_SASL_USERNAME]
+    # For oauthbearer: a file with the token. It is read at each login. [LOGAGENT_SINK_SASL_TOKEN_FILE]
+    # tokenFile:
+    # For oauthbearer: the endpoint that gives tokens for client credentials. [LOGAGENT_SINK_SASL_TOKEN_URL]
+    # tokenUrl:
+    # The scope that is asked for at tokenUrl. [LOGAGENT_SINK_SASL_SCOPE]
+    # scope:
+    # For oauthbearer: a list of name=value, which some hosted clusters ask for. [LOGAGENT_SINK_SASL_EXTENSIONS]
+    # extensions:
+    # The user; with tokenUrl, the client id. [LOGAGENT_SINK_SASL_USERNAME]
     username: ""
-    # Better set by its variable than in the file. [LOGAGENT_SINK_SASL_PASSWORD]
+    # Better set by its variable than in the file; with tokenUrl, the client secret. [LOGAGENT_SINK_SASL_PASSWORD]
     password: ""
 
 # Folder of the checkpoints and the last good config; one agent only. [LOGAGENT_DATA_DIR]

@@ -73,6 +73,26 @@ const ADVICE: readonly Row[] = [
   [/^topic-one-replica:/, "note", "give the topic more replicas, if its lines must outlive a broker"],
   [/^topic-min-insync-1:/, "note", "set min.insync.replicas=2, if its lines must outlive a broker"],
   [/^more-topic-flags:|^worst-truncated$/, "note", "ask the agent's own HTTP for all of them: /tasks"],
+  [
+    /belongs to cluster |kafka-cluster\.json/,
+    "error",
+    "see where sink.brokers lead; accept that cluster only if it is yours",
+  ],
+  [
+    /Cannot get a token/,
+    "error",
+    "mend the token file, or the endpoint under sink.sasl: it goes on by itself",
+  ],
+  [
+    /cuts off a request/,
+    "warning",
+    "nothing, while smaller requests pass; or raise socket.request.max.bytes",
+  ],
+  [
+    /refuses lines for good.*(INVALID_RECORD|CORRUPT_MESSAGE)/,
+    "error",
+    "give each line a key, or exclude it; the refused lines are in dataDir/dead-letters",
+  ],
   [/sink\.createTopics|UNKNOWN_TOPIC/, "error", "create the topic, or correct its name in the config"],
   [/SASL|AUTHENTICATION|AUTHORIZATION/, "error", "correct the login under sink.sasl, or grant it the topic"],
   [

@@ -9,6 +9,7 @@ import { shownValue } from "../../conf/field-issues.ts";
 import { fileProblem } from "../../conf/file-problem.ts";
 import { type CollectConfig, parseCollectConfig } from "../../conf/parse-collect-config.ts";
 import { entryChecks } from "../config/entry-checks.ts";
+import { readTokenFile } from "../sink/kafka/connection/oauth-tokens.ts";
 import { literalNameProblem } from "../source/disk/literal-name.ts";
 import { MountTable } from "../source/disk/mount-table.ts";
 import { withConfig } from "./config-option.ts";
@@ -30,6 +31,8 @@ export function checkCommand(): Command {
 async function check(options: CheckOptions): Promise<void> {
   const { config, warnings } = await loadConfig(options.config);
   await readPemFiles(config, options.config);
+  const { mechanism, tokenFile } = config.sink.sasl;
+  if (mechanism === "oauthbearer" && tokenFile !== undefined) await readTokenFile(tokenFile);
   for (const warning of warnings) process.stderr.write(`${warning}\n`);
   process.stdout.write(`${options.config}: valid\n`);
   if (options.collect === undefined) return;

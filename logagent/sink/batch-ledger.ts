@@ -73,7 +73,7 @@ export class BatchLedger {
   }
 
   /** What it holds, each contiguous range of a file once. */
-  *ranges(): Iterable<Pick<Run, "file" | "from" | "to" | "lines">> {
+  *ranges(): Generator<Pick<Run, "file" | "from" | "to" | "lines">> {
     for (let i = 0; i < this.#runs.length; ) {
       const { file, from, to, lines } = this.#runs[i] as Run;
       let end = to;
@@ -88,26 +88,47 @@ export class BatchLedger {
     }
   }
 
-  /** The same lines in two ledgers, the first with `lines` of them. */
-  splitAt(lines: number): readonly [BatchLedger, BatchLedger] {
-    invariant(lines > 0 && lines < this.#lines, `cut at line ${lines} is inside a batch of ${this.#lines}`);
-    const left = new BatchLedger();
-    const right = new BatchLedger();
-    let at = 0;
+  /** Each line by itself, in order. */
+  *eachLine(): Generator<Run> {
+    let line = 0;
     for (const run of this.#runs) {
-      const cut = lines - at;
-      if (cut <= 0) right.#push(run);
-      else if (cut >= run.lines) left.#push(run);
-      else {
-        const middle = run.base + (this.#positions[lines] as number);
-        left.#push({ ...run, to: middle, lines: cut });
-        right.#push({ ...run, from: middle, lines: run.lines - cut });
+      let { from } = run;
+      for (let left = run.lines; left > 0; left--) {
+        line += 1;
+        const to = left === 1 ? run.to : run.base + (this.#positions[line] as number);
+        yield { ...run, from, to, lines: 1 };
+        from = to;
       }
-      at += run.lines;
     }
-    left.#positions = this.#positions.slice(0, lines);
-    right.#positions = this.#positions.slice(lines, this.#lines);
-    return [left, right];
+  }
+
+  /** A ledger with only these lines. The indexes ascend. */
+  select(lines: readonly number[]): BatchLedger {
+    const all = [...this.eachLine()];
+    const runs: Run[] = [];
+    for (const index of lines) {
+      const line = all[index];
+      invariant(line !== undefined, `line ${index} is inside a batch of ${this.#lines}`);
+      const last = runs.at(-1);
+      const isNext =
+        last?.file === line.file &&
+        last.base === line.base &&
+        last.to === line.from &&
+        last.lineOverheadBytes === line.lineOverheadBytes;
+      if (isNext) runs[runs.length - 1] = { ...last, to: line.to, lines: last.lines + 1 };
+      else runs.push(line);
+    }
+    const selected = new BatchLedger();
+    for (const run of runs) selected.#push(run);
+    selected.#positions = Uint32Array.from(lines, (index) => this.#positions[index] as number);
+    return selected;
+  }
+
+  /** The indexes of the lines that pass a test. */
+  linesWhere(test: (line: number, file: ShippedFile) => boolean): readonly number[] {
+    return this.eachLine()
+      .flatMap(({ file }, line) => (test(line, file) ? [line] : []))
+      .toArray();
   }
 
   #push(run: Run): void {

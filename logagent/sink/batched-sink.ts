@@ -1,22 +1,16 @@
+import { setMaxListeners } from "node:events";
 import { CodedError } from "../../base/errors.ts";
-import { invariant } from "../../base/invariant.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
 import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../conf/agent-config.ts";
-import type { Batch, Destination } from "./destination.ts";
+import type { Destination } from "./destination.ts";
 import { FairBytes } from "./fair-bytes.ts";
 import { keyRuns } from "./key-runs.ts";
 import { keptBytesPerLine } from "./line-overhead.ts";
 import type { QueueDeps } from "./options.ts";
 import type { Delivery, ShippedFile, Sink, TopicStatus } from "./port.ts";
+import type { Share } from "./topic-queues.ts";
 import { TopicQueues } from "./topic-queues.ts";
 import { TroubleLog } from "./trouble-log.ts";
-
-/** The lines of a delivery that go to one partition, and what each is charged beyond its bytes of the file. */
-interface Share {
-  readonly delivery: Delivery;
-  readonly key: Buffer | undefined;
-  readonly lineOverheadBytes: number;
-}
 
 /** Of the bytes in flight, what may be kept in spare buffers besides. */
 const SPARE_SHARE = 1 / 4;
@@ -42,6 +36,8 @@ export class BatchedSink implements Sink {
   }) {
     this.#destination = options.destination;
     this.#deps = options.deps;
+    // Each queue that waits is a listener.
+    setMaxListeners(0, this.#closing.signal);
     this.#troubleLog = new TroubleLog(options.deps);
     this.#bytes = new FairBytes(options.maxInFlightBytes ?? MAX_IN_FLIGHT_BYTES_DEFAULT);
   }
@@ -75,28 +71,33 @@ export class BatchedSink implements Sink {
       if (spans.to > spans.from) file.acked(spans.from, spans.to, 0);
       return;
     }
-    const topic = this.#queuesOf(delivery.topic);
-    const shares = this.#sharesOf(delivery);
-    await this.#admit(topic, { file, shares, signal });
-    this.#closing.signal.throwIfAborted();
-    // Looked up here: the partitions may have changed meanwhile.
-    for (const { delivery: share, key, lineOverheadBytes } of shares) {
-      topic.queueFor(file, key).append(share, lineOverheadBytes);
-    }
+    await this.#queuesOf(delivery.topic).accept(this.#sharesOf(delivery), options);
     this.#inFlightBytes += spans.to - spans.from;
   }
 
   async flush(options: { readonly signal: AbortSignal }): Promise<void> {
     const signal = AbortSignal.any([options.signal, this.#closing.signal]);
     signal.throwIfAborted();
-    const drained = [...this.#topics.values()].flatMap((topic) =>
-      [...topic.queues].map((queue) => queue.drain()),
-    );
+    const drained = this.#topics.values().map((topic) => topic.drain());
     await untilAborted(Promise.all(drained), { signal });
   }
 
   topic(name: string): TopicStatus {
     return this.#topics.get(name)?.status ?? { kind: "unknown" };
+  }
+
+  flows(topic: string, file: ShippedFile): boolean {
+    return this.#topics.get(topic)?.takes(file, undefined) ?? false;
+  }
+
+  letGo({
+    topics,
+    files,
+  }: {
+    readonly topics: readonly string[];
+    readonly files: readonly ShippedFile[];
+  }): void {
+    for (const name of topics) this.#topics.get(name)?.letGo(files);
   }
 
   close(): Promise<void> {
@@ -119,56 +120,31 @@ export class BatchedSink implements Sink {
   #queuesOf(name: string): TopicQueues {
     let topic = this.#topics.get(name);
     if (topic === undefined) {
-      topic = new TopicQueues({
-        name,
-        account: this.#bytes.newAccount(),
+      topic = new TopicQueues(name, {
+        bytes: this.#bytes,
         destination: this.#destination,
         deps: this.#deps,
         signal: this.#closing.signal,
         troubleLog: this.#troubleLog,
-        onSettled: (settled, batch) => this.#settled(settled, batch),
-        onFree: () => this.#bytes.wake(),
+        onFreed: ({ bytes }) => {
+          this.#inFlightBytes -= bytes;
+        },
       });
       this.#topics.set(name, topic);
     }
-    topic.refreshIfOld();
     return topic;
-  }
-
-  /** Waits until the topic takes lines and has room; then they must be appended at once. */
-  async #admit(
-    topic: TopicQueues,
-    request: {
-      readonly file: ShippedFile;
-      readonly shares: readonly Share[];
-      readonly signal: AbortSignal;
-    },
-  ): Promise<void> {
-    const { file, shares, signal } = request;
-    if (!topic.isOpen) await topic.opened({ signal });
-    const isPaused = () => !topic.isOpen || shares.some(({ key }) => topic.queueFor(file, key).isStuck);
-    const chargedBytes = shares.reduce((sum, share) => sum + chargedFor(share), 0);
-    if (!this.#bytes.tryTake(topic.account, chargedBytes, isPaused)) {
-      await this.#bytes.take(topic.account, chargedBytes, { signal, isPaused });
-    }
   }
 
   #sharesOf(delivery: Delivery): readonly Share[] {
     return keyRuns(delivery.spans).map(({ spans, key }) => {
       const share = { ...delivery, spans };
       const lineOverheadBytes = this.#destination.lineOverheadBytes(share) + keptBytesPerLine(spans);
-      return { delivery: share, key, lineOverheadBytes };
+      return {
+        delivery: share,
+        key,
+        lineOverheadBytes,
+        chargedBytes: spans.to - spans.from + spans.count * lineOverheadBytes,
+      };
     });
   }
-
-  #settled(topic: TopicQueues, batch: Batch): void {
-    this.#inFlightBytes -= batch.ledger.bytes;
-    invariant(this.#inFlightBytes >= 0, "no more bytes are settled than were accepted");
-    this.#bytes.give(topic.account, batch.ledger.chargedBytes);
-  }
-}
-
-function chargedFor({ delivery, lineOverheadBytes }: Share): number {
-  const { from, to, count } = delivery.spans;
-  return to - from + count * lineOverheadBytes;
 }

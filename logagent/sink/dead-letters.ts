@@ -44,18 +44,22 @@ export class DeadLetters {
     this.#bytesMax = options.bytesMax;
   }
 
-  /** Durable when it resolves. Rejects with DeliveryError: at the limit, or when it cannot be written. */
-  write(letter: DeadLetter): Promise<void> {
-    const written = this.#last.then(() => this.#write(letter));
+  /**
+   * Writes letters of one topic, as many as fit, and resolves with their number when they are durable.
+   * Rejects with DeliveryError if not even the first one fits, or the file can't be written.
+   */
+  write(letters: readonly DeadLetter[]): Promise<number> {
+    const written = this.#last.then(() => this.#write(letters));
     this.#last = written.catch(() => undefined);
     return written;
   }
 
-  async #write(letter: DeadLetter): Promise<void> {
+  async #write(letters: readonly DeadLetter[]): Promise<number> {
+    const [letter] = letters;
+    if (letter === undefined) return 0;
     const path = join(this.#folder, `${topicFileName(letter.topic)}.jsonl`);
-    const line = Buffer.from(`${JSON.stringify(fieldsOf(letter))}\n`);
     try {
-      await this.#append(path, line);
+      return await this.#append(path, letters);
     } catch (error) {
       if (error instanceof DeliveryError) throw error;
       const message = `Cannot keep a line that topic ${letter.topic} refuses in ${path}: ${errorMessage(error)}`;
@@ -63,19 +67,27 @@ export class DeadLetters {
     }
   }
 
-  async #append(path: string, line: Buffer): Promise<void> {
+  async #append(path: string, letters: readonly DeadLetter[]): Promise<number> {
     const file = await this.#open(path);
+    const lines: Buffer[] = [];
     try {
       const size = await cutTornLine(file);
-      if (size + line.length > this.#bytesMax) throw this.#full(path, size, line.length);
-      await file.write([line], size);
+      let end = size;
+      for (const letter of letters) {
+        const line = Buffer.from(`${JSON.stringify(fieldsOf(letter))}\n`);
+        end += line.length;
+        if (end > this.#bytesMax) break;
+        lines.push(line);
+      }
+      if (lines.length === 0) throw this.#full(path, size, end - size);
+      await file.write([Buffer.concat(lines)], size);
       await file.sync();
     } finally {
       await file.close();
     }
-    if (this.#linked.has(path)) return;
-    await this.#disk.syncFolder(this.#folder);
+    if (!this.#linked.has(path)) await this.#disk.syncFolder(this.#folder);
     this.#linked.add(path);
+    return lines.length;
   }
 
   /** The file may have been taken away since the last letter. */

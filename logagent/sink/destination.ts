@@ -27,6 +27,8 @@ export interface Destination {
    * one that became durable. Rejects with DeliveryError when that is unknown or did not happen.
    */
   send(target: SendTarget, batch: Batch, stamp?: ProducerStamp): Promise<void>;
+  /** For the remedy `rewrite`: a prepared copy of the batch that the topic may take. Undefined: nothing is left to try. */
+  rewrite?(topic: string, batch: Batch, error: DeliveryError): Promise<Batch | undefined>;
   close(): Promise<void>;
 }
 
@@ -65,36 +67,70 @@ export interface Batch {
   append(delivery: Delivery, lines: { readonly first: number; readonly lineOverheadBytes: number }): number;
   /** Called once, after the last append: compression happens here. */
   prepare(): Promise<void>;
-  /** Two batches that hold the same lines in order, prepared; this one is released. Needs two lines or more. */
-  split(): Promise<readonly [Batch, Batch]>;
-  /** A copy of the only line of a prepared batch, as it stands in its file. */
-  onlyLine(): Promise<Buffer>;
+  /** A prepared copy with only these lines. The indexes ascend, and there is at least one. */
+  select(lines: readonly number[]): Promise<Batch>;
+  /** The lines of a prepared batch. They stay valid after `release()`. */
+  lines(): Promise<readonly Buffer[]>;
   /** Gives the memory back. Idempotent. */
   release(): void;
 }
 
 /**
- * - `soon`: goes away by itself (a leader moves, a connection broke).
- * - `slow`: goes away when a person does something (no such topic, no permission, disk full).
- * - `too-large`: the batch is cut in two; a single line is refused for good.
- * - `next-epoch`: the destination cannot continue the numbers; they begin again in the next epoch.
- * - `new-producer`: this identity counts for nothing any more.
+ * What follows a failed attempt. There are four outcomes.
+ *
+ * Again, with something changed:
+ * - `soon`: with newer metadata or a new connection.
+ * - `too-large`: in two halves. A single line is set aside.
+ * - `rewrite`: with another time stamp or compression.
+ * - `next-epoch`, `new-producer`: with sequence numbers that begin at 0.
+ *
+ * Set aside:
+ * - `refused`: the lines that the error names go to the dead letters. If it names none, halving finds them.
+ *
+ * Wait, and name the cause:
+ * - `slow`: a person has to do something, such as create the topic or grant a right.
+ *
+ * Let go: no error leads to it, only `Sink.letGo`.
  */
-export type DeliveryRemedy = "soon" | "slow" | "too-large" | "next-epoch" | "new-producer";
+export type DeliveryRemedy =
+  | "soon"
+  | "too-large"
+  | "rewrite"
+  | "next-epoch"
+  | "new-producer"
+  | "refused"
+  | "slow";
 
 /** A failed attempt to deliver or to describe; the message is a sentence for people. */
 export class DeliveryError extends CodedError {
   readonly remedy: DeliveryRemedy;
   /** What is known of the topic may be out of date: it is described again before the next attempt. */
   readonly isTopicStale: boolean;
+  /** False: this attempt has surely written nothing. */
+  readonly mayBeWritten: boolean;
+  /** The reason for each line that will never be taken, by its index in the batch. */
+  readonly refusedLines: ReadonlyMap<number, string>;
 
   constructor(
     code: string,
     message: string,
-    options: { readonly remedy: DeliveryRemedy; readonly isTopicStale?: boolean; readonly cause?: unknown },
+    options: {
+      readonly remedy: DeliveryRemedy;
+      readonly isTopicStale?: boolean;
+      readonly mayBeWritten?: boolean;
+      readonly refusedLines?: ReadonlyMap<number, string>;
+      readonly cause?: unknown;
+    },
   ) {
     super(code, message, options.cause === undefined ? {} : { cause: options.cause });
     this.remedy = options.remedy;
     this.isTopicStale = options.isTopicStale ?? false;
+    this.mayBeWritten = options.mayBeWritten ?? true;
+    this.refusedLines = options.refusedLines ?? new Map();
+  }
+
+  /** The batch itself has to change. Waiting would not help. */
+  get needsMending(): boolean {
+    return this.remedy === "too-large" || this.remedy === "rewrite" || this.remedy === "refused";
   }
 }

@@ -3,6 +3,8 @@ import { invariant } from "../../base/invariant.ts";
 /** What one topic holds. Owned by {@link FairBytes}; others only read it. */
 export interface ByteAccount {
   readonly heldBytes: number;
+  /** How many of them wait in partitions that take nothing. */
+  readonly stuckBytes: () => number;
 }
 
 interface Account extends ByteAccount {
@@ -57,8 +59,8 @@ export class FairBytes {
     return this.#waiters.size;
   }
 
-  newAccount(): ByteAccount {
-    return { heldBytes: 0 };
+  newAccount(stuckBytes: () => number = () => 0): ByteAccount {
+    return { heldBytes: 0, stuckBytes };
   }
 
   /** Takes `bytes` at once and returns true, or takes nothing and returns false. Never overtakes a waiter. */
@@ -136,7 +138,10 @@ export class FairBytes {
 
   #isWithinShare(account: ByteAccount, bytes: number): boolean {
     if (account.heldBytes === 0) return true;
-    const freeBytes = this.#limitBytes - this.#heldBytes;
-    return account.heldBytes + bytes <= freeBytes * SHARE_OF_FREE;
+    const shareBytes = (this.#limitBytes - this.#heldBytes) * SHARE_OF_FREE;
+    const overBytes = account.heldBytes + bytes - shareBytes;
+    if (overBytes <= 0) return true;
+    // Stuck partitions may have taken the whole share. The topic's other partitions then get up to one more.
+    return overBytes <= shareBytes && overBytes <= account.stuckBytes();
   }
 }

@@ -11,13 +11,14 @@ export class LineBatch implements Batch {
   readonly #bytesMax: number;
   readonly #ledger: BatchLedger;
   #buffer: Buffer;
-  #length: number;
+  #length = 0;
+  /** Where each line ends, behind its newline. A record of several lines has newlines inside. */
+  readonly #ends: number[] = [];
 
-  constructor(bytesMax: number, filled?: { readonly ledger: BatchLedger; readonly bytes: Buffer }) {
+  constructor(bytesMax: number, ledger: BatchLedger = new BatchLedger()) {
     this.#bytesMax = bytesMax;
-    this.#ledger = filled?.ledger ?? new BatchLedger();
-    this.#buffer = filled?.bytes ?? Buffer.allocUnsafeSlow(Math.min(CAPACITY_MIN, bytesMax));
-    this.#length = filled?.bytes.length ?? 0;
+    this.#ledger = ledger;
+    this.#buffer = Buffer.allocUnsafeSlow(Math.min(CAPACITY_MIN, bytesMax));
   }
 
   get ledger(): BatchLedger {
@@ -43,6 +44,7 @@ export class LineBatch implements Batch {
       if (after > this.#buffer.length) this.#grow(after, at);
       at = copyBytes(this.#buffer, at, bytes, start, end);
       this.#buffer[at++] = NEWLINE;
+      this.#ends.push(at);
     }
     this.#length = at;
     this.#ledger.add(file, spans, { first, end: next, lineOverheadBytes });
@@ -53,25 +55,28 @@ export class LineBatch implements Batch {
     // Lines are written as they are.
   }
 
-  async split(): Promise<readonly [Batch, Batch]> {
-    const lines = this.#ledger.lines >>> 1;
-    let cut = 0;
-    for (let i = 0; i < lines; i++) cut = this.#buffer.indexOf(NEWLINE, cut) + 1;
-    const [left, right] = this.#ledger.splitAt(lines);
-    const bytes = this.bytes;
-    return [
-      new LineBatch(this.#bytesMax, { ledger: left, bytes: bytes.subarray(0, cut) }),
-      new LineBatch(this.#bytesMax, { ledger: right, bytes: bytes.subarray(cut) }),
-    ];
+  async select(lines: readonly number[]): Promise<Batch> {
+    const rows = lines.map((line) => this.#row(line));
+    const batch = new LineBatch(this.#bytesMax, this.#ledger.select(lines));
+    batch.#buffer = Buffer.concat(rows);
+    for (const { length } of rows) {
+      batch.#length += length;
+      batch.#ends.push(batch.#length);
+    }
+    return batch;
   }
 
-  async onlyLine(): Promise<Buffer> {
-    return Buffer.from(this.bytes.subarray(0, -1));
+  async lines(): Promise<readonly Buffer[]> {
+    return this.#ends.map((_, line) => this.#row(line).subarray(0, -1));
   }
 
   release(): void {
     this.#buffer = EMPTY;
     this.#length = 0;
+  }
+
+  #row(line: number): Buffer {
+    return this.#buffer.subarray(this.#ends[line - 1] ?? 0, this.#ends[line]);
   }
 
   #grow(needed: number, used: number): void {

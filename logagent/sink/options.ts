@@ -14,6 +14,8 @@ export interface SinkOptions extends Readonly<Omit<SinkConfig, "brokers">> {
   readonly maxInFlightBytes?: number | undefined;
   /** Where lines are kept that the destination refuses for good; absent: nowhere, the log alone tells of them. */
   readonly deadLetterFolder?: string | undefined;
+  /** The file that remembers the id of our Kafka cluster. Absent: only this process does. */
+  readonly clusterFile?: string | undefined;
   /** A Kafka broker that does not answer a request for this long is disconnected. */
   readonly requestTimeoutMs?: number | undefined;
 }
@@ -37,6 +39,6 @@ export interface SinkObserver {
   onError(event: { readonly topic: string; readonly code: string }): void;
   /** The destination takes nothing more from this process, ever: its standard output has no reader any more. */
   onGone?(error: CodedError): void;
-  /** A request with `batches` record batches, `bytes` long, is being written to a broker. */
+  /** A request with `batches` record batches, about `bytes` long, is being written to a broker. */
   onRequest?(event: { readonly bytes: number; readonly batches: number }): void;
 }

@@ -1,9 +1,12 @@
-import { sleepUnlessAborted } from "../../base/clock.ts";
-import { type Batch, DeliveryError, type Destination, type TopicInfo } from "./destination.ts";
+import type { BatchLedger } from "./batch-ledger.ts";
+import type { Batch, Destination, TopicInfo } from "./destination.ts";
+import { DeliveryError } from "./destination.ts";
 import { Gate } from "./gate.ts";
+import { mend } from "./mend.ts";
 import type { QueueDeps } from "./options.ts";
-import type { Delivery } from "./port.ts";
-import { SendWindow, type Step } from "./send-window.ts";
+import type { Delivery, ShippedFile } from "./port.ts";
+import type { Now, Step } from "./send-window.ts";
+import { SendWindow } from "./send-window.ts";
 
 /** How long a batch that is not full waits for more lines. While others are on their way it waits for them as well. */
 const LINGER_MS = 10;
@@ -11,62 +14,56 @@ const LINGER_MS = 10;
 /** What a queue asks of its topic. */
 export interface QueueHost {
   readonly name: string;
-  /** Resolves while the topic can be written to, with what is known of it. */
-  ready(options: { readonly signal: AbortSignal }): Promise<TopicInfo>;
-  newBatch(): Batch;
-  /** The topic is described again; until then `ready()` waits. */
+  readonly info: TopicInfo;
+  /** How often the topic was described so far. */
+  readonly descriptions: number;
+  /** Has the topic described again. Then the host calls `wake()`. */
   refresh(): void;
+  isWanted(file: ShippedFile): boolean;
   /** Trouble of this partition, or undefined when it is over. */
   trouble(partition: number, error: DeliveryError | undefined): void;
-  /** The topic refused a line for good; it is among the dead letters. */
-  refused(refusal: { readonly error: DeliveryError; readonly lineBytes: number }): void;
-  /** The lines of a batch are settled; their bytes are free again. */
-  settled(batch: Batch): void;
+  /** The topic refused these lines for good. They are among the dead letters. */
+  refused(lines: BatchLedger, error: DeliveryError): void;
+  /** These lines have left the queue, and their bytes are free again. */
+  freed(lines: BatchLedger): void;
+}
+
+export interface QueueParts {
+  readonly destination: Destination;
+  readonly deps: QueueDeps;
+  /** Aborted when the sink closes. */
+  readonly signal: AbortSignal;
 }
 
 interface Closed {
   readonly batch: Batch;
   readonly prepared: Promise<void>;
+  /** Counts the batches of the queue. The parts of a batch keep its number. */
+  readonly number: number;
 }
 
-type SendStep = Extract<Step<Closed>, { readonly kind: "send" }>;
-type CutStep = Extract<Step<Closed>, { readonly kind: "cut" }>;
-
-/**
- * The batches of one partition, in order: one gathers lines, the others are in a window that says which is sent when. They
- * are sent until they are settled.
- */
+/** The batches of one partition, in order. One gathers lines. The others are in a window that says which is sent when. */
 export class PartitionQueue {
+  readonly index: number;
   readonly #host: QueueHost;
-  readonly #index: number;
-  readonly #destination: Destination;
-  readonly #deps: QueueDeps;
-  /** Aborted when the sink closes. */
-  readonly #signal: AbortSignal;
-  #open: Batch | undefined;
+  readonly #parts: QueueParts;
   readonly #window: SendWindow<Closed>;
-  /** Opened by whatever may change the next step: a batch is closed, one is answered. */
+  /** It is opened by whatever may change the next step. */
   readonly #changed = new Gate();
+  readonly #drainWaiters: { readonly number: number; readonly resolve: () => void }[] = [];
+  #open: Batch | undefined;
+  #closedBatches = 0;
   #isRunning = false;
   #isStuck = false;
-  #isTopicStale = false;
-  #linesAccepted = 0;
-  #linesSettled = 0;
-  readonly #drainWaiters: { readonly lines: number; readonly resolve: () => void }[] = [];
+  #hasUnwanted = false;
+  /** Nothing is sent while the topic has this count of descriptions. */
+  #staleDescription = -1;
 
-  constructor(options: {
-    readonly host: QueueHost;
-    readonly index: number;
-    readonly destination: Destination;
-    readonly deps: QueueDeps;
-    readonly signal: AbortSignal;
-  }) {
-    this.#host = options.host;
-    this.#index = options.index;
-    this.#destination = options.destination;
-    this.#deps = options.deps;
-    this.#signal = options.signal;
-    this.#window = new SendWindow({ isNumbered: options.destination.identify !== undefined });
+  constructor(host: QueueHost, index: number, parts: QueueParts) {
+    this.#host = host;
+    this.index = index;
+    this.#parts = parts;
+    this.#window = new SendWindow({ isNumbered: parts.destination.identify !== undefined });
   }
 
   /** True while the last attempt has failed: nothing more should be accepted. */
@@ -74,26 +71,40 @@ export class PartitionQueue {
     return this.#isStuck;
   }
 
-  /** Takes every line, at once, each charged with so much beyond its bytes in the file. */
-  append(delivery: Delivery, lineOverheadBytes: number): void {
-    const { count } = delivery.spans;
-    for (let first = 0; first < count; ) {
-      this.#open ??= this.#host.newBatch();
-      const end = this.#open.append(delivery, { first, lineOverheadBytes });
-      if (end < count) this.#closeOpen();
-      first = end;
-    }
-    this.#linesAccepted += count;
-    this.#start();
+  /** Of all its batches. */
+  get ledgers(): readonly BatchLedger[] {
+    return [...this.#window.batches().map(({ batch }) => batch), this.#open].flatMap(
+      (batch) => batch?.ledger ?? [],
+    );
   }
 
-  /** Sends what is there without lingering; resolves when every line accepted so far is settled. */
+  /** Takes every line, at once, each charged with so much beyond its bytes in the file. */
+  append(delivery: Delivery, lineOverheadBytes: number): void {
+    for (let first = 0; first < delivery.spans.count; ) {
+      this.#open ??= this.#parts.destination.newBatch(this.#host.info);
+      first = this.#open.append(delivery, { first, lineOverheadBytes });
+      if (first < delivery.spans.count) this.#closeOpen();
+    }
+    // A rejection here is a bug of ours, and ends the process as one.
+    if (!this.#isRunning) void this.#run();
+  }
+
+  /** Sends what is there without lingering. Resolves when every line accepted so far has left the queue. */
   drain(): Promise<void> {
-    if (this.#linesSettled === this.#linesAccepted) return Promise.resolve();
-    if (this.#open !== undefined) this.#closeOpen();
-    return new Promise((resolve) => {
-      this.#drainWaiters.push({ lines: this.#linesAccepted, resolve });
-    });
+    this.#closeOpen();
+    if (this.#window.size === 0) return Promise.resolve();
+    return new Promise((resolve) => this.#drainWaiters.push({ number: this.#closedBatches, resolve }));
+  }
+
+  wake(): void {
+    this.#changed.open();
+  }
+
+  /** The host no longer wants some files. Their lines are dropped as soon as no batch is on its way. */
+  letGo(): void {
+    this.#hasUnwanted = true;
+    this.#closeOpen();
+    this.wake();
   }
 
   /** Gives the memory of all batches back; they stay unacknowledged. The signal has been aborted. */
@@ -111,59 +122,47 @@ export class PartitionQueue {
     const prepared = batch.prepare();
     // Looked at when its turn comes; a failure until then is not unhandled.
     prepared.catch(() => undefined);
-    this.#window.add({ batch, prepared }, batch.ledger.lines);
-    this.#changed.open();
-  }
-
-  #start(): void {
-    if (this.#isRunning) return;
-    this.#isRunning = true;
-    // A rejection here is a bug of ours, and ends the process as one.
-    void this.#run();
+    this.#window.add({ batch, prepared, number: ++this.#closedBatches }, batch.ledger.lines);
+    this.wake();
   }
 
   async #run(): Promise<void> {
+    this.#isRunning = true;
     try {
       while (this.#open !== undefined || this.#window.size > 0) {
-        if (this.#window.size === 0) await this.#gather();
-        else await this.#step();
+        this.#changed.shut();
+        if (this.#window.size > 0) await this.#step().catch((error) => this.#hold(error));
+        else await this.#wait(this.#now().nowMs + LINGER_MS).then(() => this.#closeOpen());
       }
     } catch (error) {
-      if (!this.#signal.aborted) throw error;
+      if (!this.#parts.signal.aborted) throw error;
     } finally {
       this.#isRunning = false;
     }
   }
 
-  /** Makes sure that a batch is closed. */
-  async #gather(): Promise<void> {
-    this.#changed.shut();
-    const linger = new AbortController();
-    const signal = AbortSignal.any([this.#signal, linger.signal]);
-    const slept = sleepUnlessAborted(this.#deps.clock, LINGER_MS, { signal });
-    await Promise.race([slept, this.#changed.wait({ signal }).catch(() => undefined)]);
-    linger.abort();
-    this.#signal.throwIfAborted();
-    this.#closeOpen();
-  }
-
   async #step(): Promise<void> {
-    if (this.#isTopicStale) return await this.#refresh();
-    const { partitions } = await this.#host.ready({ signal: this.#signal });
-    this.#changed.shut();
-    const partition = this.#index % partitions;
-    const step = this.#window.next({ nowMs: this.#deps.clock.monotonicMs(), partition });
+    const { nowMs } = this.#now();
+    if (this.#hasUnwanted && this.#window.isQuiet) return await this.#dropUnwanted();
+    if (this.#staleDescription === this.#host.descriptions) {
+      // After the back-off the brokers may agree.
+      if (nowMs < this.#window.notBeforeMs) return await this.#wait(this.#window.notBeforeMs);
+      this.#host.refresh();
+      return await this.#wait(undefined);
+    }
+    const step = this.#window.next({ nowMs, partition: this.index % this.#host.info.partitions });
     switch (step.kind) {
       case "send":
         // In order: the second may be compressed before the first.
         await step.batch.prepared;
-        this.#signal.throwIfAborted();
-        void this.#send(step);
-        return;
-      case "identify":
-        return await this.#identify(step.isFresh);
-      case "cut":
-        return await this.#cut(step);
+        this.#parts.signal.throwIfAborted();
+        return void this.#send(step);
+      case "identify": {
+        const identity = await this.#parts.destination.identify?.(step);
+        return identity && this.#window.identified(identity);
+      }
+      case "mend":
+        return await this.#mend(step.batch, step.error);
       case "wait":
         return await this.#wait(step.untilMs);
       default:
@@ -171,111 +170,103 @@ export class PartitionQueue {
     }
   }
 
+  /** Until something changes, or until this moment. */
   async #wait(untilMs: number | undefined): Promise<void> {
-    const signal = this.#signal;
+    const { signal, deps } = this.#parts;
     if (untilMs === undefined) return await this.#changed.wait({ signal });
-    const waitMs = Math.max(0, untilMs - this.#deps.clock.monotonicMs());
-    await this.#deps.clock.sleep(waitMs, { signal });
-  }
-
-  /** Behind the back-off: by then the brokers may agree. */
-  async #refresh(): Promise<void> {
-    await this.#wait(this.#window.notBeforeMs);
-    this.#isTopicStale = false;
-    this.#host.refresh();
+    const timer = new AbortController();
+    deps.clock.sleep(Math.max(0, untilMs - this.#now().nowMs), timer).then(
+      () => this.wake(),
+      () => undefined,
+    );
+    await this.#changed.wait({ signal }).finally(() => timer.abort(null));
   }
 
   /** Rejects for bugs only, which end the process. */
-  async #send({ batch, partition, attempt, stamp }: SendStep): Promise<void> {
-    let failure: DeliveryError | undefined;
+  async #send({ batch, partition, attempt, stamp }: Extract<Step<Closed>, { kind: "send" }>): Promise<void> {
+    const { destination, signal } = this.#parts;
+    let error: DeliveryError | undefined;
     try {
-      await this.#destination.send({ topic: this.#host.name, partition }, batch.batch, stamp);
-    } catch (error) {
-      if (this.#signal.aborted) return;
-      if (!(error instanceof DeliveryError)) throw error;
-      failure = error;
+      await destination.send({ topic: this.#host.name, partition }, batch.batch, stamp);
+    } catch (thrown) {
+      if (thrown instanceof DeliveryError) error = thrown;
+      else if (!signal.aborted) throw thrown;
     }
-    if (this.#signal.aborted) return;
-    const outcome = this.#window.answered(attempt, failure, this.#now());
-    for (const settled of outcome.settled) this.#settle(settled.batch, () => settled.batch.ledger.acked());
-    if (outcome.failure !== undefined) this.#failed(outcome.failure);
-    this.#changed.open();
+    if (signal.aborted) return;
+    const { settled, failure } = this.#window.answered(attempt, error, this.#now());
+    for (const { batch } of settled) {
+      batch.release();
+      this.#setTrouble(undefined);
+      batch.ledger.acked();
+      this.#free(batch.ledger);
+    }
+    if (failure !== undefined) this.#failed(failure);
+    this.wake();
   }
 
-  async #identify(isFresh: boolean): Promise<void> {
-    try {
-      const identity = await this.#destination.identify?.({ isFresh });
-      this.#signal.throwIfAborted();
-      if (identity !== undefined) this.#window.identified(identity);
-    } catch (error) {
-      this.#hold(error);
-    }
+  async #mend(closed: Closed, error: DeliveryError): Promise<void> {
+    const { parts, setAside } = await mend(closed.batch, error, { ...this.#parts, topic: this.#host.name });
+    this.#replace(closed, parts);
+    if (setAside === undefined) return;
+    this.#setTrouble(undefined);
+    this.#host.refused(setAside, error);
+    setAside.rejected(error.message);
+    this.#free(setAside);
   }
 
-  /** The destination takes no batch of this size: halves are tried, down to the line that is too long by itself. */
-  async #cut({ batch: { batch }, error }: CutStep): Promise<void> {
-    if (batch.ledger.lines > 1) {
-      const halves = await batch.split();
-      const prepared = Promise.resolve();
-      const parts = halves.map((half) => ({ batch: { batch: half, prepared }, lines: half.ledger.lines }));
-      this.#window.replaceFirst(parts);
-      return;
+  async #dropUnwanted(): Promise<void> {
+    this.#hasUnwanted = false;
+    const isWanted = ({ file }: { readonly file: ShippedFile }) => this.#host.isWanted(file);
+    for (const closed of this.#window.changeable(({ batch }) => batch.ledger.ranges().some(isWanted))) {
+      const { ledger } = closed.batch;
+      if (ledger.ranges().every(isWanted)) continue;
+      await closed.prepared;
+      const wanted = ledger.linesWhere((_, file) => isWanted({ file }));
+      const dropped = ledger.select(ledger.linesWhere((_, file) => !isWanted({ file })));
+      this.#replace(closed, wanted.length === 0 ? [] : [await closed.batch.select(wanted)]);
+      this.#free(dropped);
     }
-    try {
-      await this.#keep(batch, error);
-    } catch (failure) {
-      return this.#hold(failure);
-    }
-    this.#window.dropFirst();
-    this.#settle(batch, () => batch.ledger.rejected(error.message));
+    if (this.#window.size === 0) this.#setTrouble(undefined);
   }
 
-  /** Puts the only line of a batch, refused for good, among the dead letters. Rejects with DeliveryError. */
-  async #keep(batch: Batch, error: DeliveryError): Promise<void> {
-    const topic = this.#host.name;
-    const { code, message: reason } = error;
-    const { deadLetters, clock } = this.#deps;
-    if (deadLetters !== undefined) {
-      const bytes = await batch.onlyLine();
-      for (const { file, from, to } of batch.ledger.ranges()) {
-        await deadLetters.write({ topic, file, from, to, atMs: clock.wallMs(), code, reason, bytes });
-      }
-    }
-    this.#signal.throwIfAborted();
-    this.#host.refused({ error, lineBytes: batch.ledger.bytes });
+  #replace(old: Closed, parts: readonly Batch[]): void {
+    this.#parts.signal.throwIfAborted();
+    this.#window.replace(
+      old,
+      parts.map((batch) => ({ batch: { ...old, batch }, lines: batch.ledger.lines })),
+    );
+    old.batch.release();
   }
 
-  /** What the window asked for could not be done; it asks again. */
+  /** What the window asked for could not be done. */
   #hold(error: unknown): void {
-    this.#signal.throwIfAborted();
+    this.#parts.signal.throwIfAborted();
     if (!(error instanceof DeliveryError)) throw error;
     this.#window.held(error, this.#now());
     this.#failed(error);
   }
 
   #failed(error: DeliveryError): void {
-    this.#deps.observer?.onError({ topic: this.#host.name, code: error.code });
-    if (error.remedy === "too-large") return;
-    this.#isStuck = true;
-    this.#isTopicStale ||= error.isTopicStale;
-    this.#host.trouble(this.#index, error);
+    this.#parts.deps.observer?.onError({ topic: this.#host.name, code: error.code });
+    if (error.isTopicStale) this.#staleDescription = this.#host.descriptions;
+    if (!error.needsMending) this.#setTrouble(error);
   }
 
-  #settle(batch: Batch, report: () => void): void {
-    batch.release();
-    if (this.#isStuck) {
-      this.#isStuck = false;
-      this.#host.trouble(this.#index, undefined);
-    }
-    report();
-    this.#linesSettled += batch.ledger.lines;
-    this.#host.settled(batch);
-    while (this.#drainWaiters[0] !== undefined && this.#drainWaiters[0].lines <= this.#linesSettled) {
+  #setTrouble(error: DeliveryError | undefined): void {
+    if (error === undefined && !this.#isStuck) return;
+    this.#isStuck = error !== undefined;
+    this.#host.trouble(this.index, error);
+  }
+
+  #free(lines: BatchLedger): void {
+    this.#host.freed(lines);
+    const [{ number: oldest } = { number: Number.POSITIVE_INFINITY }] = this.#window.batches();
+    while (this.#drainWaiters[0] !== undefined && this.#drainWaiters[0].number < oldest)
       this.#drainWaiters.shift()?.resolve();
-    }
   }
 
-  #now(): { readonly nowMs: number; readonly random: QueueDeps["random"] } {
-    return { nowMs: this.#deps.clock.monotonicMs(), random: this.#deps.random };
+  #now(): Now {
+    const { clock, random } = this.#parts.deps;
+    return { nowMs: clock.monotonicMs(), random };
   }
 }

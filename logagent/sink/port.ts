@@ -17,6 +17,13 @@ export interface Sink extends AsyncDisposable {
   flush(options: { readonly signal: AbortSignal }): Promise<void>;
   /** What the driver knows of a topic; "unknown" before the first delivery to it. */
   topic(name: string): TopicStatus;
+  /** For a topic that waits: does the partition of this file's lines without a key take lines all the same? */
+  flows?(topic: string, file: ShippedFile): boolean;
+  /**
+   * A task has ended. The lines of these files are dropped without an acknowledgement, unless they are on their way already.
+   * Its topics are no longer asked about, unless other lines wait for them.
+   */
+  letGo?(task: { readonly topics: readonly string[]; readonly files: readonly ShippedFile[] }): void;
   /** Bytes of lines accepted and not yet acknowledged. */
   readonly inFlightBytes: number;
   /** Stops at once; what is not acknowledged stays unacknowledged. Idempotent. */

@@ -27,8 +27,8 @@ export type Step<B> =
     }
   /** Find out who sends: the identity of this process, or `isFresh`, one that nobody has sent with yet. */
   | { readonly kind: "identify"; readonly isFresh: boolean }
-  /** The destination takes no batch of this size: `replaceFirst` by parts, or `dropFirst`. Nothing is on its way. */
-  | { readonly kind: "cut"; readonly batch: B; readonly error: DeliveryError }
+  /** The destination does not take the batch as it is: `replace` it. Nothing is on its way. */
+  | { readonly kind: "mend"; readonly batch: B; readonly error: DeliveryError }
   /** Until something is answered or added, or until this moment. */
   | { readonly kind: "wait"; readonly untilMs: number | undefined };
 
@@ -46,6 +46,8 @@ interface Slot<B> {
   /** Of the attempt that is on its way. */
   attempt: number | undefined;
   outcome: "durable" | DeliveryError | undefined;
+  /** An attempt has ended without telling whether the destination has it. */
+  mayBeWritten?: boolean;
 }
 
 /**
@@ -69,7 +71,7 @@ export class SendWindow<B> {
   /** The first batch of this round was taken: others may be sent beside it. */
   #isProven = false;
   #isBroken = false;
-  #tooLarge: DeliveryError | undefined;
+  #refusal: DeliveryError | undefined;
   #failures = 0;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
   #nextAttempt = 0;
@@ -90,14 +92,29 @@ export class SendWindow<B> {
     return this.#slots.length;
   }
 
+  /** Is no batch on its way? Only then may one be replaced. */
+  get isQuiet(): boolean {
+    return this.#onTheirWay === 0;
+  }
+
   /** Nothing is sent before this moment: a back-off. */
   get notBeforeMs(): number {
     return this.#notBeforeMs;
   }
 
   /** In order; whoever empties the window owns them. */
-  *batches(): Iterable<B> {
+  *batches(): Generator<B> {
     for (const { batch } of this.#slots) yield batch;
+  }
+
+  /** The batches that can change without making a wanted one come twice. One that may be written has to keep its numbers. */
+  changeable(isWanted: (batch: B) => boolean): readonly B[] {
+    const mustKeepNumbers = this.#slots.some(
+      ({ batch, mayBeWritten }) => mayBeWritten === true && isWanted(batch),
+    );
+    return this.#slots
+      .filter(({ sequence }) => !mustKeepNumbers || sequence === undefined)
+      .map(({ batch }) => batch);
   }
 
   /** Puts a batch behind the last one. */
@@ -111,7 +128,7 @@ export class SendWindow<B> {
     const limit = this.#isProven ? this.#sentMax : 1;
     if (slot === undefined || this.#isBroken || this.#sent >= limit) return FOREVER;
     if (now.nowMs < this.#notBeforeMs) return { kind: "wait", untilMs: this.#notBeforeMs };
-    if (this.#tooLarge !== undefined) return { kind: "cut", batch: slot.batch, error: this.#tooLarge };
+    if (this.#refusal !== undefined) return { kind: "mend", batch: slot.batch, error: this.#refusal };
     const partition = this.#aim(now.partition);
     if (this.#isNumbered && this.#identity === undefined) {
       return { kind: "identify", isFresh: this.#needsFresh };
@@ -130,8 +147,9 @@ export class SendWindow<B> {
     this.#needsFresh = false;
   }
 
-  /** "identify" or "cut" could not be done: the same again after a back-off. */
+  /** "identify" or "mend" could not be done. After a back-off the destination is asked again: it may take the batch by then. */
   held(error: DeliveryError, now: Now): void {
+    this.#refusal = undefined;
     this.#backOff(error, now);
   }
 
@@ -148,6 +166,7 @@ export class SendWindow<B> {
     invariant(slot !== undefined, `attempt ${attempt} is on its way`);
     slot.attempt = undefined;
     slot.outcome = error ?? "durable";
+    slot.mayBeWritten ||= error?.mayBeWritten ?? true;
     this.#onTheirWay -= 1;
     if (error !== undefined) this.#isBroken = true;
     const settled: B[] = [];
@@ -161,27 +180,25 @@ export class SendWindow<B> {
     return { settled, failure };
   }
 
-  /** After "cut": the parts take the place of the first batch, and its sequence numbers. */
-  replaceFirst(parts: readonly { readonly batch: B; readonly lines: number }[]): void {
-    const first = this.#slots[0];
-    invariant(this.#tooLarge !== undefined && first !== undefined, "the first batch is to be cut");
-    let { sequence } = first;
-    const slots = parts.map(({ batch, lines }): Slot<B> => {
-      const slot = { batch, lines, sequence, attempt: undefined, outcome: undefined };
-      if (sequence !== undefined) sequence = (sequence + lines) % SEQUENCES;
+  /** The parts take the place of a batch, and its sequence numbers. If lines are missing, the numbers have a gap, so a new epoch begins. */
+  replace(old: B, parts: readonly { readonly batch: B; readonly lines: number }[]): void {
+    const at = this.#slots.findIndex(({ batch }) => batch === old);
+    const before = this.#slots[at];
+    invariant(this.isQuiet && before !== undefined, "a batch is replaced while none is on its way");
+    let { sequence } = before;
+    const slots = parts.map((part): Slot<B> => {
+      const slot = { ...before, ...part, sequence };
+      if (sequence !== undefined) sequence = (sequence + part.lines) % SEQUENCES;
       return slot;
     });
-    this.#slots.splice(0, 1, ...slots);
-    this.#tooLarge = undefined;
-  }
-
-  /** After "cut": the first batch is given up. Its numbers are missing from then on, so a new epoch begins. */
-  dropFirst(): void {
-    invariant(this.#tooLarge !== undefined, "the first batch is to be cut");
-    this.#slots.shift();
-    this.#tooLarge = undefined;
+    this.#slots.splice(at, 1, ...slots);
+    if (sequence !== undefined && parts.reduce((sum, { lines }) => sum + lines, 0) < before.lines)
+      this.#nextEpoch();
+    if (at > 0) return;
+    this.#refusal = undefined;
+    this.#isProven = false;
     this.#failures = 0;
-    this.#nextEpoch();
+    this.#notBeforeMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Forgets all batches. */
@@ -214,7 +231,7 @@ export class SendWindow<B> {
     this.#isProven = false;
     this.#sent = 0;
     for (const slot of this.#slots) slot.outcome = undefined;
-    if (error.remedy === "too-large") this.#tooLarge = error;
+    if (error.needsMending) this.#refusal = error;
     else this.#backOff(error, now);
     if (error.remedy === "next-epoch") this.#nextEpoch();
     if (error.remedy === "new-producer") this.#newProducer();

@@ -1,12 +1,15 @@
 import { backoffMs } from "../../base/backoff.ts";
 import { sleepUnlessAborted } from "../../base/clock.ts";
-import { type Batch, DeliveryError, type Destination, type TopicInfo } from "./destination.ts";
-import type { ByteAccount } from "./fair-bytes.ts";
+import { invariant } from "../../base/invariant.ts";
+import type { BatchLedger } from "./batch-ledger.ts";
+import type { TopicInfo } from "./destination.ts";
+import { DeliveryError } from "./destination.ts";
+import type { ByteAccount, FairBytes } from "./fair-bytes.ts";
 import { Gate } from "./gate.ts";
-import type { QueueDeps } from "./options.ts";
 import { partitionFor } from "./partition-for.ts";
-import { PartitionQueue, type QueueHost } from "./partition-queue.ts";
-import type { ShippedFile, TopicStatus } from "./port.ts";
+import type { QueueHost, QueueParts } from "./partition-queue.ts";
+import { PartitionQueue } from "./partition-queue.ts";
+import type { Delivery, ShippedFile, TopicStatus } from "./port.ts";
 import type { TroubleLog } from "./trouble-log.ts";
 
 /** A topic is asked about again after this time at most: its partitions may have grown. */
@@ -18,197 +21,235 @@ interface Trouble {
   readonly sinceMs: number;
 }
 
-/** One topic: whether it can be written to, and the queues of its partitions. Trouble of one topic stays within it. */
+/** Lines that were in a queue when the number of partitions changed. Later lines of their paths must not overtake them. */
+interface Leftover {
+  readonly index: number;
+  /** The number before the change. */
+  readonly partitions: number;
+  readonly paths: ReadonlySet<string>;
+}
+
+interface TopicParts extends QueueParts {
+  readonly bytes: FairBytes;
+  readonly troubleLog: TroubleLog;
+  readonly onFreed: (lines: BatchLedger) => void;
+}
+
+/** One topic: what is known of it, and the queues of its partitions. Trouble of one partition holds up no other. */
 export class TopicQueues implements QueueHost {
   readonly name: string;
-  readonly account: ByteAccount;
-  readonly #destination: Destination;
-  readonly #deps: QueueDeps;
-  readonly #signal: AbortSignal;
-  readonly #troubleLog: TroubleLog;
-  readonly #onSettled: (topic: TopicQueues, batch: Batch) => void;
-  /** Told when something that was stuck may go on. */
-  readonly #onFree: () => void;
+  readonly #parts: TopicParts;
+  readonly #account: ByteAccount;
+  /** A queue is never dropped. A new one would use the same sequence numbers again. */
   readonly #queues = new Map<number, PartitionQueue>();
-  /** Open while the topic can be written to. */
-  readonly #ready = new Gate();
-  /** Open while it takes deliveries besides. */
-  readonly #admission = new Gate();
+  readonly #leftovers = new Set<Leftover>();
+  readonly #unwanted = new WeakSet<ShippedFile>();
   readonly #troubles = new Map<number | "topic", Trouble>();
   readonly #warned = new Set<string>();
+  /** It is shut until the first description, and while the topic as a whole is in trouble. */
+  readonly #admission = new Gate();
   #info: TopicInfo | undefined;
-  /** Deliveries go to partitions by this count. */
-  #partitions = 1;
-  /** The count has changed: nothing is taken until all queues are drained. */
-  #isMoving = false;
-  #isDescribing = false;
+  #descriptions = 0;
   #describedAtMs = 0;
+  #isDescribing = false;
+  /** Lines wait for the next description. */
+  #isStale = true;
+  #waitingDeliveries = 0;
+  /** A task has let go of the topic, and no delivery has come since. */
+  #isLetGo = false;
 
-  constructor(options: {
-    readonly name: string;
-    readonly account: ByteAccount;
-    readonly destination: Destination;
-    readonly deps: QueueDeps;
-    readonly signal: AbortSignal;
-    readonly troubleLog: TroubleLog;
-    readonly onSettled: (topic: TopicQueues, batch: Batch) => void;
-    readonly onFree: () => void;
-  }) {
-    this.name = options.name;
-    this.account = options.account;
-    this.#destination = options.destination;
-    this.#deps = options.deps;
-    this.#signal = options.signal;
-    this.#troubleLog = options.troubleLog;
-    this.#onSettled = options.onSettled;
-    this.#onFree = options.onFree;
-    this.refresh();
+  constructor(name: string, parts: TopicParts) {
+    this.name = name;
+    this.#parts = parts;
+    this.#account = parts.bytes.newAccount(() => this.#stuckBytes());
   }
 
   get status(): TopicStatus {
     const troubles = [...this.#troubles.values()].sort((a, b) => a.sinceMs - b.sinceMs);
     const worst = this.#troubles.get("topic") ?? troubles[0];
     if (worst !== undefined) return { kind: "waiting", reason: worst.error.message, sinceMs: worst.sinceMs };
-    if (this.#info === undefined) return { kind: "unknown" };
-    return { kind: "ready", warnings: this.#info.warnings };
+    return this.#admission.isOpen ? { kind: "ready", warnings: this.info.warnings } : { kind: "unknown" };
   }
 
-  /** Does it take deliveries? */
-  get isOpen(): boolean {
-    return this.#admission.isOpen;
+  get info(): TopicInfo {
+    invariant(this.#info !== undefined, "a topic takes lines after it was described");
+    return this.#info;
   }
 
-  get queues(): Iterable<PartitionQueue> {
-    return this.#queues.values();
+  get descriptions(): number {
+    return this.#descriptions;
   }
 
-  /** Resolves while it takes deliveries. */
-  async opened(options: { readonly signal: AbortSignal }): Promise<void> {
-    while (!this.#admission.isOpen) await this.#admission.wait(options);
-  }
-
-  async ready(options: { readonly signal: AbortSignal }): Promise<TopicInfo> {
-    for (;;) {
-      if (this.#ready.isOpen && this.#info !== undefined) return this.#info;
-      await this.#ready.wait(options);
+  /** Waits until the partitions of a delivery take lines and have room, and then appends the lines. */
+  async accept(shares: readonly Share[], { signal }: { readonly signal: AbortSignal }): Promise<void> {
+    const { bytes, deps } = this.#parts;
+    const chargedBytes = shares.reduce((sum, share) => sum + share.chargedBytes, 0);
+    const isPaused = () => !shares.every(({ delivery, key }) => this.takes(delivery.file, key));
+    this.#isLetGo = false;
+    this.#waitingDeliveries += 1;
+    if (this.#isStale || deps.clock.monotonicMs() - this.#describedAtMs > DESCRIBE_AGAIN_MS)
+      void this.#describe();
+    try {
+      if (!this.#admission.isOpen) await this.#admission.wait({ signal });
+      while (!bytes.tryTake(this.#account, chargedBytes, isPaused)) {
+        await bytes.take(this.#account, chargedBytes, { signal, isPaused });
+        // The partitions may have changed since the bytes were granted.
+        if (!isPaused()) break;
+        bytes.give(this.#account, chargedBytes);
+      }
+    } finally {
+      this.#waitingDeliveries -= 1;
     }
+    this.#parts.signal.throwIfAborted();
+    for (const { delivery, key, lineOverheadBytes } of shares)
+      this.#queue(partitionFor(delivery.file, key, this.info.partitions)).append(delivery, lineOverheadBytes);
   }
 
-  /** Asks about a topic whose answer has aged, while deliveries go on. */
-  refreshIfOld(): void {
-    const ageMs = this.#deps.clock.monotonicMs() - this.#describedAtMs;
-    if (this.#ready.isOpen && !this.#isDescribing && ageMs > DESCRIBE_AGAIN_MS) void this.#describe();
+  /** May lines of a file go to their partition now? */
+  takes(file: ShippedFile, key: Uint8Array | undefined): boolean {
+    if (!this.#admission.isOpen) return false;
+    if (this.#troubles.size + this.#leftovers.size === 0) return true;
+    const target = partitionFor(file, key, this.info.partitions);
+    const isOvertaken = ({ index, partitions, paths }: Leftover) =>
+      index !== target && paths.has(file.path) && partitionFor(file, key, partitions) === index;
+    return this.#queues.get(target)?.isStuck !== true && !this.#leftovers.values().some(isOvertaken);
   }
 
-  refresh(): void {
-    this.#ready.shut();
-    this.#admission.shut();
-    if (!this.#isDescribing) void this.#describe();
+  /** Resolves when every line accepted so far has left. */
+  async drain(): Promise<void> {
+    await Promise.all(this.#queues.values().map((queue) => queue.drain()));
   }
 
-  /** The queue for lines of a file, once `opened()`. */
-  queueFor(file: ShippedFile, key: Uint8Array | undefined): PartitionQueue {
-    return this.#queue(partitionFor(file, key, this.#partitions));
-  }
-
-  newBatch(): Batch {
-    return this.#destination.newBatch(this.#info as TopicInfo);
-  }
-
-  trouble(partition: number, error: DeliveryError | undefined): void {
-    this.#setTrouble(partition, error);
-    if (error === undefined) this.#onFree();
-  }
-
-  refused(refusal: { readonly error: DeliveryError; readonly lineBytes: number }): void {
-    this.#troubleLog.refused(this.name, refusal);
-  }
-
-  settled(batch: Batch): void {
-    this.#onSettled(this, batch);
+  letGo(files: readonly ShippedFile[]): void {
+    this.#isLetGo = true;
+    for (const file of files) this.#unwanted.add(file);
+    if (files.length > 0) for (const queue of this.#queues.values()) queue.letGo();
+    this.#forgetTroubleIfUnused();
   }
 
   /** Ends every wait for the topic; the sink is closing. */
   fail(reason: unknown): void {
-    this.#ready.fail(reason);
     this.#admission.fail(reason);
     for (const queue of this.#queues.values()) queue.discard();
   }
 
+  refresh(): void {
+    this.#isStale = true;
+    void this.#describe();
+  }
+
+  isWanted(file: ShippedFile): boolean {
+    return !this.#unwanted.has(file);
+  }
+
+  trouble(part: number | "topic", error: DeliveryError | undefined): void {
+    const { troubleLog, deps, bytes } = this.#parts;
+    if (error !== undefined) {
+      this.#troubles.set(part, { error, sinceMs: this.#troubles.get(part)?.sinceMs ?? deps.clock.wallMs() });
+      troubleLog.failed(this.name, error);
+    } else if (this.#troubles.delete(part) && this.#troubles.size === 0) troubleLog.over(this.name);
+    bytes.wake();
+  }
+
+  refused({ lines, bytes }: BatchLedger, error: DeliveryError): void {
+    this.#parts.troubleLog.refused(this.name, { error, lineBytes: bytes, lines });
+  }
+
+  freed(lines: BatchLedger): void {
+    this.#parts.onFreed(lines);
+    this.#parts.bytes.give(this.#account, lines.chargedBytes);
+    this.#forgetTroubleIfUnused();
+  }
+
+  get #isUnused(): boolean {
+    return (
+      this.#parts.signal.aborted || (this.#isLetGo && this.#account.heldBytes + this.#waitingDeliveries === 0)
+    );
+  }
+
+  #forgetTroubleIfUnused(): void {
+    if (this.#troubles.size === 0 || !this.#isUnused) return;
+    this.#troubles.clear();
+    this.#parts.troubleLog.letGo(this.name);
+  }
+
+  #stuckBytes(): number {
+    const ledgers = this.#troubles
+      .keys()
+      .flatMap((part) => (part === "topic" ? [] : this.#queue(part).ledgers));
+    return ledgers.reduce((sum, { chargedBytes }) => sum + chargedBytes, 0);
+  }
+
   #queue(index: number): PartitionQueue {
-    let queue = this.#queues.get(index);
-    if (queue === undefined) {
-      queue = new PartitionQueue({
-        host: this,
-        index,
-        destination: this.#destination,
-        deps: this.#deps,
-        signal: this.#signal,
-      });
-      this.#queues.set(index, queue);
-    }
+    const known = this.#queues.get(index);
+    if (known !== undefined) return known;
+    const queue = new PartitionQueue(this, index, this.#parts);
+    this.#queues.set(index, queue);
     return queue;
   }
 
-  /** Until it succeeds. */
+  /** Tries until it succeeds, or until nobody needs the topic. */
   async #describe(): Promise<void> {
+    if (this.#isDescribing) return;
+    const { destination, deps, signal } = this.#parts;
     this.#isDescribing = true;
-    for (let attempt = 0; !this.#signal.aborted; attempt++) {
+    for (let attempt = 0; !this.#isUnused; attempt++) {
       try {
-        this.#info = await this.#destination.describe(this.name, { signal: this.#signal });
+        this.#described(await destination.describe(this.name, { signal }));
         break;
       } catch (error) {
-        if (this.#signal.aborted) return;
+        if (this.#isUnused) break;
         if (!(error instanceof DeliveryError)) throw error;
-        this.#deps.observer?.onError({ topic: this.name, code: error.code });
-        // While lines flow it is an answer that is missing, and no delivery.
-        if (!this.#ready.isOpen) this.#setTrouble("topic", error);
-        const waitMs = backoffMs(attempt, RETRY, this.#deps.random);
-        await sleepUnlessAborted(this.#deps.clock, waitMs, { signal: this.#signal });
+        deps.observer?.onError({ topic: this.name, code: error.code });
+        // An answer that has only aged holds up no line.
+        if (this.#isStale) {
+          this.#admission.shut();
+          this.trouble("topic", error);
+        }
+        await sleepUnlessAborted(deps.clock, backoffMs(attempt, RETRY, deps.random), { signal });
       }
     }
-    if (this.#signal.aborted) return;
     this.#isDescribing = false;
-    this.#describedAtMs = this.#deps.clock.monotonicMs();
-    this.#setTrouble("topic", undefined);
-    this.#warn();
-    this.#ready.open();
-    void this.#openAdmission();
   }
 
-  /** Lines of a path that go to another partition from now on must not overtake those that went to the old one. */
-  async #openAdmission(): Promise<void> {
-    if (this.#isMoving) return;
-    this.#isMoving = true;
-    while (this.#partitions !== this.#info?.partitions) {
-      this.#admission.shut();
-      await Promise.all([...this.queues].map((queue) => queue.drain()));
-      this.#partitions = this.#info?.partitions ?? this.#partitions;
+  #described(info: TopicInfo): void {
+    const { clock, logger } = this.#parts.deps;
+    for (const queue of this.#queues.values()) {
+      if (info.partitions !== this.info.partitions) void this.#keepOrderBehind(queue);
+      queue.wake();
     }
-    this.#isMoving = false;
-    if (!this.#ready.isOpen) return;
+    this.#info = info;
+    this.#descriptions += 1;
+    this.#describedAtMs = clock.monotonicMs();
+    this.#isStale = false;
     this.#admission.open();
-    this.#onFree();
-  }
-
-  #setTrouble(part: number | "topic", error: DeliveryError | undefined): void {
-    if (error === undefined) {
-      if (this.#troubles.delete(part) && this.#troubles.size === 0) this.#troubleLog.over(this.name);
-      return;
-    }
-    const sinceMs = this.#troubles.get(part)?.sinceMs ?? this.#deps.clock.wallMs();
-    this.#troubles.set(part, { error, sinceMs });
-    this.#troubleLog.failed(this.name, error);
-  }
-
-  #warn(): void {
-    for (const warning of this.#info?.warnings ?? []) {
-      if (this.#warned.has(warning)) continue;
+    this.trouble("topic", undefined);
+    for (const warning of info.warnings.filter((one) => !this.#warned.has(one))) {
       this.#warned.add(warning);
-      this.#deps.logger.warn(
+      logger.warn(
         { topic: this.name, warning },
         "An acknowledged line of this topic can be lost with one broker",
       );
     }
   }
+
+  async #keepOrderBehind(queue: PartitionQueue): Promise<void> {
+    const paths = new Set(
+      queue.ledgers.values().flatMap((ledger) => ledger.ranges().map(({ file }) => file.path)),
+    );
+    const leftover = { index: queue.index, partitions: this.info.partitions, paths };
+    this.#leftovers.add(leftover);
+    await queue.drain();
+    this.#leftovers.delete(leftover);
+    this.#parts.bytes.wake();
+  }
+}
+
+/** The lines of a delivery that go to one partition. */
+export interface Share {
+  readonly delivery: Delivery;
+  readonly key: Buffer | undefined;
+  /** What each line is charged beyond its bytes in the file. */
+  readonly lineOverheadBytes: number;
+  readonly chargedBytes: number;
 }

@@ -70,15 +70,25 @@ export class TroubleLog {
     );
   }
 
-  /** A line was refused for good: told at once, and those that follow in REMIND_MS with the next one behind it. */
+  /** No entry waits for the topic any more. */
+  letGo(topic: string): void {
+    if (this.#topics.delete(topic) && this.#mayTell(this.#clock.monotonicMs()))
+      this.#logger.info({ topic }, "A topic is no longer waited for");
+  }
+
+  /** Lines were refused for good: told at once, and those that follow in REMIND_MS with the next one behind it. */
   refused(
     topic: string,
-    { error, lineBytes }: { readonly error: DeliveryError; readonly lineBytes: number },
+    {
+      error,
+      lineBytes,
+      lines = 1,
+    }: { readonly error: DeliveryError; readonly lineBytes: number; readonly lines?: number },
   ): void {
     const nowMs = this.#clock.monotonicMs();
     const refusals = this.#refusals.get(topic) ?? { lines: 0, toldAtMs: Number.NEGATIVE_INFINITY };
     this.#refusals.set(topic, refusals);
-    refusals.lines += 1;
+    refusals.lines += lines;
     if (nowMs - refusals.toldAtMs < REMIND_MS || !this.#mayTell(nowMs)) return;
     const { code, message: reason } = error;
     this.#logger.error(

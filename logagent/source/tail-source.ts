@@ -142,7 +142,9 @@ export class TailSource {
       this.#context.deps.openFiles.withdraw(generation.key);
       this.#held.lanes.remove(generation);
     }
-    this.#context.settling.close();
+    const { deps, settling } = this.#context;
+    deps.sink.letGo?.({ topics: this.topics, files: settling.dispensable() });
+    settling.close();
   }
 
   #count(isCounted: (generation: Generation) => boolean): number {

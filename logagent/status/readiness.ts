@@ -1,6 +1,9 @@
 import type { AgentView } from "./agent-view.ts";
 import { topicsOf } from "./build-status.ts";
 
+/** The notes name so many topics that wait. */
+const WAITING_SHOWN_MAX = 5;
+
 /** Why the agent is not ready, as sentences; none: it is. */
 export function unreadyReasons(view: AgentView): readonly string[] {
   const reasons: string[] = [];
@@ -29,6 +32,15 @@ export function unreadyReasons(view: AgentView): readonly string[] {
  * ships what its config says, and an orchestrator that counts pods would stop every rollout of the fleet at once.
  */
 export function readinessNotes(view: AgentView): readonly string[] {
+  const { topics, reasons } = waitingTopics(view);
+  const shown = reasons.length < topics ? [...new Set(reasons)].slice(0, WAITING_SHOWN_MAX) : [];
+  return [
+    ...storeNotes(view),
+    ...shown.map((reason) => `${reasons.length} of ${topics} topics wait: ${reason}`),
+  ];
+}
+
+function storeNotes(view: AgentView): readonly string[] {
   const { applied, storeAway } = view.config();
   if (storeAway === undefined) return [];
   const runs = applied === undefined ? "" : `, revision ${applied.revision} runs on`;

@@ -57,7 +57,7 @@ async function startBroker() {
       "listener.name.secure.plain.sasl.jaas.config": login,
       "listener.name.brief.sasl.enabled.mechanisms": "PLAIN",
       "listener.name.brief.plain.sasl.jaas.config": login,
-      // A login runs out: the client logs in again on the connection that stands (KIP-368).
+      // A login runs out: the client has to log in again (KIP-368).
       "listener.name.brief.plain.connections.max.reauth.ms": "1500",
       // As at hosted brokers. A connection that ends and keeps its alarm for the next login holds this file up, which fails it.
       "listener.name.secure.plain.connections.max.reauth.ms": "3600000",
@@ -171,7 +171,7 @@ describe("Kafka sink in trouble", () => {
     const file = new RecordedFile(topic);
     const delivered = sink.deliver(file.next(topic, ["1"]), { signal: within(20_000) });
     try {
-      assert.match(await reasonOf(sink, topic), /gave no answer.*timed out/i);
+      assert.match(await reasonOf(sink, topic), /no answer.*timed out/i);
     } finally {
       broker.proxy.isMute = false;
       broker.proxy.cut();
@@ -295,24 +295,6 @@ describe("Kafka sink in trouble", () => {
     const errors = logged.filter(({ level }) => level === "error");
     assert.equal(errors.length, 1);
     assert.equal(errors[0]?.msg, "Lines were refused for good");
-  });
-
-  it("waits with the reason where the broker refuses for good, and others go on", async () => {
-    const [compacted, fine] = [await newTopic({ "cleanup.policy": "compact" }), await newTopic()];
-    await using sink = open({ brokers: broker.kafka.brokers });
-    const [held, free] = [new RecordedFile("held"), new RecordedFile("free")];
-    await sink.deliver(held.next(compacted, ["no key"]), { signal: within(20_000) });
-    assert.match(
-      await reasonOf(sink, compacted),
-      /^Cannot deliver to partition 0 of topic \S+ on \S+: INVALID_RECORD \(/,
-    );
-    await sink.deliver(free.next(fine, ["a"]), { signal: within(20_000) });
-    await sleep(100);
-    free.assertComplete();
-    assert.equal(held.settledLines, 0);
-    await assert.rejects(sink.deliver(held.next(compacted, ["more"]), { signal: within(200) }), {
-      name: "TimeoutError",
-    });
   });
 
   it("warns once of a topic whose lines one broker can lose", async () => {

@@ -1,55 +1,67 @@
+import { CodedError, errorCode } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
-import {
-  type Batch,
+import type {
+  Batch,
   DeliveryError,
-  type Destination,
-  type ProducerIdentity,
-  type ProducerStamp,
-  type SendTarget,
-  type TopicInfo,
+  Destination,
+  ProducerIdentity,
+  ProducerStamp,
+  SendTarget,
+  TopicInfo,
 } from "../destination.ts";
 import type { SinkDeps } from "../options.ts";
 import type { Delivery } from "../port.ts";
-import { Cluster, type TopicConfig, type TopicMetadata } from "./cluster/cluster.ts";
-import { ProducerIds } from "./cluster/producer-ids.ts";
-import {
-  codeName,
-  DUPLICATE_SEQUENCE_NUMBER,
-  LEADER_NOT_AVAILABLE,
-  protocolError,
-  UNKNOWN_TOPIC_OR_PARTITION,
-} from "./kafka-errors.ts";
+import type { TopicConfig, TopicMetadata } from "./cluster/cluster.ts";
+import { Cluster } from "./cluster/cluster.ts";
+import { ClusterPin } from "./cluster/cluster-pin.ts";
+import { Dialer } from "./connection/dial.ts";
+import { protocolError } from "./kafka-errors.ts";
+import { CODES, outcomeOf } from "./outcomes.ts";
+import type { Compression } from "./records/batch-header.ts";
 import { BATCH_HEADER_BYTES, NO_PRODUCER } from "./records/batch-header.ts";
 import { HeaderTemplates, KafkaBatch, newKafkaBatch } from "./records/kafka-batch.ts";
 import { RecordBuffers } from "./records/record-buffers.ts";
-import {
-  BATCH_BYTES_MAX,
-  type KafkaOptions,
-  missingTopic,
-  REQUEST_TIMEOUT_MS_DEFAULT,
-  warningsOf,
-} from "./topic-facts.ts";
+import { Timestamps } from "./timestamps.ts";
+import type { KafkaOptions } from "./topic-facts.ts";
+import { BATCH_BYTES_MAX, missingTopic, warningsOf } from "./topic-facts.ts";
 
 /** The limits of a topic are read again after this time at most. */
 const CONFIG_AGE_MS = 60_000;
+/** What is tried when a broker refuses a compression. */
+const NEXT_COMPRESSION = { zstd: "gzip", gzip: "none", none: undefined } as const;
+/** Then `sink.compression` is tried again. */
+const COMPRESSION_KEPT_MS = 3_600_000;
 
-/** Kafka, by Produce requests of our own. */
+/** Kafka, through our own connections and requests. */
 export class KafkaDestination implements Destination {
   readonly identify?: (options: { readonly isFresh: boolean }) => Promise<ProducerIdentity>;
-  readonly #cluster: Cluster;
   readonly #options: KafkaOptions;
   readonly #deps: SinkDeps;
   readonly #buffers = new RecordBuffers();
   readonly #templates = new HeaderTemplates();
+  readonly #timestamps: Timestamps;
   readonly #configs = new Map<string, { readonly config: TopicConfig; readonly readAtMs: number }>();
+  readonly #compressions = new Map<string, { readonly compression: Compression; readonly untilMs: number }>();
+  #cluster: Cluster;
 
   constructor(options: KafkaOptions, deps: SinkDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#cluster = new Cluster(options, deps, options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS_DEFAULT);
-    if (!options.idempotent) return;
-    const ids = new ProducerIds(() => this.#cluster.initProducerId());
-    this.identify = ({ isFresh }) => (isFresh ? ids.fresh() : ids.shared());
+    this.#timestamps = new Timestamps(deps);
+    const onReplaced = () => {
+      this.#cluster.close(new CodedError("ECANCELED", "the cluster was replaced"));
+      this.#cluster = new Cluster(options.brokers, parts);
+      this.#configs.clear();
+    };
+    const parts = {
+      deps,
+      dialer: new Dialer(options, deps.clock),
+      pin: new ClusterPin(options, { logger: deps.logger, onReplaced }),
+    };
+    this.#cluster = new Cluster(options.brokers, parts);
+    if (options.idempotent)
+      this.identify = ({ isFresh }) =>
+        isFresh ? this.#cluster.producerIds.fresh() : this.#cluster.producerIds.shared();
   }
 
   async describe(topic: string): Promise<TopicInfo> {
@@ -67,10 +79,13 @@ export class KafkaDestination implements Destination {
     this.#buffers.limitSpares(bytes);
   }
 
-  newBatch(topic: TopicInfo): KafkaBatch {
+  newBatch({ name, batchBytesMax }: TopicInfo): KafkaBatch {
     return newKafkaBatch(
-      { compression: this.#options.compression, templates: this.#templates },
-      { recordsBytesMax: topic.batchBytesMax - BATCH_HEADER_BYTES, buffers: this.#buffers },
+      { compression: this.#compressionOf(name), templates: this.#templates },
+      {
+        recordsBytesMax: Math.min(batchBytesMax - BATCH_HEADER_BYTES, this.#cluster.recordsBytesMax),
+        buffers: this.#buffers,
+      },
     );
   }
 
@@ -81,24 +96,54 @@ export class KafkaDestination implements Destination {
   async send(target: SendTarget, batch: Batch, stamp: ProducerStamp = NO_PRODUCER): Promise<void> {
     invariant(batch instanceof KafkaBatch, "a Kafka sink sends the batches it made");
     const { topic, partition } = target;
-    const what = `Cannot deliver to partition ${partition} of topic ${topic} on ${this.#cluster.name}`;
-    const leader = this.#cluster.leader(topic, partition);
-    if (leader === undefined) throw protocolError(LEADER_NOT_AVAILABLE, what, "the partition has no leader");
-    const { errorCode, errorMessage } = await leader.send(target, batch, stamp);
-    if (errorCode !== 0 && errorCode !== DUPLICATE_SEQUENCE_NUMBER)
-      throw protocolError(errorCode, what, errorMessage);
+    const what = `Cannot deliver to partition ${partition} of topic ${topic} on ${this.#options.brokers.join(",")}`;
+    if (stamp !== NO_PRODUCER && !this.#cluster.producerIds.isIssued(stamp))
+      throw protocolError(CODES.INVALID_PRODUCER_ID_MAPPING, what, {
+        errorMessage: "the cluster was replaced",
+      });
+    if (this.#timestamps.wouldRefuse(topic, batch)) throw protocolError(CODES.INVALID_TIMESTAMP, what);
+    const result = await this.#cluster.produce(target, batch, stamp);
+    const { remedy } = outcomeOf(result.errorCode);
+    if (remedy === "done") return;
+    if (remedy === "too-large") this.#configs.delete(topic);
+    if (result.errorCode === CODES.INVALID_TIMESTAMP) this.#timestamps.learn(topic, result);
+    throw protocolError(result.errorCode, what, result);
+  }
+
+  async rewrite(topic: string, batch: Batch, { code }: DeliveryError): Promise<Batch | undefined> {
+    invariant(batch instanceof KafkaBatch, "a Kafka sink rewrites the batches it made");
+    if (code === "INVALID_TIMESTAMP") return await this.#timestamps.retime(topic, batch);
+    const compression = NEXT_COMPRESSION[batch.compression];
+    if (compression === undefined) return undefined;
+    if (batch.compression === this.#compressionOf(topic)) {
+      this.#compressions.set(topic, {
+        compression,
+        untilMs: this.#deps.clock.monotonicMs() + COMPRESSION_KEPT_MS,
+      });
+      this.#deps.logger.warn(
+        { topic, code, compression },
+        "A topic refuses sink.compression, so another one is used",
+      );
+    }
+    return await batch.recompressed(compression);
   }
 
   async close(): Promise<void> {
-    this.#cluster.close();
+    this.#cluster.close(new CodedError("ESINKCLOSED", "the sink is closed"));
+  }
+
+  #compressionOf(topic: string): Compression {
+    const other = this.#compressions.get(topic);
+    return other !== undefined && this.#deps.clock.monotonicMs() < other.untilMs
+      ? other.compression
+      : this.#options.compression;
   }
 
   async #metadata(topic: string): Promise<TopicMetadata> {
     try {
       return await this.#cluster.metadata(topic);
     } catch (error) {
-      const isMissing = error instanceof DeliveryError && error.code === codeName(UNKNOWN_TOPIC_OR_PARTITION);
-      if (!isMissing) throw error;
+      if (errorCode(error) !== "UNKNOWN_TOPIC_OR_PARTITION") throw error;
     }
     if (!this.#options.createTopics) throw missingTopic(topic, this.#options.brokers);
     await this.#cluster.createTopic(topic);

@@ -1,12 +1,19 @@
 import { DeliveryError } from "../destination.ts";
 import type { SinkOptions } from "../options.ts";
 import type { TopicWarning } from "../port.ts";
-import { codeName, UNKNOWN_TOPIC_OR_PARTITION } from "./kafka-errors.ts";
 
 /** The part of the sink's options that concerns Kafka. */
 export type KafkaOptions = Pick<
   SinkOptions,
-  "brokers" | "compression" | "createTopics" | "idempotent" | "tls" | "sasl" | "requestTimeoutMs"
+  | "brokers"
+  | "clusterId"
+  | "clusterFile"
+  | "compression"
+  | "createTopics"
+  | "idempotent"
+  | "tls"
+  | "sasl"
+  | "requestTimeoutMs"
 >;
 
 /** Larger batches bring nothing, whatever the topic would take. */
@@ -18,7 +25,7 @@ export const REQUEST_TIMEOUT_MS_DEFAULT = 30_000;
 /** Nothing creates the topic, and nobody has. */
 export function missingTopic(topic: string, brokers: readonly string[]): DeliveryError {
   return new DeliveryError(
-    codeName(UNKNOWN_TOPIC_OR_PARTITION),
+    "UNKNOWN_TOPIC_OR_PARTITION",
     `Topic ${topic} does not exist on ${brokers.join(",")} and sink.createTopics is false: create it, or correct the name in the collect config`,
     { remedy: "slow" },
   );

@@ -1,8 +1,7 @@
-import type { Admin, Kafka, KafkaConfig, Producer, SASLOptions } from "kafkajs";
+import type { Admin, Kafka, Producer } from "kafkajs";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
 import { SharedPromise } from "../../../base/shared-promise.ts";
-import { readTlsFiles } from "../../../base/tls-files.ts";
 import {
   type Batch,
   DeliveryError,
@@ -10,28 +9,18 @@ import {
   type SendTarget,
   type TopicInfo,
 } from "../destination.ts";
-import { CLIENT_ID } from "../kafka/connection/dial.ts";
-import {
-  connectionError,
-  protocolError,
-  tlsFileError,
-  UNKNOWN_TOPIC_OR_PARTITION,
-} from "../kafka/kafka-errors.ts";
-import { compress, decompress } from "../kafka/records/compress.ts";
-import {
-  BATCH_BYTES_MAX,
-  type KafkaOptions,
-  missingTopic,
-  REQUEST_TIMEOUT_MS_DEFAULT,
-  warningsOf,
-} from "../kafka/topic-facts.ts";
+import { OauthTokens } from "../kafka/connection/oauth-tokens.ts";
+import { connectionError, loginError, protocolError, rootCause } from "../kafka/kafka-errors.ts";
+import { CODES } from "../kafka/outcomes.ts";
+import { Timestamps } from "../kafka/timestamps.ts";
+import { BATCH_BYTES_MAX, type KafkaOptions, missingTopic, warningsOf } from "../kafka/topic-facts.ts";
 import type { SinkDeps } from "../options.ts";
+import { loadKafkajs } from "./load-kafkajs.ts";
 import { MESSAGE_OVERHEAD_BYTES, MessageBatch } from "./message-batch.ts";
 
 const ACKS_ALL = -1;
 
-type Library = typeof import("kafkajs");
-type Connected = Pick<Admin | Producer, "disconnect">;
+type Connected = Pick<Admin | Producer, "connect" | "disconnect">;
 
 /**
  * Kafka through the kafkajs producer: an object for each line, so about a tenth of the speed of our own requests. It is for
@@ -41,14 +30,19 @@ type Connected = Pick<Admin | Producer, "disconnect">;
 export class KafkajsDestination implements Destination {
   readonly #options: KafkaOptions;
   readonly #deps: SinkDeps;
-  readonly #client: SharedPromise<{ readonly library: Library; readonly kafka: Kafka }>;
+  /** It reads the TLS files again each time. */
+  readonly #newClient: () => Promise<Kafka>;
+  readonly #timestamps: Timestamps;
+  readonly #closing = new AbortController();
   readonly #admin = new SharedPromise(() => this.#connectAdmin());
   readonly #producers = new Map<string, SharedPromise<Producer>>();
 
   constructor(options: KafkaOptions, deps: SinkDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#client = new SharedPromise(() => load(options));
+    this.#timestamps = new Timestamps(deps);
+    const tokens = new OauthTokens(options, deps.clock);
+    this.#newClient = () => loadKafkajs(options, () => tokens.get(this.#closing));
   }
 
   async describe(topic: string): Promise<TopicInfo> {
@@ -56,7 +50,7 @@ export class KafkajsDestination implements Destination {
       try {
         return await partitionsOf(admin, topic);
       } catch (error) {
-        if (protocolCode(error) !== UNKNOWN_TOPIC_OR_PARTITION) throw error;
+        if (protocolCode(error) !== CODES.UNKNOWN_TOPIC_OR_PARTITION) throw error;
       }
       if (!this.#options.createTopics) throw missingTopic(topic, this.#options.brokers);
       await admin.createTopics({ topics: [{ topic }], waitForLeaders: true });
@@ -89,7 +83,7 @@ export class KafkajsDestination implements Destination {
     const connecting = shared.get();
     try {
       const producer = await connecting;
-      const { CompressionTypes } = (await this.#client.get()).library;
+      const { CompressionTypes } = (await import("kafkajs")).default;
       const types = { none: CompressionTypes.None, gzip: CompressionTypes.GZIP, zstd: CompressionTypes.ZSTD };
       await producer.send({
         topic,
@@ -103,14 +97,20 @@ export class KafkajsDestination implements Destination {
     }
   }
 
+  async rewrite(topic: string, batch: Batch, { code }: DeliveryError): Promise<Batch | undefined> {
+    invariant(batch instanceof MessageBatch, "a kafkajs sink rewrites the batches it made");
+    return code === "INVALID_TIMESTAMP" ? await this.#timestamps.retime(topic, batch) : undefined;
+  }
+
   async close(): Promise<void> {
+    this.#closing.abort();
     const clients = [this.#admin, ...this.#producers.values()].map((shared) => shared.take());
     await Promise.all(clients.map((client) => client && disconnect(client)));
   }
 
   async #config(topic: string): Promise<{ maxMessageBytes?: number; minInsyncReplicas?: number }> {
     try {
-      const { ConfigResourceTypes } = (await this.#client.get()).library;
+      const { ConfigResourceTypes } = (await import("kafkajs")).default;
       return await this.#withAdmin(`Cannot read the limits of topic ${topic}`, async (admin) => {
         const resource = { type: ConfigResourceTypes.TOPIC, name: topic };
         const configNames = ["max.message.bytes", "min.insync.replicas"];
@@ -144,9 +144,7 @@ export class KafkajsDestination implements Destination {
   }
 
   async #connectAdmin(): Promise<Admin> {
-    const admin = (await this.#client.get()).kafka.admin();
-    await admin.connect();
-    return admin;
+    return await connect((await this.#newClient()).admin());
   }
 
   #producer(topic: string): SharedPromise<Producer> {
@@ -159,8 +157,8 @@ export class KafkajsDestination implements Destination {
   }
 
   async #connectProducer(): Promise<Producer> {
-    const { kafka, library } = await this.#client.get();
-    const producer = kafka.producer({
+    const { default: library } = await import("kafkajs");
+    const producer = (await this.#newClient()).producer({
       allowAutoTopicCreation: false,
       createPartitioner: library.Partitioners.DefaultPartitioner,
     });
@@ -168,8 +166,7 @@ export class KafkajsDestination implements Destination {
       if (payload.apiName === "Produce")
         this.#deps.observer?.onRequest?.({ bytes: payload.size, batches: 1 });
     });
-    await producer.connect();
-    return producer;
+    return await connect(producer);
   }
 }
 
@@ -186,44 +183,23 @@ async function dropIfBroken<Client extends Connected>(
   if (shared.forget(used)) await disconnect(used);
 }
 
-async function load(options: KafkaOptions): Promise<{ readonly library: Library; readonly kafka: Kafka }> {
-  const { default: library } = await import("kafkajs");
-  const { CompressionCodecs, CompressionTypes } = library;
-  // kafkajs knows zstd by number only.
-  CompressionCodecs[CompressionTypes.ZSTD] = () => ({
-    compress: (encoder: { readonly buffer: Buffer }) => compress(encoder.buffer, "zstd"),
-    decompress: (buffer: Buffer) => decompress(buffer, "zstd"),
-  });
-  return { library, kafka: new library.Kafka(await clientConfig(options, library)) };
-}
-
-async function clientConfig(options: KafkaOptions, library: Library): Promise<KafkaConfig> {
-  const { tls, sasl } = options;
-  return {
-    brokers: [...options.brokers],
-    clientId: CLIENT_ID,
-    logLevel: library.logLevel.NOTHING,
-    requestTimeout: options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS_DEFAULT,
-    // Retries are ours: only then is it known what became of a batch before the next is sent.
-    retry: { retries: 0, initialRetryTime: 100 },
-    ...(tls.enabled ? { ssl: await readTlsFiles(tls, tlsFileError) } : {}),
-    ...(sasl.mechanism === "none" ? {} : { sasl: saslConfig(sasl.mechanism, sasl) }),
-  };
-}
-
-function saslConfig(
-  mechanism: "plain" | "scram-sha-256" | "scram-sha-512",
-  { username, password }: { readonly username: string; readonly password: string },
-): SASLOptions {
-  return { mechanism, username, password } as SASLOptions;
-}
-
 async function partitionsOf(
   admin: Admin,
   topic: string,
 ): Promise<readonly { readonly replicas: readonly number[] }[]> {
   const { topics } = await admin.fetchTopicMetadata({ topics: [topic] });
   return topics[0]?.partitions ?? [];
+}
+
+/** After a failed login the socket would stay open. */
+async function connect<Client extends Connected>(client: Client): Promise<Client> {
+  try {
+    await client.connect();
+    return client;
+  } catch (error) {
+    await disconnect(Promise.resolve(client));
+    throw error;
+  }
 }
 
 async function disconnect(client: Promise<Connected>): Promise<void> {
@@ -244,6 +220,8 @@ function toDeliveryError(error: unknown, what: string): DeliveryError {
   if (error instanceof DeliveryError) return error;
   const code = protocolCode(error);
   if (code !== undefined) return protocolError(code, what);
+  if ([error, rootCause(error)].some((one) => errorMessage(one).includes("SASL")))
+    return connectionError(what, loginError(errorMessage(rootCause(error))));
   const known = errorCode(error);
   return connectionError(
     what,

@@ -7,6 +7,8 @@ import {
   partHeader,
   STAMP_HEADERS_BYTES_MAX,
 } from "../kafka/records/header-template.ts";
+import type { TimedBatch } from "../kafka/timestamps.ts";
+import { READ_AT_HEADER } from "../kafka/timestamps.ts";
 import type { Delivery } from "../port.ts";
 
 /** What an object, its headers and its buffer take for each line. */
@@ -15,13 +17,18 @@ export const MESSAGE_OVERHEAD_BYTES = 400;
 const RECORD_OVERHEAD_BYTES = 40;
 
 /** Lines as kafkajs wants them: an object each. */
-export class MessageBatch implements Batch {
+export class MessageBatch implements TimedBatch {
+  readonly retimes: number;
   readonly #bytesMax: number;
   readonly ledger: BatchLedger;
   #messages: Message[];
   #bytes = 0;
 
-  constructor(bytesMax: number, filled?: { readonly ledger: BatchLedger; readonly messages: Message[] }) {
+  constructor(
+    bytesMax: number,
+    filled?: { readonly ledger: BatchLedger; readonly messages: Message[]; readonly retimes: number },
+  ) {
+    this.retimes = filled?.retimes ?? 0;
     this.#bytesMax = bytesMax;
     this.ledger = filled?.ledger ?? new BatchLedger();
     this.#messages = filled?.messages ?? [];
@@ -29,6 +36,10 @@ export class MessageBatch implements Batch {
 
   get messages(): readonly Message[] {
     return this.#messages;
+  }
+
+  get firstTimestampMs(): number {
+    return Number(this.#messages[0]?.timestamp);
   }
 
   append(delivery: Delivery, lines: { readonly first: number; readonly lineOverheadBytes: number }): number {
@@ -76,17 +87,26 @@ export class MessageBatch implements Batch {
     // kafkajs encodes and compresses.
   }
 
-  async split(): Promise<readonly [Batch, Batch]> {
-    const lines = this.ledger.lines >>> 1;
-    const [left, right] = this.ledger.splitAt(lines);
-    return [
-      new MessageBatch(this.#bytesMax, { ledger: left, messages: this.#messages.slice(0, lines) }),
-      new MessageBatch(this.#bytesMax, { ledger: right, messages: this.#messages.slice(lines) }),
-    ];
+  async select(lines: readonly number[]): Promise<Batch> {
+    const messages = lines.flatMap((line) => this.#messages[line] ?? []);
+    return new MessageBatch(this.#bytesMax, {
+      ledger: this.ledger.select(lines),
+      messages,
+      retimes: this.retimes,
+    });
   }
 
-  async onlyLine(): Promise<Buffer> {
-    return this.#messages[0]?.value as Buffer;
+  async retimed(timestampMs: number): Promise<Batch> {
+    const messages = this.#messages.map((message) => ({
+      ...message,
+      timestamp: String(timestampMs),
+      headers: { [READ_AT_HEADER]: new Date(Number(message.timestamp)).toISOString(), ...message.headers },
+    }));
+    return new MessageBatch(this.#bytesMax, { ledger: this.ledger, messages, retimes: this.retimes + 1 });
+  }
+
+  async lines(): Promise<readonly Buffer[]> {
+    return this.#messages.map(({ value }) => value as Buffer);
   }
 
   release(): void {

@@ -1,4 +1,5 @@
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
+import { LEFT_OUT } from "../shared/file-claims.ts";
 import type { ContentLedger } from "./content-ledger.ts";
 import type { TailDeps } from "./tail-deps.ts";
 
@@ -51,6 +52,14 @@ export class Settling {
 
   dropSettled(): void {
     for (const ledger of this.#ledgers.values()) if (ledger.isSettled) this.#drop(ledger);
+  }
+
+  /** The contents whose lines the sink may drop when the task ends. Lines that are in no file any more stay, if an entry still wants their path. */
+  dispensable(): readonly ContentLedger[] {
+    return [...this.#ledgers.values()].filter(({ record }) => {
+      const isInFile = record.cutBy === undefined && !this.#writtenOff.has(record);
+      return isInFile || (this.#deps.claims.ownerOf(record.path) ?? LEFT_OUT) === LEFT_OUT;
+    });
   }
 
   /** The task ends. Later acknowledgements move no checkpoint. */

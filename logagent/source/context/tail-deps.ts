@@ -14,7 +14,7 @@ import type { ScanQueue } from "../shared/scan-queue.ts";
 export interface TailDeps {
   /** The identity of this agent. */
   readonly ip: string;
-  readonly sink: Pick<Sink, "deliver" | "topic">;
+  readonly sink: Pick<Sink, "deliver" | "topic" | "flows" | "letGo">;
   /** `await CheckpointStore.open({ folder, disk, folders, clock, random, logger })`, closed after the last task has stopped. */
   readonly checkpoints: CheckpointStore;
   /** `new FileClaims()`. Call `followPaths(the whole config, deps)` before the tasks of a config start or stop. */

@@ -67,7 +67,7 @@ export class Following {
 
   /** Starts to ship a file to its end. `flush` says whether an unfinished last line or record goes too. */
   ship(file: TailedFile, flush: Flush): void {
-    if (this.#signal.aborted || !this.#shipping.topicTurns.mayShip) return;
+    if (this.#signal.aborted || !this.#shipping.topicTurns.mayShip(file)) return;
     if (file.generation.state === "drained") this.#warnLate(file);
     this.#context.deps.checkpoints.note(file.record, { kind: "in use" });
     const shipment = { abort: new AbortController(), chunkTo: 0, deliveringSinceMs: undefined };

@@ -37,7 +37,7 @@ export class TopicTurns {
 
   /** Has the file's topic accepted nothing for a while? Then the caller should read little. */
   isStuckFor(file: TailedFile): boolean {
-    return this.#topicOf(file)?.isStuck ?? false;
+    return this.#topicOf(file)?.isStuck === true && !this.#flows(file);
   }
 
   get isShipping(): boolean {
@@ -45,11 +45,11 @@ export class TopicTurns {
   }
 
   /** May another file begin to ship? If files can have different topics, `hasTurn` decides for each file. */
-  get mayShip(): boolean {
+  mayShip(file: TailedFile): boolean {
     const { entry } = this.#context;
     if (entry.pathPattern !== undefined) return true;
     const topic = this.#topics.get(entry.topic);
-    return topic === undefined || !topic.isStuck || topic.shipping.size === 0;
+    return topic === undefined || !topic.isStuck || topic.shipping.size === 0 || this.#flows(file);
   }
 
   began(file: TailedFile): void {
@@ -73,7 +73,7 @@ export class TopicTurns {
       this.#sayWhy(file);
       return false;
     }
-    return !topic.isStuck || topic.shipping.values().next().value === file;
+    return !this.isStuckFor(file) || topic.shipping.values().next().value === file;
   }
 
   ended(file: TailedFile): void {
@@ -84,7 +84,7 @@ export class TopicTurns {
   /** Call this when the file's topic has accepted a delivery. */
   took(file: TailedFile): void {
     const topic = this.#topicOf(file);
-    if (topic !== undefined) topic.isStuck = false;
+    if (topic?.isStuck === true) topic.isStuck = this.#flows(file);
   }
 
   /** Aborts shipments that wait for a topic and hold chunks that others need. They are retried later. Call this once per poll. */
@@ -97,6 +97,10 @@ export class TopicTurns {
       const holdsUpOthers = ({ deliveringSinceMs }: Shipment) =>
         deliveringSinceMs !== undefined && (isKnown || nowMs - deliveringSinceMs >= STUCK_AFTER_MS);
       const waiting = [...topic.shipping]
+        .filter(
+          (file) =>
+            !this.#flows(file) || nowMs - (file.shipment?.deliveringSinceMs ?? nowMs) >= STUCK_AFTER_MS,
+        )
         .flatMap(({ shipment }) => shipment ?? [])
         .filter(({ abort }) => !abort.signal.aborted);
       if (!waiting.some(holdsUpOthers)) continue;
@@ -105,6 +109,17 @@ export class TopicTurns {
       const reason = new Error("the topic takes nothing");
       for (const { abort } of waiting) abort.abort(reason);
     }
+  }
+
+  /** Is its topic stuck only in other partitions? Lines with keys go to all of them. */
+  #flows({ record, cursor }: TailedFile): boolean {
+    const { entry, deps } = this.#context;
+    const name = topicOfFile(entry, record.path);
+    return (
+      entry.key === undefined &&
+      deps.sink.flows?.(name, cursor.ledger) === true &&
+      deps.sink.topic(name).kind === "waiting"
+    );
   }
 
   #topicOf(file: TailedFile): Topic | undefined {

@@ -45,20 +45,26 @@ describe("BatchLedger", () => {
     ]);
   });
 
-  it("splitAt() cuts between any two lines", () => {
+  const splitAt = (ledger: BatchLedger, at: number) =>
+    [
+      ledger.select(ledger.linesWhere((line) => line < at)),
+      ledger.select(ledger.linesWhere((line) => line >= at)),
+    ] as const;
+
+  it("select() cuts between any two lines", () => {
     for (let at = 1; at < 7; at++) {
       const ledger = new BatchLedger();
       const [a, b] = [new RecordedFile("a"), new RecordedFile("b")];
       add(ledger, a, ["1", "22", "333"]);
       add(ledger, b, ["4444"]);
       add(ledger, a, ["55555", "6", "7"]);
-      const parts = ledger.splitAt(at);
+      const parts = splitAt(ledger, at);
       assert.deepEqual(
         parts.map(({ lines }) => lines),
         [at, 7 - at],
       );
       assert.equal(parts[0].chargedBytes + parts[1].chargedBytes, ledger.chargedBytes);
-      const rest = parts[1].lines > 1 ? parts[1].splitAt(1) : [parts[1]];
+      const rest = parts[1].lines > 1 ? splitAt(parts[1], 1) : [parts[1]];
       for (const part of rest) part.acked();
       parts[0].acked();
       a.assertComplete();

@@ -10,6 +10,7 @@ import { HeaderTemplates, newKafkaBatch } from "../../../logagent/sink/kafka/rec
 import { RecordBuffers } from "../../../logagent/sink/kafka/records/record-buffers.ts";
 import { MessageBatch } from "../../../logagent/sink/kafkajs/message-batch.ts";
 import { LineBatch } from "../../../logagent/sink/line-batch.ts";
+import { halvesOf } from "../../../logagent/sink/mend.ts";
 import { MemoryDisk } from "../../support/memory-disk.ts";
 import { temporaryFolder } from "../../support/process.ts";
 import { RecordedFile } from "./recorded-file.ts";
@@ -43,7 +44,7 @@ describe("DeadLetters", () => {
 
   it("write() keeps position, reason and every byte", async () => {
     const bytes = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
-    await open().write(letter("t1", bytes));
+    await open().write([letter("t1", bytes)]);
     assert.deepEqual(lettersOf("t1"), [
       {
         version: 1,
@@ -64,7 +65,7 @@ describe("DeadLetters", () => {
   it("write() appends in order, also when asked at the same time", async () => {
     const letters = open();
     const lines = Array.from({ length: 20 }, (_, i) => `line ${i}`);
-    await Promise.all(lines.map((line) => letters.write(letter("t2", line))));
+    await Promise.all(lines.map((line) => letters.write([letter("t2", line)])));
     assert.deepEqual(
       lettersOf("t2").map(({ bytes }) => Buffer.from(String(bytes), "base64").toString()),
       lines,
@@ -73,20 +74,20 @@ describe("DeadLetters", () => {
 
   it("write() cuts what a crash left of a letter", async () => {
     const letters = open();
-    await letters.write(letter("t3", "whole"));
+    await letters.write([letter("t3", "whole")]);
     appendFileSync(path.join(folder, "t3.jsonl"), '{"version":1,"at":');
-    await letters.write(letter("t3", "next"));
+    await letters.write([letter("t3", "next")]);
     assert.equal(lettersOf("t3").length, 2);
   });
 
   it("write() refuses at the limit, and goes on when the file is taken away", async () => {
     const letters = open(400);
-    await letters.write(letter("t4", "fits"));
+    await letters.write([letter("t4", "fits")]);
     const expected = { code: "DEAD_LETTERS_FULL", remedy: "slow", message: /holds \d+ of at most 400/ };
-    await assert.rejects(letters.write(letter("t4", "x".repeat(200))), expected);
+    await assert.rejects(letters.write([letter("t4", "x".repeat(200))]), expected);
     assert.equal(lettersOf("t4").length, 1);
     rmSync(path.join(folder, "t4.jsonl"));
-    await letters.write(letter("t4", "y"));
+    await letters.write([letter("t4", "y")]);
     assert.equal(lettersOf("t4").length, 1);
   });
 
@@ -94,11 +95,11 @@ describe("DeadLetters", () => {
     const disk = new MemoryDisk();
     const letters = new DeadLetters({ folder: "/dead", disk, bytesMax: 10_000 });
     disk.failNth("syncFolder", 1, "EIO");
-    await assert.rejects(letters.write(letter("t", "0")), { code: "EIO" });
-    for (let i = 0; i < 3; i += 1) await letters.write(letter("t", `${i}`));
+    await assert.rejects(letters.write([letter("t", "0")]), { code: "EIO" });
+    for (let i = 0; i < 3; i += 1) await letters.write([letter("t", `${i}`)]);
     assert.equal(disk.counts.get("syncFolder"), 2);
     await disk.remove("/dead/t.jsonl");
-    for (let i = 0; i < 3; i += 1) await letters.write(letter("t", `${i}`));
+    for (let i = 0; i < 3; i += 1) await letters.write([letter("t", `${i}`)]);
     assert.equal(disk.counts.get("syncFolder"), 3);
   });
 
@@ -106,15 +107,15 @@ describe("DeadLetters", () => {
     for (const operation of ["write", "sync"] as const) {
       const disk = new MemoryDisk();
       const letters = new DeadLetters({ folder: "/dead", disk, bytesMax: 10_000 });
-      await letters.write(letter("t", "before"));
+      await letters.write([letter("t", "before")]);
       disk.failNth(operation, 1, "ENOSPC");
-      await assert.rejects(letters.write(letter("t", "then")), (error: DeliveryError) => {
+      await assert.rejects(letters.write([letter("t", "then")]), (error: DeliveryError) => {
         assert.equal(error.code, "ENOSPC");
         assert.equal(error.remedy, "slow");
         assert.match(error.message, /^Cannot keep a line that topic t refuses in \/dead\/t\.jsonl: ENOSPC/);
         return true;
       });
-      await letters.write(letter("t", "then"));
+      await letters.write([letter("t", "then")]);
       const text = (await readWholeFile(disk, "/dead/t.jsonl")).toString();
       const kept = text
         .trimEnd()
@@ -131,16 +132,16 @@ describe("DeadLetters", () => {
 
   it("write() says why a file cannot be written, and stays within its folder", async () => {
     mkdirSync(path.join(folder, "dir.jsonl"));
-    await assert.rejects(open().write(letter("dir", "x")), { code: "EISDIR", remedy: "slow" });
+    await assert.rejects(open().write([letter("dir", "x")]), { code: "EISDIR", remedy: "slow" });
     writeFileSync(path.join(folder, "file"), "");
     const below = new DeadLetters({ folder: path.join(folder, "file"), disk: nodeDisk, bytesMax: 1_000 });
-    await assert.rejects(below.write(letter("t", "x")), { remedy: "slow" });
-    await open().write(letter("../up", "x"));
+    await assert.rejects(below.write([letter("t", "x")]), { remedy: "slow" });
+    await open().write([letter("../up", "x")]);
     assert.equal(lettersOf("..%2Fup").length, 1);
   });
 });
 
-describe("Batch.onlyLine()", () => {
+describe("Batch.lines()", () => {
   const kafkaBatch = (compression: "none" | "zstd" | "gzip") => () =>
     newKafkaBatch(
       { compression, templates: new HeaderTemplates() },
@@ -164,8 +165,8 @@ describe("Batch.onlyLine()", () => {
         const found: string[] = [];
         const parts: Batch[] = [batch];
         for (let part = parts.shift(); part !== undefined; part = parts.shift()) {
-          if (part.ledger.lines > 1) parts.unshift(...(await part.split()));
-          else found.push((await part.onlyLine()).toString());
+          if (part.ledger.lines > 1) parts.unshift(...(await halvesOf(part)));
+          else found.push(Buffer.concat(await part.lines()).toString());
         }
         assert.deepEqual(found, lines);
       }

@@ -131,14 +131,14 @@ describe("SendWindow", () => {
     assert.deepEqual(window.next({ nowMs: 60_000, partition: 0 }), { kind: "identify", isFresh: true });
   });
 
-  it("replaceFirst() keeps the numbers, dropFirst() begins a new epoch", () => {
+  it("replace() keeps the numbers, and begins a new epoch if lines are missing", () => {
     const { window, next, send, answer, pass } = newWindow(3);
     answer(send().attempt);
     const [large, behind] = [send(), send()];
     answer(large.attempt, fail("too-large"));
     answer(behind.attempt, fail("next-epoch"));
-    assert.deepEqual([next().kind, window.size], ["cut", 2]);
-    window.replaceFirst([
+    assert.deepEqual([next().kind, window.size], ["mend", 2]);
+    window.replace("b1", [
       { batch: "left", lines: 4 },
       { batch: "right", lines: 6 },
     ]);
@@ -150,8 +150,8 @@ describe("SendWindow", () => {
     assert.deepEqual(again.stamp, behind.stamp);
     answer(right.attempt, fail("too-large"));
     answer(again.attempt, fail("next-epoch"));
-    assert.equal(next().kind, "cut");
-    window.dropFirst();
+    assert.equal(next().kind, "mend");
+    window.replace("right", []);
     pass();
     const next1 = send();
     assert.deepEqual([next1.batch, next1.stamp], ["b2", { producerId: 4n, epoch: 1, baseSequence: 0 }]);

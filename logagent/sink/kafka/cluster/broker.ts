@@ -1,222 +1,116 @@
 import { backoffMs } from "../../../../base/backoff.ts";
-import { sleepUnlessAborted } from "../../../../base/clock.ts";
-import { CodedError } from "../../../../base/errors.ts";
-import { type HostPort, hostPortText } from "../../../../base/host-port.ts";
-import type { DeliveryError, ProducerStamp } from "../../destination.ts";
+import type { HostPort } from "../../../../base/host-port.ts";
+import { hostPortText } from "../../../../base/host-port.ts";
+import type { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";
-import type { BrokerSocket } from "../connection/broker-socket.ts";
-import { CLIENT_ID, type Dialer } from "../connection/dial.ts";
+import type { KafkaConnection } from "../connection/connection.ts";
+import type { Dialer } from "../connection/dial.ts";
 import { connectionError } from "../kafka-errors.ts";
-import { encodeProduceRequest, type PartitionBatch } from "../protocol/produce-request.ts";
-import { decodeProduceResponse, type PartitionResult } from "../protocol/produce-response.ts";
-import type { KafkaBatch } from "../records/kafka-batch.ts";
+import type { ClusterPin } from "./cluster-pin.ts";
 
-/** Requests on a connection that wait for their answer. */
-const REQUESTS_IN_FLIGHT_MAX = 5;
-/** A request is closed before it grows beyond; brokers take 100 MiB by default (socket.request.max.bytes). */
-const REQUEST_BYTES_MAX = 8 * 1024 * 1024;
 const REDIAL = { baseMs: 100, maxMs: 5_000 };
+/** While a broker refuses, its connection is replaced this often. A renewed certificate or token may have the missing right. */
+const RENEW_MS = 30_000;
 
-interface Waiting {
-  readonly topic: string;
-  readonly partition: number;
-  readonly batch: KafkaBatch;
-  readonly stamp: ProducerStamp;
-  readonly resolve: (result: PartitionResult) => void;
-  readonly reject: (error: Error) => void;
+export interface BrokerParts {
+  readonly dialer: Dialer;
+  readonly pin: ClusterPin;
+  readonly deps: SinkDeps;
 }
 
-/** One broker: its connection, made when needed, and the Produce requests to it, each with batches of many partitions. */
+/** One address, and the connection to it. A connection is handed out only when it is known to lead to our cluster. */
 export class Broker {
-  readonly address: HostPort;
-  readonly #dialer: Dialer;
-  readonly #deps: SinkDeps;
-  readonly #requestTimeoutMs: number;
-  /** Aborted when the sink closes. */
-  readonly #signal: AbortSignal;
-  #socket: BrokerSocket | undefined;
-  #dialing: Promise<BrokerSocket> | undefined;
-  #dialFailures = 0;
-  #lastDial: { readonly error: Error; readonly retryAtMs: number } | undefined;
-  #waiting: Waiting[] = [];
-  #isScheduled = false;
-  readonly #sentAtMs = new Map<number, number>();
-  #isWatching = false;
-  #throttledUntilMs = 0;
+  /** For messages. */
+  readonly name: string;
+  /** It is one of `sink.brokers`. */
+  readonly isConfigured: boolean;
+  /** When it last failed, or gave metadata that did not help. Other brokers are asked first. */
+  doubtedAtMs = -1;
+  readonly #address: HostPort;
+  readonly #parts: BrokerParts;
+  readonly #closing = new AbortController();
+  #connection: KafkaConnection | undefined;
+  #dialing: Promise<KafkaConnection> | undefined;
+  #failure: { readonly error: DeliveryError; readonly count: number; readonly retryAtMs: number } | undefined;
 
-  constructor(options: {
-    readonly address: HostPort;
-    readonly dialer: Dialer;
-    readonly deps: SinkDeps;
-    readonly requestTimeoutMs: number;
-    readonly signal: AbortSignal;
-  }) {
-    this.address = options.address;
-    this.#dialer = options.dialer;
-    this.#deps = options.deps;
-    this.#requestTimeoutMs = options.requestTimeoutMs;
-    this.#signal = options.signal;
+  constructor(
+    address: HostPort,
+    { isConfigured, ...parts }: BrokerParts & { readonly isConfigured: boolean },
+  ) {
+    this.name = `Kafka broker ${hostPortText(address)}${isConfigured ? "" : " (an address that the brokers advertise)"}`;
+    this.isConfigured = isConfigured;
+    this.#address = address;
+    this.#parts = parts;
   }
 
   get isConnected(): boolean {
-    return this.#socket?.isUsable ?? false;
+    return this.#connection?.isOpen === true;
   }
 
-  /** Sends a batch with the next request; resolves with the broker's verdict. Rejects with DeliveryError without one. */
-  send(
-    target: { readonly topic: string; readonly partition: number },
-    batch: KafkaBatch,
-    stamp: ProducerStamp,
-  ): Promise<PartitionResult> {
-    return new Promise((resolve, reject) => {
-      this.#waiting.push({ ...target, batch, stamp, resolve, reject });
-      this.#schedule();
-    });
+  /** It is aborted when the broker is closed. */
+  get signal(): AbortSignal {
+    return this.#closing.signal;
   }
 
-  /** A connection in working order. Rejects with DeliveryError; right after a failed attempt at once, with its error. */
-  async socket(): Promise<BrokerSocket> {
-    if (this.#socket?.isUsable) return this.#socket;
+  /** Use it at once. Rejects with DeliveryError. Right after a failed attempt it rejects at once, with the same error. */
+  async connection(): Promise<KafkaConnection> {
+    const known = this.#connection;
+    if (known?.isOpen === true && this.#nowMs < known.renewAtMs) return known;
     this.#dialing ??= this.#dial().finally(() => {
       this.#dialing = undefined;
     });
     return await this.#dialing;
   }
 
-  close(): void {
-    const reason = new CodedError("ESINKCLOSED", "the sink is closed");
-    this.#socket?.destroy(reason);
-    for (const { reject } of this.#waiting.splice(0)) reject(reason);
+  doubt(): void {
+    this.doubtedAtMs = this.#nowMs;
   }
 
-  async #dial(): Promise<BrokerSocket> {
-    if (this.#lastDial !== undefined && this.#deps.clock.monotonicMs() < this.#lastDial.retryAtMs) {
-      throw this.#lastDial.error;
-    }
+  /** The next request gets a new connection and a new login, unless these are new already. */
+  renew(): void {
+    if (this.#connection !== undefined && this.#nowMs - this.#connection.openedAtMs >= RENEW_MS)
+      this.#connection.renewAtMs = 0;
+  }
+
+  /** Closes the connection when it has its answers. A later request makes a new one. */
+  hangUp(): void {
+    if (this.#connection?.isOpen !== true) return;
+    this.#connection.renewAtMs = 0;
+    void this.#connection.drain();
+  }
+
+  close(reason: Error): void {
+    this.#connection?.close(reason);
+    this.#closing.abort(reason);
+  }
+
+  get #nowMs(): number {
+    return this.#parts.deps.clock.monotonicMs();
+  }
+
+  async #dial(): Promise<KafkaConnection> {
+    const { dialer, pin, deps } = this.#parts;
+    if (this.#failure !== undefined && this.#nowMs < this.#failure.retryAtMs) throw this.#failure.error;
+    // Requests on the new connection must not overtake those on the old one.
+    await this.#connection?.drain();
+    let dialed: Awaited<ReturnType<Dialer["dial"]>> | undefined;
     try {
-      const socket = await this.#dialer.dial(this.address);
-      if (this.#signal.aborted) socket.destroy(this.#signal.reason);
-      this.#socket = socket;
-      this.#dialFailures = 0;
-      this.#lastDial = undefined;
-      return socket;
-    } catch (error) {
-      const waitMs = backoffMs(this.#dialFailures++, REDIAL, this.#deps.random);
-      this.#lastDial = { error: error as Error, retryAtMs: this.#deps.clock.monotonicMs() + waitMs };
+      dialed = await dialer.dial(this.#address, this.#closing);
+      await pin.check(dialed.clusterId, this);
+      this.signal.throwIfAborted();
+      this.#failure = undefined;
+      this.#connection = dialed.connection;
+      return dialed.connection;
+    } catch (cause) {
+      dialed?.connection.close(cause);
+      const error = connectionError(`Cannot connect to ${this.name}`, cause, { mayBeWritten: false });
+      const count = this.#failure?.count ?? 0;
+      this.#failure = {
+        error,
+        count: count + 1,
+        retryAtMs: this.#nowMs + backoffMs(count, REDIAL, deps.random),
+      };
       throw error;
-    }
-  }
-
-  /** Batches that become ready in one turn of the event loop go into one request. */
-  #schedule(): void {
-    if (this.#isScheduled) return;
-    this.#isScheduled = true;
-    setImmediate(() => {
-      this.#isScheduled = false;
-      void this.#sendWaiting();
-    });
-  }
-
-  async #sendWaiting(): Promise<void> {
-    if (this.#waiting.length === 0 || this.#sentAtMs.size >= REQUESTS_IN_FLIGHT_MAX) return;
-    let socket: BrokerSocket;
-    try {
-      socket = await this.socket();
-      await this.#waitForThrottle();
-    } catch (error) {
-      for (const { reject } of this.#waiting.splice(0)) reject(error as Error);
-      return;
-    }
-    while (this.#waiting.length > 0 && this.#sentAtMs.size < REQUESTS_IN_FLIGHT_MAX) {
-      void this.#request(socket, this.#takeRequest());
-    }
-  }
-
-  /** As many batches as fit into a request, at most one for a partition. */
-  #takeRequest(): readonly Waiting[] {
-    const taken = new Map<string, Waiting>();
-    const left: Waiting[] = [];
-    let bytes = 0;
-    for (const waiting of this.#waiting) {
-      const key = `${waiting.topic}/${waiting.partition}`;
-      const batchBytes = waiting.batch.recordsBytes;
-      if (taken.has(key) || (taken.size > 0 && bytes + batchBytes > REQUEST_BYTES_MAX)) left.push(waiting);
-      else {
-        taken.set(key, waiting);
-        bytes += batchBytes;
-      }
-    }
-    this.#waiting = left;
-    return [...taken.values()];
-  }
-
-  async #request(socket: BrokerSocket, sent: readonly Waiting[]): Promise<void> {
-    const id = socket.takeId();
-    const batches: PartitionBatch[] = sent.map(({ topic, partition, batch, stamp }) => {
-      const [header, records] = batch.seal(stamp);
-      return { topic, partition, header, records };
-    });
-    // The broker gives up on its replicas before this side gives up on the broker.
-    const timeoutMs = Math.ceil(this.#requestTimeoutMs * 0.75);
-    const request = encodeProduceRequest({ correlationId: id, clientId: CLIENT_ID, timeoutMs, batches });
-    this.#sentAtMs.set(id, this.#deps.clock.monotonicMs());
-    this.#watch();
-    this.#deps.observer?.onRequest?.({ bytes: request.bytes, batches: batches.length });
-    try {
-      const response = decodeProduceResponse(await socket.request(id, request.buffers));
-      const untilMs = this.#deps.clock.monotonicMs() + response.throttleTimeMs;
-      this.#throttledUntilMs = Math.max(this.#throttledUntilMs, untilMs);
-      this.#report(sent, response.results);
-    } catch (error) {
-      const failure = this.#failure(error);
-      for (const { reject } of sent) reject(failure);
-      socket.destroy(failure);
-    } finally {
-      this.#sentAtMs.delete(id);
-      if (this.#waiting.length > 0) this.#schedule();
-    }
-  }
-
-  #report(sent: readonly Waiting[], results: readonly PartitionResult[]): void {
-    const byPartition = new Map(results.map((result) => [`${result.topic}/${result.partition}`, result]));
-    for (const { topic, partition, resolve, reject } of sent) {
-      const result = byPartition.get(`${topic}/${partition}`);
-      if (result === undefined)
-        reject(this.#failure(new Error(`no answer for partition ${partition} of ${topic}`)));
-      else resolve(result);
-    }
-  }
-
-  #failure(cause: unknown): DeliveryError {
-    return connectionError(`Lost Kafka broker ${hostPortText(this.address)} before it confirmed`, cause);
-  }
-
-  async #waitForThrottle(): Promise<void> {
-    const waitMs = this.#throttledUntilMs - this.#deps.clock.monotonicMs();
-    if (waitMs > 0) await this.#deps.clock.sleep(waitMs, { signal: this.#signal });
-  }
-
-  /** Ends a connection that is open and mute. */
-  #watch(): void {
-    if (this.#isWatching) return;
-    this.#isWatching = true;
-    void this.#watchWhileBusy().finally(() => {
-      this.#isWatching = false;
-    });
-  }
-
-  async #watchWhileBusy(): Promise<void> {
-    const { clock } = this.#deps;
-    while (this.#sentAtMs.size > 0) {
-      await sleepUnlessAborted(clock, Math.min(1_000, this.#requestTimeoutMs / 4), { signal: this.#signal });
-      // The sink is closed, and with it the connection.
-      if (this.#signal.aborted) return;
-      const [oldestMs = Number.POSITIVE_INFINITY] = this.#sentAtMs.values();
-      // A broker that has asked for quiet is quiet itself that long (KIP-219).
-      const silentMs = clock.monotonicMs() - Math.max(oldestMs, this.#throttledUntilMs);
-      if (silentMs < this.#requestTimeoutMs) continue;
-      const text = `no answer to a request for ${Math.round(silentMs)} ms, expected one within ${this.#requestTimeoutMs} ms`;
-      this.#socket?.destroy(new CodedError("ETIMEDOUT", text));
     }
   }
 }

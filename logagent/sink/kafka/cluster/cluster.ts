@@ -1,25 +1,28 @@
-import type { Connection } from "@platformatic/kafka";
 import { CodedError, errorMessage } from "../../../../base/errors.ts";
-import { type HostPort, hostPortText, splitHostPort } from "../../../../base/host-port.ts";
-import { DeliveryError, type ProducerIdentity } from "../../destination.ts";
-import type { SinkDeps, SinkOptions } from "../../options.ts";
-import type { BrokerSocket } from "../connection/broker-socket.ts";
-import { Dialer } from "../connection/dial.ts";
-import {
-  connectionError,
-  LEADER_NOT_AVAILABLE,
-  protocolError,
-  TOPIC_ALREADY_EXISTS,
-  UNKNOWN_TOPIC_OR_PARTITION,
-} from "../kafka-errors.ts";
+import { hostPortText, splitHostPort } from "../../../../base/host-port.ts";
+import type { ProducerIdentity, ProducerStamp, SendTarget } from "../../destination.ts";
+import type { KafkaConnection } from "../connection/connection.ts";
+import { connectionError, protocolError } from "../kafka-errors.ts";
+import { CODES, outcomeOf } from "../outcomes.ts";
+import type { Api } from "../protocol/api.ts";
+import type { TopicAnswer } from "../protocol/metadata.ts";
+import { METADATA } from "../protocol/metadata.ts";
+import type { PartitionResult } from "../protocol/produce.ts";
+import { INIT_PRODUCER_ID } from "../protocol/session.ts";
+import { CREATE_TOPICS, DESCRIBE_CONFIGS } from "../protocol/topic-admin.ts";
+import type { KafkaBatch } from "../records/kafka-batch.ts";
+import type { Question } from "./ask-any.ts";
+import { askAny } from "./ask-any.ts";
+import type { BrokerParts } from "./broker.ts";
 import { Broker } from "./broker.ts";
+import type { Leader } from "./leaders.ts";
+import { Leaders } from "./leaders.ts";
+import { ProduceRequests } from "./produce-requests.ts";
+import { ProducerIds } from "./producer-ids.ts";
 import { TopicQuestions } from "./topic-questions.ts";
 
-const CREATE_TIMEOUT_MS = 10_000;
-const RESOURCE_TOPIC = 2;
 const CONFIG_KEYS = ["max.message.bytes", "min.insync.replicas"];
 
-/** What a Metadata response says of a topic. */
 export interface TopicMetadata {
   readonly partitions: number;
   /** The least number of replicas that any of its partitions has. */
@@ -27,248 +30,212 @@ export interface TopicMetadata {
 }
 
 export interface TopicConfig {
-  readonly maxMessageBytes?: number;
-  readonly minInsyncReplicas?: number;
+  readonly maxMessageBytes?: number | undefined;
+  readonly minInsyncReplicas?: number | undefined;
 }
 
-/** The fields used of a Metadata response. */
-interface MetadataAnswer {
-  readonly brokers: readonly { readonly nodeId: number; readonly host: string; readonly port: number }[];
-  readonly controllerId: number;
-  readonly topics: readonly {
-    readonly errorCode: number;
-    readonly name: string | null;
-    readonly partitions: readonly {
-      readonly partitionIndex: number;
-      readonly leaderId: number;
-      readonly replicaNodes: readonly number[];
-    }[];
-  }[];
+interface Node {
+  readonly broker: Broker;
+  readonly requests: ProduceRequests;
 }
 
-type TopicAnswer = MetadataAnswer["topics"][number];
-
-type Library = typeof import("@platformatic/kafka");
-
-/** The brokers, who leads what, and the few questions that are asked of any broker. */
+/** All that the agent knows of one cluster: its brokers, its leaders and our producer ids. Methods reject with DeliveryError. */
 export class Cluster {
-  readonly #bootstrap: readonly HostPort[];
-  readonly #dialer: Dialer;
-  readonly #deps: SinkDeps;
-  readonly #requestTimeoutMs: number;
-  readonly #closing = new AbortController();
-  readonly #brokers = new Map<string, Broker>();
-  #nodes = new Map<number, HostPort>();
-  #controllerId = -1;
-  /** Node id of the leader of each partition, by topic; -1 where there is none. */
-  readonly #leaders = new Map<string, readonly number[]>();
+  readonly producerIds = new ProducerIds(() => this.#initProducerId());
+  /** `sink.brokers`, for messages. */
+  readonly #name: string;
+  readonly #configured: readonly string[];
+  readonly #parts: BrokerParts;
+  /** By `host:port`. */
+  readonly #nodes = new Map<string, Node>();
+  readonly #leaders = new Leaders();
   readonly #metadata = new TopicQuestions((topics) => this.#askMetadata(topics));
   readonly #configs = new TopicQuestions((topics) => this.#askConfigs(topics));
+  #advertised: readonly string[] = [];
+  #controller: string | undefined;
+  /** It gave the last metadata. */
+  #informant: Broker | undefined;
+  #closedBy: Error | undefined;
 
-  constructor(
-    options: Pick<SinkOptions, "brokers" | "tls" | "sasl">,
-    deps: SinkDeps,
-    requestTimeoutMs: number,
-  ) {
-    this.#bootstrap = options.brokers.map(splitHostPort);
-    this.#dialer = new Dialer(options, requestTimeoutMs);
-    this.#deps = deps;
-    this.#requestTimeoutMs = requestTimeoutMs;
+  constructor(brokers: readonly string[], parts: BrokerParts) {
+    this.#configured = brokers.map((broker) => hostPortText(splitHostPort(broker)));
+    this.#name = this.#configured.join(",");
+    this.#parts = parts;
   }
 
-  /** The broker list of the options, for sentences. */
-  get name(): string {
-    return this.#bootstrap.map(hostPortText).join(",");
+  /** The records of a larger batch do not fit into a request to every broker. */
+  get recordsBytesMax(): number {
+    return Math.min(...this.#nodes.values().map(({ requests }) => requests.recordsBytesMax));
   }
 
-  /** The broker that leads a partition, as far as is known. */
-  leader(topic: string, partition: number): Broker | undefined {
-    const node = this.#leaders.get(topic)?.[partition] ?? -1;
-    const address = this.#nodes.get(node);
-    return address === undefined ? undefined : this.#broker(address);
+  /** Resolves with the leader's verdict. After a failure, other brokers are asked who leads. */
+  async produce(target: SendTarget, batch: KafkaBatch, stamp: ProducerStamp): Promise<PartitionResult> {
+    const leader = this.#leaders.of(target);
+    if (leader?.address === undefined) {
+      this.#doubt(leader);
+      return {
+        errorCode: CODES.LEADER_NOT_AVAILABLE,
+        errorMessage: "the partition has no leader",
+        recordErrors: new Map(),
+      };
+    }
+    const { broker, requests } = this.#node(leader.address);
+    try {
+      const result = await requests.send({ ...target, topicId: leader.topicId }, batch, stamp);
+      const { remedy } = outcomeOf(result.errorCode);
+      if (remedy === "soon" || remedy === "slow") this.#doubt(leader, broker);
+      if (remedy === "slow" || result.errorCode === CODES.UNKNOWN_SERVER_ERROR) broker.renew();
+      return result;
+    } catch (error) {
+      this.#doubt(leader, broker);
+      throw error;
+    }
   }
 
-  /** Asks anew. Rejects with DeliveryError. */
+  /** Asks anew. */
   metadata(topic: string): Promise<TopicMetadata> {
     return this.#metadata.about(topic);
   }
 
-  /** Limits of a topic; empty when this agent may not read them. */
+  /** The limits of a topic. It is empty if they can't be read, and never rejects. */
   async config(topic: string): Promise<TopicConfig> {
     try {
       return await this.#configs.about(topic);
     } catch (error) {
-      this.#deps.logger.debug({ topic, reason: errorMessage(error) }, "The limits of a topic cannot be read");
+      this.#parts.deps.logger.debug(
+        { topic, reason: errorMessage(error) },
+        "The limits of a topic cannot be read",
+      );
       return {};
     }
   }
 
-  /** Creates a topic with the brokers' defaults; one that exists already is fine. Rejects with DeliveryError. */
+  /** A topic that exists already is fine. */
   async createTopic(topic: string): Promise<void> {
-    const request = { name: topic, numPartitions: -1, replicationFactor: -1, assignments: [], configs: [] };
-    await this.#ask(async (connection, { createTopicsV4 }) => {
-      const { topics } = await answerOf(
-        createTopicsV4.api.async(connection, [request], CREATE_TIMEOUT_MS, false),
-      );
-      const { errorCode = 0, errorMessage: detail } = topics[0] ?? {};
-      if (errorCode === 0 || errorCode === TOPIC_ALREADY_EXISTS) return;
-      throw protocolError(errorCode, `Cannot create topic ${topic} on ${this.name}`, detail);
-    }, this.#controllerId);
+    const what = `Cannot create topic ${topic} on ${this.#name}`;
+    await this.#ask(async (connection, broker) => {
+      requireApi(CREATE_TOPICS, connection, `${what}: ${broker.name}`);
+      const answer = await connection.request(CREATE_TOPICS, { topic, brokers: this.#advertised.length });
+      if (answer.errorCode !== CODES.NONE && answer.errorCode !== CODES.TOPIC_ALREADY_EXISTS)
+        throw protocolError(answer.errorCode, what, answer);
+    }, this.#controller);
   }
 
-  /** An id for a producer without transactions, which no other has (KIP-98). Rejects with DeliveryError. */
-  async initProducerId(): Promise<ProducerIdentity> {
-    return await this.#ask(async (connection, { initProducerIdV4 }) => {
-      const answer = await answerOf(initProducerIdV4.api.async(connection, null, NO_TRANSACTION_MS));
-      const { errorCode, producerId, producerEpoch } = answer;
-      if (errorCode !== 0) {
-        const what = `Cannot get a producer id from ${this.name} (sink.idempotent: false does without)`;
-        throw protocolError(errorCode, what);
-      }
-      return { producerId, epoch: producerEpoch };
+  close(reason: Error): void {
+    this.#closedBy = reason;
+    for (const { broker } of this.#nodes.values()) broker.close(reason);
+  }
+
+  #doubt(leader: Leader | undefined, broker?: Broker): void {
+    if (leader !== undefined) this.#leaders.failed(leader);
+    this.#informant?.doubt();
+    broker?.doubt();
+  }
+
+  #initProducerId(): Promise<ProducerIdentity> {
+    const what = `Cannot get a producer id from ${this.#name} (sink.idempotent: false does without)`;
+    return this.#ask(async (connection, broker) => {
+      requireApi(INIT_PRODUCER_ID, connection, `${what}: ${broker.name}`);
+      const { errorCode, ...identity } = await connection.request(INIT_PRODUCER_ID, undefined);
+      if (errorCode !== CODES.NONE) throw protocolError(errorCode, what);
+      return identity;
     });
   }
 
-  close(): void {
-    const reason = new CodedError("ESINKCLOSED", "the sink is closed");
-    this.#closing.abort(reason);
-    for (const broker of this.#brokers.values()) broker.close();
-    this.#metadata.fail(reason);
-    this.#configs.fail(reason);
-  }
-
   async #askMetadata(topics: readonly string[]): Promise<(topic: string) => TopicMetadata> {
-    const response = await this.#ask((connection, { metadataV8 }) =>
-      answerOf(metadataV8.api.async(connection, [...topics], false)),
-    );
-    this.#remember(response);
+    const { response, broker } = await this.#ask(async (connection, broker) => {
+      const response = await connection.request(METADATA, topics);
+      // A broker that has just started knows no brokers yet.
+      const code =
+        response.errorCode || (response.nodes.size === 0 ? CODES.BROKER_NOT_AVAILABLE : CODES.NONE);
+      if (code !== CODES.NONE) throw protocolError(code, `${broker.name} has no metadata`);
+      // A proxy may switch clusters and keep the connection.
+      await this.#parts.pin.check(response.clusterId, broker).catch((error) => {
+        connection.close(error);
+        throw connectionError(`Cannot use ${broker.name}`, error);
+      });
+      return { response, broker };
+    });
+    const controller = response.nodes.get(response.controllerId);
+    this.#controller = controller && hostPortText(controller);
+    this.#advertised = [...response.nodes.values().map(hostPortText)];
+    this.#informant = broker;
+    this.#leaders.learn(response);
+    this.#dropUnused();
     const found = new Map(response.topics.map((answer) => [answer.name, answer]));
     return (topic) => this.#topicMetadata(topic, found.get(topic));
   }
 
-  async #askConfigs(topics: readonly string[]): Promise<(topic: string) => TopicConfig> {
-    const { results } = await this.#ask((connection, { describeConfigsV3 }) =>
-      answerOf(
-        describeConfigsV3.api.async(
-          connection,
-          topics.map((resourceName) => ({
-            resourceType: RESOURCE_TOPIC,
-            resourceName,
-            configurationKeys: [...CONFIG_KEYS],
-          })),
-        ),
-      ),
+  #topicMetadata(topic: string, answer: TopicAnswer | undefined): TopicMetadata {
+    const { errorCode = CODES.UNKNOWN_TOPIC_OR_PARTITION, partitions = [] } = answer ?? {};
+    if (errorCode === CODES.NONE && partitions.length > 0) {
+      const replicas = partitions.reduce(
+        (least, one) => Math.min(least, one.replicas),
+        Number.POSITIVE_INFINITY,
+      );
+      return { partitions: this.#leaders.partitionsOf(topic), replicas };
+    }
+    const error = protocolError(
+      errorCode || CODES.LEADER_NOT_AVAILABLE,
+      `Cannot find topic ${topic} on ${this.#name}`,
     );
-    const found = new Map(results.map((result) => [result.resourceName, result]));
+    this.#informant?.doubt();
+    if (error.remedy === "slow") this.#informant?.renew();
+    throw error;
+  }
+
+  async #askConfigs(topics: readonly string[]): Promise<(topic: string) => TopicConfig> {
+    const found = await this.#ask((connection) =>
+      connection.request(DESCRIBE_CONFIGS, { topics, keys: CONFIG_KEYS }),
+    );
     return (topic) => {
-      const { errorCode = 0, errorMessage: detail, configs = [] } = found.get(topic) ?? {};
-      if (errorCode !== 0) throw protocolError(errorCode, `Cannot read topic ${topic}`, detail);
-      const values = new Map(configs.map(({ name, value }) => [name, Number(value)]));
-      const maxMessageBytes = values.get("max.message.bytes");
-      const minInsyncReplicas = values.get("min.insync.replicas");
-      return {
-        ...(maxMessageBytes === undefined ? {} : { maxMessageBytes }),
-        ...(minInsyncReplicas === undefined ? {} : { minInsyncReplicas }),
-      };
+      const [maxMessageBytes, minInsyncReplicas] = CONFIG_KEYS.map(
+        (key) => Number(found.get(topic)?.get(key)) || undefined,
+      );
+      return { maxMessageBytes, minInsyncReplicas };
     };
   }
 
-  #remember(response: MetadataAnswer): void {
-    this.#nodes = new Map(response.brokers.map(({ nodeId, host, port }) => [nodeId, { host, port }]));
-    this.#controllerId = response.controllerId;
-    for (const { name, partitions } of response.topics) {
-      const leaders = new Array<number>(partitions.length).fill(-1);
-      for (const { partitionIndex, leaderId } of partitions) leaders[partitionIndex] = leaderId;
-      this.#leaders.set(name ?? "", leaders);
-    }
+  /** Lasting trouble leads through all brokers in turn, and through `sink.brokers`, whose names may point elsewhere by now. */
+  #ask<Answer>(question: Question<Answer>, preferred?: string): Promise<Answer> {
+    const brokers = [...this.#advertised, ...this.#configured].map((address) => this.#node(address).broker);
+    brokers.sort((a, b) => a.doubtedAtMs - b.doubtedAtMs || Number(b.isConnected) - Number(a.isConnected));
+    if (preferred !== undefined) brokers.unshift(this.#node(preferred).broker);
+    return askAny([...new Set(brokers)], question, { clock: this.#parts.deps.clock, name: this.#name });
   }
 
-  #topicMetadata(topic: string, found: TopicAnswer | undefined): TopicMetadata {
-    const errorCode = found?.errorCode ?? UNKNOWN_TOPIC_OR_PARTITION;
-    if (found === undefined || errorCode !== 0) {
-      throw protocolError(errorCode, `Cannot find topic ${topic} on ${this.name}`);
-    }
-    if (found.partitions.length === 0) {
-      throw protocolError(LEADER_NOT_AVAILABLE, `Topic ${topic} on ${this.name} has no partitions yet`);
-    }
-    const replicas = Math.min(...found.partitions.map(({ replicaNodes }) => replicaNodes.length));
-    return { partitions: found.partitions.length, replicas };
-  }
-
-  /** Asks one broker after another until one answers: the preferred one, those with a connection, the known, the first ones. */
-  async #ask<Answer>(
-    question: (connection: Connection, library: Library) => Promise<Answer>,
-    preferredNode = -1,
-  ): Promise<Answer> {
-    const library = await import("@platformatic/kafka");
-    const known = [...this.#nodes.values()].map((address) => this.#broker(address));
-    const preferred = this.#nodes.get(preferredNode);
-    const candidates = new Set([
-      ...(preferred === undefined ? [] : [this.#broker(preferred)]),
-      ...known.filter(({ isConnected }) => isConnected),
-      ...known,
-      ...this.#bootstrap.map((address) => this.#broker(address)),
-    ]);
-    const failures: DeliveryError[] = [];
-    let isAnswered = false;
-    for (const broker of candidates) {
-      this.#closing.signal.throwIfAborted();
-      let socket: BrokerSocket | undefined;
-      try {
-        socket = await broker.socket();
-        return await question(socket.connection, library);
-      } catch (error) {
-        const what = `Kafka broker ${hostPortText(broker.address)} gave no answer`;
-        const failure = error instanceof DeliveryError ? error : connectionError(what, error);
-        const isRefusal = failure === error && socket !== undefined;
-        // Any other broker would refuse it as well.
-        if (isRefusal && failure.remedy === "slow") throw failure;
-        isAnswered ||= isRefusal;
-        failures.push(failure);
+  /** Thousands of agents must not keep connections to brokers that they send nothing to. */
+  #dropUnused(): void {
+    const leading = this.#leaders.addresses();
+    for (const [address, { broker, requests }] of this.#nodes) {
+      if (leading.has(address) || broker === this.#informant || !requests.isIdle) continue;
+      if (broker.isConfigured || this.#advertised.includes(address)) broker.hangUp();
+      else {
+        broker.close(new CodedError("ECANCELED", "it has left the cluster"));
+        this.#nodes.delete(address);
       }
     }
-    const what = isAnswered ? "No answer that helps from any Kafka broker" : "Cannot reach any Kafka broker";
-    throw summary(failures, `${what} of ${this.name}`);
   }
 
-  #broker(address: HostPort): Broker {
-    const key = hostPortText(address);
-    let broker = this.#brokers.get(key);
-    if (broker === undefined) {
-      broker = new Broker({
-        address,
-        dialer: this.#dialer,
-        deps: this.#deps,
-        requestTimeoutMs: this.#requestTimeoutMs,
-        signal: this.#closing.signal,
-      });
-      this.#brokers.set(key, broker);
-    }
-    return broker;
+  #node(address: string): Node {
+    const known = this.#nodes.get(address);
+    if (known !== undefined) return known;
+    const broker = new Broker(splitHostPort(address), {
+      ...this.#parts,
+      isConfigured: this.#configured.includes(address),
+    });
+    if (this.#closedBy !== undefined) broker.close(this.#closedBy);
+    const node = { broker, requests: new ProduceRequests(broker, this.#parts) };
+    this.#nodes.set(address, node);
+    return node;
   }
 }
 
-/** A transaction's timeout, where there is none: as the Java client fills it in. */
-const NO_TRANSACTION_MS = 0x7fff_ffff;
-
-/** The library throws an answer that holds an error code; here the codes are looked at one by one. */
-async function answerOf<Answer>(answer: Promise<Answer>): Promise<Answer> {
+/** Throws DeliveryError, with `what` in front, if the broker does not know a request. */
+function requireApi(api: Api<never, unknown>, connection: KafkaConnection, what: string): void {
   try {
-    return await answer;
+    connection.versionOf(api);
   } catch (error) {
-    if (error instanceof AggregateError && "response" in error && error.response !== undefined) {
-      return error.response as Answer;
-    }
-    throw error;
+    throw connectionError(what, error);
   }
-}
-
-function summary(failures: readonly DeliveryError[], what: string): DeliveryError {
-  const [first] = failures;
-  const why = [...new Set(failures.map(({ message }) => message))].join("; ");
-  if (first !== undefined && failures.length === 1) return first;
-  return new DeliveryError(first?.code ?? "EBROKERS", `${what}: ${why}`, {
-    remedy: failures.some(({ remedy }) => remedy === "slow") ? "slow" : "soon",
-    isTopicStale: true,
-  });
 }

@@ -4,17 +4,24 @@ import type { ProducerIdentity } from "../../destination.ts";
 /** The producer ids of a sink: one that its partitions share, and others for those that cannot go on with it. */
 export class ProducerIds {
   readonly #newId: () => Promise<ProducerIdentity>;
-  readonly #shared: SharedPromise<ProducerIdentity>;
+  readonly #shared = new SharedPromise(() => this.fresh());
+  readonly #issued = new Set<bigint>();
 
   /** `newId` asks the brokers; rejects with DeliveryError. */
   constructor(newId: () => Promise<ProducerIdentity>) {
     this.#newId = newId;
-    this.#shared = new SharedPromise(newId);
   }
 
   /** One that nobody has sent with. Rejects with DeliveryError. */
-  fresh(): Promise<ProducerIdentity> {
-    return this.#newId();
+  async fresh(): Promise<ProducerIdentity> {
+    const identity = await this.#newId();
+    this.#issued.add(identity.producerId);
+    return identity;
+  }
+
+  /** In another cluster the same id may be another producer's. Our batches would then be dropped as its repeats. */
+  isIssued({ producerId }: ProducerIdentity): boolean {
+    return this.#issued.has(producerId);
   }
 
   /** The same for all who ask. Rejects with DeliveryError; then the next one asks anew. */

@@ -25,11 +25,6 @@ export class TopicQuestions<Answer> {
     });
   }
 
-  /** Ends every wait that no request stands for yet. */
-  fail(reason: unknown): void {
-    for (const { reject } of this.#waiting.splice(0)) reject(reason);
-  }
-
   async #askWaiting(): Promise<void> {
     while (this.#waiting.length > 0) {
       const waiting = this.#waiting.splice(0);

@@ -1,59 +1,96 @@
-import { isIP } from "node:net";
-import type { ConnectionOptions, SASLOptions } from "@platformatic/kafka";
-import { type HostPort, hostPortText } from "../../../../base/host-port.ts";
+import { once } from "node:events";
+import { connect, isIP, type Socket } from "node:net";
+import { connect as connectTls } from "node:tls";
+import type { Clock } from "../../../../base/clock.ts";
+import { CodedError } from "../../../../base/errors.ts";
+import type { HostPort } from "../../../../base/host-port.ts";
 import { readTlsFiles } from "../../../../base/tls-files.ts";
-import type { SinkOptions } from "../../options.ts";
-import { connectionError, tlsFileError } from "../kafka-errors.ts";
-import { BrokerSocket } from "./broker-socket.ts";
+import { isCutOff, tlsFileError } from "../kafka-errors.ts";
+import { METADATA } from "../protocol/metadata.ts";
+import { PRODUCE } from "../protocol/produce.ts";
+import type { KafkaOptions } from "../topic-facts.ts";
+import { REQUEST_TIMEOUT_MS_DEFAULT } from "../topic-facts.ts";
+import { KafkaConnection } from "./connection.ts";
+import type { Mechanism } from "./sasl.ts";
+import { logIn, mechanismOf } from "./sasl.ts";
 
-export const CLIENT_ID = "logagent";
 const CONNECT_TIMEOUT_MS = 5_000;
+/** Load balancers forget an idle connection after a few minutes, and tell nobody. */
+const KEEP_ALIVE_MS = 60_000;
+/** A connection is replaced when this share of its login's lifetime is over. */
+const SESSION_SHARE = 0.8;
 
-/** Connects to brokers the way the options say: TLS files are read anew each time, so that renewed ones are used. */
+/** Makes connections that are ready for requests. TLS files and tokens are read again each time, so renewed ones are used. */
 export class Dialer {
-  readonly #options: Pick<SinkOptions, "tls" | "sasl">;
-  readonly #requestTimeoutMs: number;
+  readonly requestTimeoutMs: number;
+  readonly #options: KafkaOptions;
+  readonly #clock: Clock;
+  readonly #mechanism: Mechanism | undefined;
 
-  constructor(options: Pick<SinkOptions, "tls" | "sasl">, requestTimeoutMs: number) {
+  constructor(options: KafkaOptions, clock: Clock) {
+    this.requestTimeoutMs = options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS_DEFAULT;
     this.#options = options;
-    this.#requestTimeoutMs = requestTimeoutMs;
+    this.#clock = clock;
+    this.#mechanism = mechanismOf(options, clock);
   }
 
-  /** Rejects with DeliveryError. */
-  async dial(address: HostPort): Promise<BrokerSocket> {
-    // Loaded when it is needed: it takes half a second, which the other sinks need not pay.
-    const { Connection } = await import("@platformatic/kafka");
-    const connection = new Connection(CLIENT_ID, await this.#connectionOptions(address));
-    // Without a listener an error event would end the process; the promise below tells of it.
-    connection.on("error", () => undefined);
+  /** Connects, agrees on versions, logs in, and asks which cluster this is. The signal ends the connection, also later. */
+  async dial(
+    address: HostPort,
+    { signal }: { readonly signal: AbortSignal },
+  ): Promise<{ connection: KafkaConnection; clusterId: string }> {
+    const clock = this.#clock;
+    const connection = new KafkaConnection(await this.#connect(address, signal), {
+      clock,
+      requestTimeoutMs: this.requestTimeoutMs,
+    });
+    let ifClosed = this.#options.tls.enabled
+      ? "it may want sink.tls.cert"
+      : "it may be stopping, want TLS (sink.tls), or be older than Kafka 0.10";
     try {
-      await connection.connect(address.host, address.port);
-      return new BrokerSocket(connection);
+      await connection.negotiate();
+      connection.versionOf(PRODUCE);
+      ifClosed = "it may want another login (sink.sasl)";
+      const beganAtMs = clock.monotonicMs();
+      const sessionMs =
+        this.#mechanism === undefined ? 0 : await logIn(connection, this.#mechanism, { signal });
+      if (sessionMs > 0) connection.renewAtMs = beganAtMs + sessionMs * SESSION_SHARE;
+      return { connection, clusterId: (await connection.request(METADATA, [])).clusterId };
     } catch (error) {
-      connection.socket?.destroy();
-      throw connectionError(`Cannot connect to Kafka broker ${hostPortText(address)}`, error);
+      connection.close(error);
+      throw isCutOff(error) ? new CodedError("ECONNRESET", `it closed the connection: ${ifClosed}`) : error;
     }
   }
 
-  async #connectionOptions(address: HostPort): Promise<ConnectionOptions> {
-    const { tls, sasl } = this.#options;
-    return {
-      connectTimeout: CONNECT_TIMEOUT_MS,
-      requestTimeout: this.#requestTimeoutMs,
-      ...(tls.enabled ? { tls: await readTlsFiles(tls, tlsFileError) } : {}),
-      // A server name is what a host is called; TLS allows no address in its place.
-      ...(tls.enabled && isIP(address.host) === 0 ? { tlsServerName: address.host } : {}),
-      ...(sasl.mechanism === "none" ? {} : { sasl: saslOptions(sasl) }),
-    };
+  async #connect({ host, port }: HostPort, signal: AbortSignal): Promise<Socket> {
+    const { tls } = this.#options;
+    const files = tls.enabled ? await readTlsFiles(tls, tlsFileError) : undefined;
+    signal.throwIfAborted();
+    // TLS allows no address as a server name.
+    const socket: Socket =
+      files === undefined
+        ? connect({ host, port })
+        : connectTls({ host, port, ...files, ...(isIP(host) === 0 && { servername: host }) });
+    const onAbort = () => socket.destroy(signal.reason);
+    signal.addEventListener("abort", onAbort);
+    socket.once("close", () => signal.removeEventListener("abort", onAbort));
+    const timer = setTimeout(
+      () =>
+        socket.destroy(new CodedError("ETIMEDOUT", `connecting timed out after ${CONNECT_TIMEOUT_MS} ms`)),
+      CONNECT_TIMEOUT_MS,
+    );
+    try {
+      await once(socket, files === undefined ? "connect" : "secureConnect");
+      return socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_MS);
+    } catch (error) {
+      throw tls.enabled && isCutOff(error)
+        ? new CodedError(
+            "ECONNRESET",
+            "it closed the connection: this port may speak no TLS (sink.tls.enabled)",
+          )
+        : error;
+    } finally {
+      clearTimeout(timer);
+    }
   }
-}
-
-function saslOptions(sasl: SinkOptions["sasl"]): SASLOptions {
-  const mechanisms = {
-    none: "PLAIN",
-    plain: "PLAIN",
-    "scram-sha-256": "SCRAM-SHA-256",
-    "scram-sha-512": "SCRAM-SHA-512",
-  } as const;
-  return { mechanism: mechanisms[sasl.mechanism], username: sasl.username, password: sasl.password };
 }

@@ -36,14 +36,6 @@ export function varlong(value: number): Uint8Array {
   return Uint8Array.from(bytes);
 }
 
-/** Bytes that `value` (0 to 2^31 - 1) takes as an unsigned varint. */
-export function unsignedVarintBytes(value: number): number {
-  if (value < 0x80) return 1;
-  if (value < 0x4000) return 2;
-  if (value < 0x20_0000) return 3;
-  return value < 0x1000_0000 ? 4 : 5;
-}
-
 /** Writes `value` (0 to 2^31 - 1) as an unsigned varint; returns the position behind it. */
 export function writeUnsignedVarint(target: Uint8Array, at: number, value: number): number {
   let next = at;

@@ -107,7 +107,8 @@ export function onlyPartHeader(mark: PartMark): Buffer {
   return Buffer.concat([varint(1), ...partFields(mark)]);
 }
 
-function field(text: string): Buffer {
+/** A text with its length, as the name and the value of a header have it. */
+export function field(text: string): Buffer {
   const bytes = Buffer.from(text);
   return Buffer.concat([varint(bytes.length), bytes]);
 }

@@ -2,12 +2,15 @@ import { invariant } from "../../../../base/invariant.ts";
 import { BatchLedger } from "../../batch-ledger.ts";
 import type { Batch, ProducerStamp } from "../../destination.ts";
 import type { Delivery, ShippedFile } from "../../port.ts";
+import type { TimedBatch } from "../timestamps.ts";
+import { READ_AT_HEADER } from "../timestamps.ts";
 import { type Compression, sealBatchHeader } from "./batch-header.ts";
 import { compress, decompress } from "./compress.ts";
 import { HeaderTemplate, PART_HEADER_BYTES_MAX, STAMP_HEADERS_BYTES_MAX } from "./header-template.ts";
 import { RECORD_OVERHEAD_BYTES_MAX, RecordBatchEncoder } from "./record-batch.ts";
 import type { RecordBuffers } from "./record-buffers.ts";
-import { firstValue, splitRecords } from "./records-split.ts";
+import type { RecordFields } from "./record-fields.ts";
+import { readRecords, withHeader, writeRecords } from "./record-fields.ts";
 
 /** Records that are complete. */
 interface PreparedRecords {
@@ -16,10 +19,11 @@ interface PreparedRecords {
   readonly count: number;
   readonly baseTimestampMs: number;
   readonly maxTimestampMs: number;
+  readonly retimes?: number;
 }
 
 /** A record batch on its way: gathered, compressed, and sealed each time it is sent. */
-export class KafkaBatch implements Batch {
+export class KafkaBatch implements TimedBatch {
   readonly ledger: BatchLedger;
   readonly #compression: Compression;
   readonly #templates: HeaderTemplates;
@@ -70,28 +74,53 @@ export class KafkaBatch implements Batch {
     return this.#records().bytes.length;
   }
 
+  /** Of the prepared records. Those that do not shrink are not compressed. */
+  get compression(): Compression {
+    return this.#records().compression;
+  }
+
+  get firstTimestampMs(): number {
+    return this.#records().baseTimestampMs;
+  }
+
+  get retimes(): number {
+    return this.#records().retimes ?? 0;
+  }
+
   /** Header and records, as they go into a request. The batch's memory. */
   seal(stamp: ProducerStamp): readonly [header: Buffer, records: Buffer] {
     const { bytes, ...rest } = this.#records();
     return [sealBatchHeader({ records: bytes, ...rest, stamp }), bytes];
   }
 
-  async split(): Promise<readonly [Batch, Batch]> {
-    const { bytes, compression, ...rest } = this.#records();
-    const count = rest.count >>> 1;
-    const raw = compression === "none" ? Buffer.from(bytes) : await decompress(bytes, compression);
-    this.release();
-    const [left, right] = splitRecords(raw, count);
-    const [leftLedger, rightLedger] = this.ledger.splitAt(count);
-    return await Promise.all([
-      this.#part(leftLedger, { ...rest, bytes: left, compression: "none", count }),
-      this.#part(rightLedger, { ...rest, bytes: right, compression: "none", count: rest.count - count }),
-    ]);
+  select(lines: readonly number[]): Promise<Batch> {
+    const wanted = new Set(lines);
+    return this.#copy((records) => records.filter((_, line) => wanted.has(line)), {
+      ledger: this.ledger.select(lines),
+    });
   }
 
-  async onlyLine(): Promise<Buffer> {
-    const { bytes, compression } = this.#records();
-    return firstValue(compression === "none" ? bytes : await decompress(bytes, compression));
+  retimed(timestampMs: number): Promise<Batch> {
+    const { firstTimestampMs, retimes } = this;
+    const keepTime = (record: RecordFields) =>
+      retimes > 0
+        ? record
+        : withHeader(record, [
+            READ_AT_HEADER,
+            new Date(firstTimestampMs + record.timestampDelta).toISOString(),
+          ]);
+    return this.#copy((records) => records.map((record) => ({ ...keepTime(record), timestampDelta: 0 })), {
+      baseMs: timestampMs,
+      retimes: retimes + 1,
+    });
+  }
+
+  recompressed(compression: Compression): Promise<Batch> {
+    return this.#copy((records) => records, { compression });
+  }
+
+  async lines(): Promise<readonly Buffer[]> {
+    return (await this.#fields()).map(({ value }) => value);
   }
 
   release(): void {
@@ -104,13 +133,36 @@ export class KafkaBatch implements Batch {
     return this.#prepared;
   }
 
-  async #part(ledger: BatchLedger, raw: PreparedRecords): Promise<KafkaBatch> {
-    const shared = { compression: this.#compression, templates: this.#templates };
-    if (this.#compression === "none") return new KafkaBatch(shared, { ledger, prepared: raw });
-    const bytes = await compress(raw.bytes, this.#compression);
-    const prepared =
-      bytes.length < raw.bytes.length ? { ...raw, bytes, compression: this.#compression } : raw;
-    return new KafkaBatch(shared, { ledger, prepared });
+  async #fields(): Promise<readonly RecordFields[]> {
+    const { bytes, compression } = this.#records();
+    return readRecords(compression === "none" ? Buffer.from(bytes) : await decompress(bytes, compression));
+  }
+
+  /** A prepared batch with changed records. `baseMs` is the time that their deltas count from. */
+  async #copy(
+    change: (records: readonly RecordFields[]) => readonly RecordFields[],
+    {
+      ledger = this.ledger,
+      compression = this.#compression,
+      baseMs = this.firstTimestampMs,
+      retimes = this.retimes,
+    },
+  ): Promise<KafkaBatch> {
+    const records = change(await this.#fields());
+    const firstDelta = records[0]?.timestampDelta ?? 0;
+    const raw = writeRecords(
+      records.map((record) => ({ ...record, timestampDelta: record.timestampDelta - firstDelta })),
+    );
+    const packed = compression === "none" ? raw : await compress(raw, compression);
+    const prepared: PreparedRecords = {
+      ...(packed.length < raw.length ? { bytes: packed, compression } : { bytes: raw, compression: "none" }),
+      count: records.length,
+      baseTimestampMs: baseMs + firstDelta,
+      maxTimestampMs:
+        baseMs + records.reduce((most, { timestampDelta }) => Math.max(most, timestampDelta), firstDelta),
+      retimes,
+    };
+    return new KafkaBatch({ compression, templates: this.#templates }, { ledger, prepared });
   }
 }
 

@@ -68,6 +68,18 @@ const SASL_AUTHENTICATION_FAILED = 58;
 export class FakeCluster implements AsyncDisposable {
   /** Asked for each batch that arrives at a broker that leads its partition. */
   script: (call: ProduceCall) => Fate | Promise<Fate> = () => undefined;
+  clusterId = "fake";
+  /** A larger request ends its connection. */
+  requestBytesMax = Number.POSITIVE_INFINITY;
+  /** The one version that it speaks of each request, by key. */
+  readonly versions = new Map([
+    [API.produce, 9],
+    [API.metadata, 8],
+    [API.configs, 3],
+    [API.initProducerId, 4],
+    [API.saslHandshake, 1],
+    [API.login, 0],
+  ]);
   /** Of every topic. */
   maxMessageBytes = 1_048_588;
   /** Topics whose limits may not be read. */
@@ -104,6 +116,14 @@ export class FakeCluster implements AsyncDisposable {
 
   get brokers(): readonly string[] {
     return this.#nodes.map(({ server }) => `127.0.0.1:${(server.address() as AddressInfo).port}`);
+  }
+
+  get connections(): number {
+    return this.#nodes.reduce((sum, { sockets }) => sum + sockets.size, 0);
+  }
+
+  cutConnections(): void {
+    for (const { sockets } of this.#nodes) for (const socket of sockets) socket.destroy();
   }
 
   createTopic(topic: string, partitions = 1): void {
@@ -160,6 +180,7 @@ export class FakeCluster implements AsyncDisposable {
       received = Buffer.concat([received, chunk]);
       while (received.length >= 4 && received.length >= 4 + received.readInt32BE(0)) {
         const end = 4 + received.readInt32BE(0);
+        if (end > this.requestBytesMax) return void socket.destroy();
         const frame = received.subarray(4, end);
         received = received.subarray(end);
         pending += 1;
@@ -200,14 +221,14 @@ export class FakeCluster implements AsyncDisposable {
       case API.initProducerId:
         return this.#initProducerId(at.node);
       case API.apiVersions:
-        // SaslAuthenticate 0 is the only one that is asked about.
         return Writer.create()
           .appendInt16(0)
-          .appendInt32(1)
-          .appendInt16(API.login)
-          .appendInt16(0)
-          .appendInt16(0)
-          .appendInt32(0);
+          .appendArray(
+            [...this.versions],
+            (w, [api, version]) => w.appendInt16(api).appendInt16(version).appendInt16(version),
+            false,
+            false,
+          );
       case API.saslHandshake:
         return Writer.create()
           .appendInt16(0)
@@ -291,7 +312,7 @@ export class FakeCluster implements AsyncDisposable {
         false,
         false,
       )
-      .appendString("fake", false)
+      .appendString(this.clusterId, false)
       .appendInt32(0)
       .appendArray(
         asked,

@@ -11,7 +11,8 @@ import {
   RecordBatchEncoder,
 } from "../../../../logagent/sink/kafka/records/record-batch.ts";
 import { RecordBuffers } from "../../../../logagent/sink/kafka/records/record-buffers.ts";
-import { splitRecords } from "../../../../logagent/sink/kafka/records/records-split.ts";
+import { readRecords, writeRecords } from "../../../../logagent/sink/kafka/records/record-fields.ts";
+import { halvesOf } from "../../../../logagent/sink/mend.ts";
 import type { Delivery } from "../../../../logagent/sink/port.ts";
 import { RecordedFile, spansOf } from "../recorded-file.ts";
 
@@ -295,7 +296,7 @@ describe("sealBatchHeader()", () => {
   });
 });
 
-describe("splitRecords()", () => {
+describe("writeRecords()", () => {
   it("makes two batches that hold what one held", async () => {
     await fc.assert(
       fc.asyncProperty(deliveries, fc.nat(), async (parts, at) => {
@@ -304,7 +305,10 @@ describe("splitRecords()", () => {
         const whole = await decodeBatch(new Decoder(encode(all, encoder)));
         if (encoder.count < 2) return;
         const count = 1 + (at % (encoder.count - 1));
-        const halves = splitRecords(encoder.records, count);
+        const halves = [
+          readRecords(encoder.records).slice(0, count),
+          readRecords(encoder.records).slice(count),
+        ].map(writeRecords);
         const counts = [count, encoder.count - count];
         const decoded = await Promise.all(
           halves.map((records, i) => {
@@ -339,13 +343,13 @@ describe("splitRecords()", () => {
 
 describe("KafkaBatch", () => {
   for (const compression of ["none", "gzip", "zstd"] as const) {
-    it(`split() cuts a batch compressed with ${compression} and its ledger at the same line`, async () => {
+    it(`halvesOf() cuts a batch compressed with ${compression} and its ledger at the same line`, async () => {
       const file = new RecordedFile("k");
       const batch = newKafkaBatch({ ...shared, compression }, bigBatch);
       const lines = Array.from({ length: 7 }, (_, i) => `line ${i} ${"z".repeat(100)}`);
       batch.append(file.next("t", lines), { first: 0, lineOverheadBytes: 0 });
       await batch.prepare();
-      const [left, right] = await batch.split();
+      const [left, right] = await halvesOf(batch);
       assert.deepEqual([left.ledger.lines, right.ledger.lines], [3, 4]);
       right.ledger.acked();
       left.ledger.acked();

@@ -12,6 +12,7 @@ import {
 import { RecordBuffers } from "../../../../logagent/sink/kafka/records/record-buffers.ts";
 import { MessageBatch } from "../../../../logagent/sink/kafkajs/message-batch.ts";
 import { keptBytesPerLine } from "../../../../logagent/sink/line-overhead.ts";
+import { halvesOf } from "../../../../logagent/sink/mend.ts";
 import { RecordedFile } from "../recorded-file.ts";
 
 interface Decoded {
@@ -112,12 +113,12 @@ suite("records that rules have made", () => {
           await batch.prepare();
           assert.equal(batch.ledger.chargedBytes, batch.ledger.bytes + 7 * batch.ledger.lines);
           if (batch.ledger.lines > 1) {
-            for (const part of await batch.split()) {
+            for (const part of await halvesOf(batch)) {
               found.push(...(await decode(part as KafkaBatch)));
               part.ledger.acked();
             }
           } else {
-            assert.deepEqual(await batch.onlyLine(), (await decode(batch))[0]?.value);
+            assert.deepEqual(Buffer.concat(await batch.lines()), (await decode(batch))[0]?.value);
             found.push(...(await decode(batch)));
             batch.ledger.acked();
           }

@@ -101,3 +101,11 @@ function stampText({
 }) {
   return `${producerId === -1n ? "none" : producerId - 1000n}/${epoch}/${baseSequence}`;
 }
+
+/** The first of many files that passes a test, such as one on its partition. */
+export function fileFor(isRight: (file: RecordedFile) => boolean): RecordedFile {
+  for (let number = 0; ; number++) {
+    const file = new RecordedFile(`file-${number}`);
+    if (isRight(file)) return file;
+  }
+}

@@ -148,7 +148,7 @@ export class WindowWorld {
         if (this.#random.next() < 0.2) this.window.held(protocolError(7, "no id"), this.#now);
         else this.window.identified({ producerId: this.#newId(step.isFresh), epoch: 0 });
         return true;
-      case "cut":
+      case "mend":
         this.#cut(step.batch);
         return true;
       case "wait":
@@ -173,11 +173,14 @@ export class WindowWorld {
     if (this.#log.lines.includes(batch[0] ?? -1)) this.excuses.mayRepeat = true;
     if (half === 0) {
       for (const line of batch) this.dropped.add(line);
-      this.window.dropFirst();
+      this.window.replace(batch, []);
       return;
     }
     const parts = [batch.slice(0, half), batch.slice(half)];
-    this.window.replaceFirst(parts.map((lines) => ({ batch: lines, lines: lines.length })));
+    this.window.replace(
+      batch,
+      parts.map((lines) => ({ batch: lines, lines: lines.length })),
+    );
   }
 
   /** A broker takes the next request of the connection. */

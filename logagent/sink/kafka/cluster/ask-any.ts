@@ -1,0 +1,86 @@
+import type { Clock } from "../../../../base/clock.ts";
+import { sleepUnlessAborted } from "../../../../base/clock.ts";
+import { invariant } from "../../../../base/invariant.ts";
+import { DeliveryError } from "../../destination.ts";
+import type { KafkaConnection } from "../connection/connection.ts";
+import { connectionError } from "../kafka-errors.ts";
+import type { Broker } from "./broker.ts";
+
+/** If a broker has not answered by then, the next one is asked too. */
+const ASK_NEXT_MS = 500;
+/** A message gives the reasons of so many brokers. */
+const REASONS_MAX = 4;
+
+export type Question<Answer> = (connection: KafkaConnection, broker: Broker) => Promise<Answer>;
+
+interface Failure {
+  readonly error: DeliveryError;
+  /** The broker has answered, with an error. */
+  readonly isRefusal: boolean;
+}
+
+/** Asks the brokers in their order, and takes the first answer. Rejects with DeliveryError. `name` stands for the cluster. */
+export async function askAny<Answer>(
+  brokers: readonly Broker[],
+  question: Question<Answer>,
+  { clock, name }: { readonly clock: Clock; readonly name: string },
+): Promise<Answer> {
+  const result = Promise.withResolvers<Answer>();
+  const over = new AbortController();
+  const failures: Failure[] = [];
+  const ask = async (broker: Broker) => {
+    const outcome = await askOne(broker, question);
+    if ("answer" in outcome) result.resolve(outcome.answer);
+    // Any other broker would refuse it too.
+    else if (outcome.isRefusal && outcome.error.remedy === "slow") result.reject(outcome.error);
+    else if (failures.push(outcome) === brokers.length) result.reject(summary(failures, name));
+    else return;
+    over.abort();
+  };
+  const askInTurn = async () => {
+    for (const broker of brokers) {
+      await Promise.race([
+        ask(broker),
+        sleepUnlessAborted(clock, ASK_NEXT_MS, { signal: AbortSignal.any([over.signal]) }),
+      ]);
+      if (over.signal.aborted) return;
+      broker.doubt();
+    }
+  };
+  const [answer] = await Promise.all([result.promise, askInTurn()]);
+  return answer;
+}
+
+async function askOne<Answer>(
+  broker: Broker,
+  question: Question<Answer>,
+): Promise<{ answer: Answer } | Failure> {
+  let connection: KafkaConnection | undefined;
+  try {
+    connection = await broker.connection();
+    return { answer: await question(connection, broker) };
+  } catch (error) {
+    broker.doubt();
+    broker.renew();
+    if (error instanceof DeliveryError) return { error, isRefusal: connection?.isOpen === true };
+    return { error: connectionError(`${broker.name} gave no answer`, error), isRefusal: false };
+  }
+}
+
+/** A reason that needs a person comes first. */
+function summary(failures: readonly Failure[], name: string): DeliveryError {
+  const errors = failures
+    .map(({ error }) => error)
+    .sort((a, b) => Number(b.remedy === "slow") - Number(a.remedy === "slow"));
+  const [first] = errors;
+  invariant(first !== undefined, "a broker was asked");
+  if (errors.length === 1) return first;
+  const what = failures.some(({ isRefusal }) => isRefusal)
+    ? "No answer that helps from any Kafka broker"
+    : "Cannot reach any Kafka broker";
+  const why = [...new Set(errors.map(({ message }) => message))].slice(0, REASONS_MAX).join("; ");
+  return new DeliveryError(first.code, `${what} of ${name}: ${why}`, {
+    remedy: first.remedy === "slow" ? "slow" : "soon",
+    isTopicStale: true,
+  });
+}

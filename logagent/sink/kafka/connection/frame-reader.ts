@@ -1,0 +1,52 @@
+import { CodedError } from "../../../../base/errors.ts";
+
+const SIZE_BYTES = 4;
+const ID_BYTES = 4;
+/** No answer to one of our requests comes near. */
+const FRAME_BYTES_MAX = 64 * 1024 * 1024;
+/** The first two bytes of a TLS alert. */
+const TLS_ALERT = 0x1503;
+
+/** Cuts the bytes of a connection into answers. */
+export class FrameReader {
+  /** The chunks of an unfinished frame. They are joined only once. */
+  #chunks: Buffer[] = [];
+  #bytes = 0;
+  #wantedBytes = SIZE_BYTES;
+
+  /** Returns the answers that this chunk completes. Throws CodedError "EPROTO" if the other side does not speak Kafka. */
+  push(chunk: Buffer): readonly { readonly id: number; readonly body: Buffer }[] {
+    this.#chunks.push(chunk);
+    this.#bytes += chunk.length;
+    if (this.#bytes < this.#wantedBytes) return [];
+    const frames = [];
+    let rest = this.#chunks.length === 1 ? chunk : Buffer.concat(this.#chunks, this.#bytes);
+    for (
+      this.#wantedBytes = frameBytes(rest);
+      rest.length >= this.#wantedBytes;
+      this.#wantedBytes = frameBytes(rest)
+    ) {
+      frames.push({
+        id: rest.readInt32BE(SIZE_BYTES),
+        body: rest.subarray(SIZE_BYTES + ID_BYTES, this.#wantedBytes),
+      });
+      rest = rest.subarray(this.#wantedBytes);
+    }
+    this.#chunks = rest.length === 0 ? [] : [rest];
+    this.#bytes = rest.length;
+    return frames;
+  }
+}
+
+/** The length of the first frame, as far as these bytes tell it. */
+function frameBytes(bytes: Buffer): number {
+  if (bytes.length < SIZE_BYTES) return SIZE_BYTES;
+  const size = bytes.readInt32BE(0);
+  if (size >= ID_BYTES && size <= FRAME_BYTES_MAX) return SIZE_BYTES + size;
+  throw new CodedError(
+    "EPROTO",
+    bytes.readUInt16BE(0) === TLS_ALERT
+      ? "it speaks TLS: set sink.tls.enabled"
+      : "its answer is not Kafka's: check the port",
+  );
+}

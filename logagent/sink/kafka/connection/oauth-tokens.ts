@@ -1,0 +1,150 @@
+import { createReadStream } from "node:fs";
+import { request as httpRequest, type IncomingMessage } from "node:http";
+import { request as httpsRequest } from "node:https";
+import { z } from "zod";
+import type { Clock } from "../../../../base/clock.ts";
+import { errorMessage } from "../../../../base/errors.ts";
+import { readTlsFiles } from "../../../../base/tls-files.ts";
+import { DeliveryError } from "../../destination.ts";
+import { rootCause, tlsFileError } from "../kafka-errors.ts";
+import type { KafkaOptions } from "../topic-facts.ts";
+
+const FETCH_TIMEOUT_MS = 10_000;
+/** Of a token file, and of an endpoint's answer. */
+const TOKEN_BYTES_MAX = 256 * 1024;
+/** For an endpoint that tells no lifetime. */
+const LIFETIME_SECONDS_DEFAULT = 60;
+/** RFC 6750 §2.1. */
+const TOKEN = /^[\w.~+/-]+=*$/;
+
+const grantSchema = z.object({
+  access_token: z.string().regex(TOKEN),
+  expires_in: z.coerce.number().positive().catch(LIFETIME_SECONDS_DEFAULT),
+});
+const refusalSchema = z.object({ error: z.string().max(100) });
+
+interface Options {
+  readonly signal: AbortSignal;
+}
+
+/** Bearer tokens, from a file or from an endpoint. No message ever has a token in it. */
+export class OauthTokens {
+  readonly #options: KafkaOptions;
+  readonly #clock: Clock;
+  #last: { readonly token: string; readonly atMs: number; readonly lifetimeMs: number } | undefined;
+  #fetching: Promise<string> | undefined;
+
+  constructor(options: KafkaOptions, clock: Clock) {
+    this.#options = options;
+    this.#clock = clock;
+  }
+
+  /** A fetched token is used for half of its lifetime, and for all of it while the endpoint is away. Rejects with DeliveryError. */
+  async get(options: Options): Promise<string> {
+    const { tokenFile, tokenUrl = "" } = this.#options.sasl;
+    if (tokenFile !== undefined) return await readTokenFile(tokenFile);
+    const young = this.#lastWithin(0.5);
+    if (young !== undefined) return young;
+    this.#fetching ??= this.#fetch(tokenUrl, options).finally(() => {
+      this.#fetching = undefined;
+    });
+    try {
+      return await this.#fetching;
+    } catch (error) {
+      const valid = this.#lastWithin(1);
+      if (valid === undefined) throw tokenError(`sink.sasl.tokenUrl at ${new URL(tokenUrl).host}`, error);
+      return valid;
+    }
+  }
+
+  /** A broker has refused the last token. */
+  refused(): void {
+    this.#last = undefined;
+  }
+
+  #lastWithin(shareOfLifetime: number): string | undefined {
+    const { token, atMs = 0, lifetimeMs = 0 } = this.#last ?? {};
+    return this.#clock.monotonicMs() - atMs < lifetimeMs * shareOfLifetime ? token : undefined;
+  }
+
+  async #fetch(url: string, { signal }: Options): Promise<string> {
+    const atMs = this.#clock.monotonicMs();
+    const timeout = AbortSignal.timeout(FETCH_TIMEOUT_MS);
+    try {
+      const response = await askEndpoint(url, this.#options, { signal: AbortSignal.any([signal, timeout]) });
+      const body = jsonOf(await textOf(response));
+      const grant = grantSchema.safeParse(body).data;
+      if (grant === undefined)
+        throw new Error(
+          `HTTP ${response.statusCode}, ${refusalSchema.safeParse(body).data?.error ?? "no access_token"}`,
+        );
+      this.#last = { token: grant.access_token, atMs, lifetimeMs: grant.expires_in * 1000 };
+      return grant.access_token;
+    } catch (error) {
+      throw timeout.aborted ? new Error(`no answer within ${FETCH_TIMEOUT_MS} ms`) : error;
+    }
+  }
+}
+
+/** Rejects with DeliveryError. */
+export async function readTokenFile(path: string): Promise<string> {
+  try {
+    const token = (await textOf(createReadStream(path))).trim();
+    if (!TOKEN.test(token))
+      throw new Error(
+        token === "" ? "it is empty" : "expected the token alone, on one line in ASCII or UTF-8",
+      );
+    return token;
+  } catch (error) {
+    throw tokenError(`sink.sasl.tokenFile ${path}`, error);
+  }
+}
+
+/** The client credentials grant, RFC 6749 §4.4. A redirect is not followed: it would take the secret elsewhere. */
+async function askEndpoint(
+  url: string,
+  { sasl }: KafkaOptions,
+  { signal }: Options,
+): Promise<IncomingMessage> {
+  const isSecure = new URL(url).protocol === "https:";
+  const form = new URLSearchParams({
+    grant_type: "client_credentials",
+    ...(sasl.scope !== undefined && { scope: sasl.scope }),
+  });
+  const options = {
+    ...(isSecure && (await readTlsFiles({}, tlsFileError))),
+    method: "POST",
+    auth: `${encodeURIComponent(sasl.username)}:${encodeURIComponent(sasl.password)}`,
+    headers: { "content-type": "application/x-www-form-urlencoded", accept: "application/json" },
+    agent: false,
+    signal,
+  };
+  return await new Promise((resolve, reject) => {
+    (isSecure ? httpsRequest : httpRequest)(url, options, resolve).on("error", reject).end(form.toString());
+  });
+}
+
+async function textOf(stream: AsyncIterable<Buffer>): Promise<string> {
+  let bytes = Buffer.alloc(0);
+  for await (const chunk of stream) {
+    bytes = Buffer.concat([bytes, chunk]);
+    if (bytes.length > TOKEN_BYTES_MAX) throw new Error(`it has more than ${TOKEN_BYTES_MAX} bytes`);
+  }
+  return bytes.toString();
+}
+
+/** The parser's own message would quote the text. */
+function jsonOf(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+function tokenError(source: string, cause: unknown): DeliveryError {
+  return new DeliveryError("ETOKEN", `Cannot get a token from ${source}: ${errorMessage(rootCause(cause))}`, {
+    remedy: "slow",
+    cause,
+  });
+}

@@ -1,0 +1,82 @@
+import { randomUUID } from "node:crypto";
+import type { Clock } from "../../../../base/clock.ts";
+import { DeliveryError } from "../../destination.ts";
+import { loginError } from "../kafka-errors.ts";
+import { CODES, outcomeOf } from "../outcomes.ts";
+import { SASL_AUTHENTICATE, SASL_HANDSHAKE } from "../protocol/session.ts";
+import type { KafkaOptions } from "../topic-facts.ts";
+import type { KafkaConnection } from "./connection.ts";
+import { OauthTokens } from "./oauth-tokens.ts";
+import { scram } from "./scram.ts";
+
+/** Sends one message of a login, and resolves with the broker's answer. */
+export type Exchange = (text: string) => Promise<string>;
+
+export interface Mechanism {
+  readonly name: string;
+  run(exchange: Exchange, options: { readonly signal: AbortSignal }): Promise<unknown>;
+}
+
+/** Separates the fields of an OAUTHBEARER message (RFC 7628). */
+const SEPARATOR = "\x01";
+
+/** Undefined: the options ask for no login. */
+export function mechanismOf(options: KafkaOptions, clock: Clock): Mechanism | undefined {
+  const { mechanism, username, password, extensions = [] } = options.sasl;
+  const name = mechanism.toUpperCase();
+  switch (mechanism) {
+    case "none":
+      return undefined;
+    case "plain":
+      return { name, run: (exchange) => exchange(`\0${username}\0${password}`) };
+    case "scram-sha-256":
+    case "scram-sha-512": {
+      const digest = mechanism === "scram-sha-256" ? "sha256" : "sha512";
+      return {
+        name,
+        run: (exchange) => scram(exchange, { digest, username, password, nonce: randomUUID() }),
+      };
+    }
+    case "oauthbearer":
+      return { name, run: bearer(new OauthTokens(options, clock), extensions) };
+    default:
+      return mechanism satisfies never;
+  }
+}
+
+/** Resolves with the lifetime of the login in milliseconds; 0 is for ever. */
+export async function logIn(
+  connection: KafkaConnection,
+  mechanism: Mechanism,
+  options: { readonly signal: AbortSignal },
+): Promise<number> {
+  const { errorCode, mechanisms } = await connection.request(SASL_HANDSHAKE, mechanism.name);
+  if (errorCode !== CODES.NONE)
+    throw loginError(
+      `it offers ${mechanisms.join(", ") || "no login at this port"}, and sink.sasl.mechanism is ${mechanism.name}`,
+    );
+  let sessionMs = 0;
+  await mechanism.run(async (text) => {
+    const answer = await connection.request(SASL_AUTHENTICATE, text);
+    if (answer.errorCode !== CODES.NONE)
+      throw loginError(answer.errorMessage || outcomeOf(answer.errorCode).name);
+    sessionMs = answer.sessionMs;
+    return answer.text;
+  }, options);
+  return sessionMs;
+}
+
+function bearer(tokens: OauthTokens, extensions: readonly string[]): Mechanism["run"] {
+  return async (exchange, options) => {
+    const token = await tokens.get(options);
+    try {
+      const refusal = await exchange(
+        ["n,,", `auth=Bearer ${token}`, ...extensions, SEPARATOR].join(SEPARATOR),
+      );
+      if (refusal !== "") throw loginError(`the token is refused: ${refusal}`);
+    } catch (error) {
+      if (error instanceof DeliveryError) tokens.refused();
+      throw error;
+    }
+  };
+}

@@ -1,0 +1,78 @@
+import type { HostPort } from "../../../../base/host-port.ts";
+import type { Api } from "./api.ts";
+import { NO_UUID, type WireReader } from "./wire.ts";
+
+export interface MetadataResponse {
+  readonly errorCode: number;
+  /** Empty: the broker tells none. */
+  readonly clusterId: string;
+  /** By node id. */
+  readonly nodes: ReadonlyMap<number, HostPort>;
+  readonly controllerId: number;
+  readonly topics: readonly TopicAnswer[];
+}
+
+export interface TopicAnswer {
+  readonly errorCode: number;
+  readonly name: string;
+  readonly id: string;
+  readonly partitions: readonly PartitionAnswer[];
+}
+
+interface PartitionAnswer {
+  readonly index: number;
+  readonly leaderId: number;
+  /** It grows with each new leader. -1: the broker does not tell. */
+  readonly leaderEpoch: number;
+  readonly replicas: number;
+}
+
+/** Asks about topics by name. Before version 4 the question alone could create them. */
+export const METADATA: Api<readonly string[], MetadataResponse> = {
+  name: "Metadata",
+  key: 3,
+  versions: { min: 4, max: 13 },
+  flexibleFrom: 9,
+  write(writer, topics, version) {
+    writer.structs(topics, (name) => (version >= 10 ? writer.uuid(NO_UUID) : writer).string(name));
+    writer.boolean(false); // create missing topics
+    if (version >= 8 && version <= 10) writer.boolean(false); // tell our rights on the cluster
+    if (version >= 8) writer.boolean(false); // and on the topics
+  },
+  read(reader, version) {
+    reader.int32(); // throttle time
+    const nodes = new Map(
+      reader.structs(() => {
+        const node = [reader.int32(), { host: reader.string(), port: reader.int32() }] as const;
+        reader.string(); // rack
+        return node;
+      }),
+    );
+    const clusterId = reader.string();
+    const controllerId = reader.int32();
+    const topics = reader.structs(() => readTopic(reader, version));
+    return { nodes, clusterId, controllerId, topics, errorCode: version >= 13 ? reader.int16() : 0 };
+  },
+};
+
+function readTopic(reader: WireReader, version: number): TopicAnswer {
+  const errorCode = reader.int16();
+  const name = reader.string();
+  const id = version >= 10 ? reader.uuid() : NO_UUID;
+  reader.skip(1); // is internal
+  const partitions = reader.structs(() => readPartition(reader, version));
+  if (version >= 8) reader.int32(); // rights
+  return { errorCode, name, id, partitions };
+}
+
+function readPartition(reader: WireReader, version: number): PartitionAnswer {
+  const nodes = () => reader.array(() => reader.int32());
+  reader.int16(); // error code: a missing replica does not matter while there is a leader
+  const index = reader.int32();
+  const leaderId = reader.int32();
+  const leaderEpoch = version >= 7 ? reader.int32() : -1;
+  const replicas = nodes().length;
+  nodes(); // in sync
+  if (version >= 5) nodes(); // offline
+  return { index, leaderId, leaderEpoch, replicas };
+}

@@ -1,0 +1,41 @@
+import type { Kafka, SASLOptions } from "kafkajs";
+import { readTlsFiles } from "../../../base/tls-files.ts";
+import { tlsFileError } from "../kafka/kafka-errors.ts";
+import { CLIENT_ID } from "../kafka/protocol/api.ts";
+import { compress, decompress } from "../kafka/records/compress.ts";
+import type { KafkaOptions } from "../kafka/topic-facts.ts";
+import { REQUEST_TIMEOUT_MS_DEFAULT } from "../kafka/topic-facts.ts";
+
+/** A login is renewed this long before its end. With the default of 10 s, a short one would be renewed more often than brokers allow. */
+const RENEW_BEFORE_MS = 300;
+
+/** Loads the library, and makes a client that connects to nothing yet. `token` gives a bearer token. */
+export async function loadKafkajs(options: KafkaOptions, token: () => Promise<string>): Promise<Kafka> {
+  const { default: library } = await import("kafkajs");
+  const { tls, sasl } = options;
+  // kafkajs knows zstd by number only.
+  library.CompressionCodecs[library.CompressionTypes.ZSTD] = () => ({
+    compress: (encoder: { readonly buffer: Buffer }) => compress(encoder.buffer, "zstd"),
+    decompress: (buffer: Buffer) => decompress(buffer, "zstd"),
+  });
+  return new library.Kafka({
+    reauthenticationThreshold: RENEW_BEFORE_MS,
+    brokers: [...options.brokers],
+    clientId: CLIENT_ID,
+    logLevel: library.logLevel.NOTHING,
+    requestTimeout: options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS_DEFAULT,
+    // Retries are ours: only then is it known what became of a batch before the next is sent.
+    retry: { retries: 0, initialRetryTime: 100 },
+    ...(tls.enabled && { ssl: await readTlsFiles(tls, tlsFileError) }),
+    ...(sasl.mechanism !== "none" && { sasl: saslConfig(sasl, token) }),
+  });
+}
+
+function saslConfig(
+  { mechanism, username, password, extensions = [] }: KafkaOptions["sasl"],
+  token: () => Promise<string>,
+): SASLOptions {
+  if (mechanism !== "oauthbearer") return { mechanism, username, password } as SASLOptions;
+  const byName = Object.fromEntries(extensions.map((text) => text.split(/=(.*)/)));
+  return { mechanism, oauthBearerProvider: async () => ({ value: await token(), extensions: byName }) };
+}

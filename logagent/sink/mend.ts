@@ -1,0 +1,76 @@
+import { invariant } from "../../base/invariant.ts";
+import type { BatchLedger } from "./batch-ledger.ts";
+import type { DeadLetter } from "./dead-letters.ts";
+import type { Batch, Destination } from "./destination.ts";
+import { DeliveryError } from "./destination.ts";
+import type { QueueDeps } from "./options.ts";
+
+/** What takes the place of a batch that the destination has refused. */
+export interface Mended {
+  /** To be sent, in order. They are prepared. */
+  readonly parts: readonly Batch[];
+  /** The lines that are among the dead letters now. */
+  readonly setAside?: BatchLedger;
+}
+
+interface MendParts {
+  readonly topic: string;
+  readonly destination: Destination;
+  readonly deps: QueueDeps;
+}
+
+/** Lines that were refused once without being named. */
+const suspects = new WeakSet<Batch>();
+
+/** Changes a batch so that the next attempt can end differently. The caller releases the old one. Rejects with DeliveryError. */
+export async function mend(batch: Batch, error: DeliveryError, parts: MendParts): Promise<Mended> {
+  const { ledger } = batch;
+  if (error.remedy === "rewrite") {
+    const rewritten = await parts.destination.rewrite?.(parts.topic, batch, error);
+    if (rewritten === undefined)
+      throw new DeliveryError(error.code, error.message, { remedy: "slow", isTopicStale: true });
+    return { parts: [rewritten] };
+  }
+  const named = ledger.linesWhere((line) => error.refusedLines.has(line));
+  if (named.length > 0) return await setAside(batch, named, { error, ...parts });
+  if (ledger.lines > 1) return { parts: await halvesOf(batch) };
+  if (error.remedy === "too-large" || suspects.has(batch))
+    return await setAside(batch, [0], { error, ...parts });
+  // It may have been damaged on its way, so it gets a second chance.
+  const again = await batch.select([0]);
+  suspects.add(again);
+  return { parts: [again] };
+}
+
+/** Needs two lines or more. */
+export function halvesOf(batch: Batch): Promise<readonly [Batch, Batch]> {
+  const lines = Array.from({ length: batch.ledger.lines }, (_, line) => line);
+  const half = lines.length >>> 1;
+  return Promise.all([batch.select(lines.slice(0, half)), batch.select(lines.slice(half))]);
+}
+
+/** Lines for which the dead letters have no room stay in the batch. */
+async function setAside(
+  batch: Batch,
+  refused: readonly number[],
+  { error, topic, deps }: MendParts & { readonly error: DeliveryError },
+): Promise<Mended> {
+  const { ledger } = batch;
+  const values = await batch.lines();
+  const places = [...ledger.eachLine()];
+  const letters = refused.map((line): DeadLetter => {
+    const [place, bytes] = [places[line], values[line]];
+    invariant(place !== undefined && bytes !== undefined, "a refused line is in its batch");
+    return {
+      ...place,
+      topic,
+      bytes,
+      atMs: deps.clock.wallMs(),
+      code: error.code,
+      reason: error.refusedLines.get(line) ?? error.message,
+    };
+  });
+  const kept = new Set(refused.slice(0, await deps.deadLetters?.write(letters)));
+  const rest = ledger.linesWhere((line) => !kept.has(line));
+  return { parts: rest.length === 0 ? [] : [await batch.select(rest)], setAside: ledger.select([...kept]) };
+}

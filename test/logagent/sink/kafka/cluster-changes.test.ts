@@ -1,0 +1,153 @@
+import assert from "node:assert/strict";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { suite, test } from "node:test";
+import { CODES } from "../../../../logagent/sink/kafka/outcomes.ts";
+import { PRODUCE } from "../../../../logagent/sink/kafka/protocol/produce.ts";
+import { openSink } from "../../../../logagent/sink/open-sink.ts";
+import { partitionFor } from "../../../../logagent/sink/partition-for.ts";
+import { temporaryFolder } from "../../../support/process.ts";
+import { TcpProxy } from "../../../support/tcp-proxy.ts";
+import { RecordedFile, testDeps } from "../recorded-file.ts";
+import { sinkOptions } from "../sink-options.ts";
+import { FakeCluster } from "./fake-cluster.ts";
+import { fileFor, SinkBed, until, within } from "./sink-bed.ts";
+
+const soon = () => ({ signal: within(20_000) });
+
+suite("a cluster with another id", () => {
+  test("gets no line until the file is removed, and then a new producer id", async () => {
+    const clusterFile = join(temporaryFolder("pin"), "cluster.json");
+    await using bed = await SinkBed.start({ clusterFile });
+    await bed.deliver(2);
+    await bed.flush();
+    bed.cluster.clusterId = "other";
+    bed.cluster.cutConnections();
+    await bed.deliver(2);
+    await bed.reason(
+      /belongs to cluster other, expected fake.*remove .*cluster\.json.*sink\.clusterId: other/,
+    );
+    assert.equal(bed.cluster.calls.length, 1);
+    rmSync(clusterFile);
+    await bed.flush();
+    assert.deepEqual(bed.stamps(), ["1/0/0", "2/0/0"]);
+    assert.equal(JSON.parse(readFileSync(clusterFile, "utf8")).clusterId, "other");
+  });
+
+  test("is followed with sink.clusterId: any", async () => {
+    await using bed = await SinkBed.start({ clusterId: "any" });
+    for (const id of ["one", "two"]) {
+      bed.cluster.clusterId = id;
+      bed.cluster.cutConnections();
+      await bed.deliver(2);
+      await bed.flush();
+    }
+    assert.deepEqual(bed.stamps(), ["1/0/0", "2/0/0"]);
+  });
+
+  test("is taken when the config names all new brokers", async () => {
+    const clusterFile = join(temporaryFolder("pin"), "cluster.json");
+    writeFileSync(clusterFile, JSON.stringify({ version: 1, clusterId: "old", brokers: ["old:9092"] }));
+    await using bed = await SinkBed.start({ clusterFile });
+    await bed.deliver(2);
+    await bed.flush();
+    bed.assertExactlyOnce();
+  });
+
+  test("than sink.clusterId is refused from the start", async () => {
+    await using bed = await SinkBed.start({ clusterId: "ours" });
+    bed.deliver(1).catch(() => undefined);
+    await bed.reason(/belongs to cluster fake, expected ours/);
+  });
+});
+
+test("a broker that is too old is named with its address and versions", async () => {
+  await using bed = await SinkBed.start();
+  bed.cluster.versions.set(PRODUCE.key, 2);
+  bed.deliver(1).catch(() => undefined);
+  await bed.reason(
+    /broker 127\.0\.0\.1:\d+: it speaks Produce in versions 2 to 2, expected one of 3 to 13: the broker is too old/,
+  );
+});
+
+test("a silent broker at the head of the list keeps no line waiting", async () => {
+  await using cluster = await FakeCluster.start();
+  await using silent = await TcpProxy.start(`http://${cluster.brokers[0]}`);
+  silent.isMute = true;
+  cluster.createTopic("t");
+  await using sink = openSink(
+    sinkOptions({ brokers: [new URL(silent.endpoint).host, ...cluster.brokers], requestTimeoutMs: 10 ** 9 }),
+    testDeps(),
+  );
+  await sink.deliver(new RecordedFile("f").next("t", ["a"]), soon());
+  await sink.flush(soon());
+  assert.deepEqual(cluster.log("t").lines, ["a"]);
+});
+
+test("a refused compression is replaced by the next one", async () => {
+  await using bed = await SinkBed.start({ compression: "zstd" });
+  bed.cluster.script = () =>
+    bed.cluster.calls.length <= 2 ? { code: CODES.UNSUPPORTED_FOR_MESSAGE_FORMAT } : undefined;
+  await bed.deliver(2);
+  await bed.flush();
+  bed.assertExactlyOnce();
+  assert.deepEqual(bed.codes, ["UNSUPPORTED_FOR_MESSAGE_FORMAT", "UNSUPPORTED_FOR_MESSAGE_FORMAT"]);
+});
+
+test("a line that no request has room for is set aside", async () => {
+  await using bed = await SinkBed.start();
+  bed.cluster.requestBytesMax = 20_000;
+  await bed.deliver(1, "y".repeat(30_000));
+  await bed.deliver(1, "z".repeat(19_000));
+  await bed.flush();
+  assert.deepEqual(bed.cluster.log("t").lines, bed.sent.slice(1));
+  assert.match(
+    bed.file.rejections[0]?.reason ?? "",
+    /cuts off a request of 30\d+ bytes \(socket\.request\.max\.bytes/,
+  );
+});
+
+test("when partitions are added, only a file that leaves unacknowledged lines behind waits", async () => {
+  await using bed = await SinkBed.start();
+  const { cluster, sink } = bed;
+  const moves = (file: RecordedFile) => partitionFor(file, undefined, 2) === 1;
+  const behind = fileFor(moves);
+  const free = fileFor((file) => moves(file) && file.path !== behind.path);
+  cluster.script = ({ partition }) => (partition === 0 ? { code: CODES.NOT_ENOUGH_REPLICAS } : undefined);
+  await sink.deliver(behind.next("t", ["first"]), soon());
+  await bed.reason(/NOT_ENOUGH_REPLICAS/);
+  cluster.addPartitions("t", 1);
+  const waiting = sink.deliver(behind.next("t", ["second"]), soon());
+  await sink.deliver(free.next("t", ["free"]), soon());
+  await until(() => free.settledLines === 1);
+  assert.deepEqual(cluster.log("t", 1).lines, ["free"]);
+  cluster.script = () => undefined;
+  await waiting;
+  await bed.flush();
+  assert.deepEqual([cluster.log("t", 0).lines, cluster.log("t", 1).lines], [["first"], ["free", "second"]]);
+});
+
+suite("Sink.letGo()", () => {
+  for (const [name, appended, expected] of [
+    ["TOPIC_AUTHORIZATION_FAILED", false, ["kept"]],
+    ["REQUEST_TIMED_OUT", true, ["dropped", "kept"]],
+  ] as const) {
+    test(`of one file in a shared batch after ${name} sends the other's line once`, async () => {
+      await using bed = await SinkBed.start();
+      const { cluster, sink, file } = bed;
+      const other = new RecordedFile("other");
+      cluster.script = () => ({ code: CODES[name], appended });
+      await Promise.all([
+        sink.deliver(file.next("t", ["dropped"]), soon()),
+        sink.deliver(other.next("t", ["kept"]), soon()),
+      ]);
+      await bed.reason(new RegExp(name));
+      sink.letGo?.({ topics: ["t"], files: [file] });
+      const calls = cluster.calls.length;
+      await until(() => cluster.calls.length > calls);
+      cluster.script = () => undefined;
+      await bed.flush();
+      assert.deepEqual([cluster.log("t").lines, sink.inFlightBytes], [expected, 0]);
+    });
+  }
+});
