@@ -4,6 +4,7 @@ import type { Entry } from "../../conf/collect-config.ts";
 import { fillIn, TEXT_KEY, type Variables } from "../../conf/variables-in-text.ts";
 import { partsOfPath } from "./file-texts.ts";
 import type { RecordOrigin } from "./json-envelope.ts";
+import { quoteNumbers } from "./quote-numbers.ts";
 
 const FIELD_PREFIX = "field:";
 const NO_PARTS: Variables = new Map();
@@ -17,7 +18,7 @@ export type RecordKeys =
 
 /**
  * For an entry's field `key`. `field:<name>` is the static field of that name, or the value of that name in a record that is a JSON
- * object: a string as it is, a number or a boolean as JSON has it. `user.id` is also the `id` within `user`. A record without it has no
+ * object: a string as it is, a number or a boolean as the line spells it. `user.id` is also the `id` within `user`. A record without it has no
  * key.
  */
 export function recordKeys(
@@ -52,16 +53,18 @@ export function keyOfAll(recordKeys: RecordKeys, origin: RecordOrigin): { readon
 
 function keyInJson(record: Uint8Array, name: string): Buffer | undefined {
   if (!record.subarray(0, 16).includes(OPENING_BRACE)) return undefined;
+  const text = asBuffer(record).toString();
   let value: unknown;
   try {
-    value = JSON.parse(asBuffer(record).toString());
+    value = JSON.parse(text);
   } catch (error) {
     if (error instanceof SyntaxError) return undefined;
     throw error;
   }
   const key = valueAt(value, name);
-  if (typeof key === "string") return Buffer.from(key);
-  return typeof key === "number" || typeof key === "boolean" ? Buffer.from(String(key)) : undefined;
+  // A parsed number is rounded, so two ids could share a key.
+  if (typeof key === "number") return Buffer.from(String(valueAt(JSON.parse(quoteNumbers(text)), name)));
+  return typeof key === "string" || typeof key === "boolean" ? Buffer.from(String(key)) : undefined;
 }
 
 /** Of the field with the whole name, before that of a field within another. */

@@ -82,4 +82,41 @@ suite("an entry's rules, from the store to the broker", () => {
       assert.deepEqual((await arrived()).at(-1), { line: "to #z", env: "test", part: undefined }),
     );
   });
+
+  test("keep the digits of numbers in keys, lines and times, also in the logs of containers", async () => {
+    await using store = await startLogstore();
+    const kafka = await sharedKafka();
+    const topic = uniqueTopic("digits");
+    await kafka.createTopic(topic);
+    await using agent = await startAgent({
+      endpoint: store.endpoint,
+      sink: { type: "kafka", brokers: kafka.brokers },
+    });
+    await using client = openClient(store.endpoint);
+    const ids = ["9007199254740992", "9007199254740993", "1797588001234567891", "1.50"];
+    const time = "2026-01-02T03:04:05.123456780Z";
+    const rows = {
+      none: (line: string) => line,
+      cri: (line: string) => `${time} stdout F ${line}`,
+      docker: (line: string) => JSON.stringify({ log: `${line}\n`, stream: "stdout", time }),
+    };
+    const rules = { topic, key: "field:id", format: "json", redact: [{ pattern: "ann", replacement: "#" }] };
+    const entries = Object.entries(rows).map(([container, row]) => {
+      const file = path.join(agent.logs, `${container}.log`);
+      appendFileSync(file, ids.map((id) => `${row(`{"id":${id},"by":"ann"}`)}\n`).join(""));
+      return { ...rules, path: file, container };
+    });
+    await putConfig(client, agent, entries);
+    const records = await eventually(async () => {
+      const arrived = await consumeAll({ brokers: kafka.brokers, topic });
+      assert.equal(arrived.length, entries.length * ids.length);
+      return arrived;
+    });
+    assert.deepEqual(records.map(({ key }) => String(key)).sort(), entries.flatMap(() => ids).sort());
+    for (const { key, value, headers } of records) {
+      const record = JSON.parse(value.toString());
+      assert.equal(record.line, `{"id":${key},"by":"#"}`);
+      if (!headers.path?.endsWith("none.log")) assert.equal(record.time, time);
+    }
+  });
 });
