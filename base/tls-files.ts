@@ -1,6 +1,6 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
-import { createSecureContext } from "node:tls";
+import { createSecureContext, getCACertificates } from "node:tls";
 import { errorMessage } from "./errors.ts";
 
 /** Contents of PEM files, as Node's TLS takes them. */
@@ -28,10 +28,27 @@ const ENCRYPTED = /-----BEGIN ENCRYPTED PRIVATE KEY-----|^Proc-Type: 4,ENCRYPTED
 const DER_SEQUENCE = 0x30;
 
 /**
+ * What a connection is made with: the files of {@link readNamedTlsFiles}, and always a `ca`. Where no file is named for it, `ca`
+ * holds the authorities of the system and those of Node. They take a while to load, so call this only for a connection with TLS.
+ */
+export async function readTlsFiles(
+  paths: TlsPaths,
+  problem: (problem: TlsFileProblem) => Error,
+): Promise<TlsFiles & { readonly ca: Buffer }> {
+  const files = await readNamedTlsFiles(paths, problem);
+  return { ...files, ca: files.ca ?? defaultAuthorities() };
+}
+
+/** The paths for a connection to the store. gRPC has a variable for its authorities, and ignores it once it is given a `ca`. */
+export function withGrpcAuthorities(paths: TlsPaths): TlsPaths {
+  return { ...paths, ca: paths.ca ?? (process.env.GRPC_DEFAULT_SSL_ROOTS_FILE_PATH || undefined) };
+}
+
+/**
  * Reads the files that the options name, and holds them to what TLS asks of them: a bad one is found here, and not by a
  * connection that never comes. Rejects with what `problem` makes of the first that cannot be used.
  */
-export async function readTlsFiles(
+export async function readNamedTlsFiles(
   paths: TlsPaths,
   problem: (problem: TlsFileProblem) => Error,
 ): Promise<TlsFiles> {
@@ -50,6 +67,15 @@ export async function readTlsFiles(
   const cert = await read("cert", checkCertificates);
   const key = await read("key", (bytes) => checkKey(bytes, cert.cert, paths.cert));
   return { ...ca, ...cert, ...key };
+}
+
+/** Node reads them once in the life of a process. */
+function defaultAuthorities(): Buffer {
+  // A `ca` replaces what Node trusts by default: its bundled authorities, and those of NODE_EXTRA_CA_CERTS.
+  const all = [...getCACertificates("default"), ...getCACertificates("system")];
+  // Most are there several times, with lines of different lengths. Each connection would parse each copy.
+  const distinct = new Map(all.map((pem) => [pem.replaceAll("\n", ""), pem]));
+  return Buffer.from([...distinct.values()].join("\n"));
 }
 
 /** Throws an Error whose message is a clause about the file. */

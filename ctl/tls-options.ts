@@ -11,13 +11,16 @@ export async function tlsOptions(options: GlobalOptions): Promise<NonNullable<St
   if ((cert === "") !== (key === "")) {
     throw new UsageError(`--cert and --key go together, got only ${cert === "" ? "--key" : "--cert"}`);
   }
-  if (cacert === "" && cert === "") return { skipVerify };
-  // Most stores have no TLS, and its part of Node takes a while to load.
-  const { readTlsFiles } = await import("../base/tls-files.ts");
-  const paths = { ca: cacert || undefined, cert: cert || undefined, key: key || undefined };
-  const files = await readTlsFiles(
-    paths,
-    ({ name, path, cause }) => new UsageError(`cannot read ${FLAGS[name]} ${path}: ${errorMessage(cause)}`),
-  );
-  return { ...files, skipVerify };
+  const read = async () => {
+    // Most stores have no TLS, and its part of Node takes a while to load.
+    const { readTlsFiles, withGrpcAuthorities } = await import("../base/tls-files.ts");
+    const paths = { ca: cacert || undefined, cert: cert || undefined, key: key || undefined };
+    const files = await readTlsFiles(
+      withGrpcAuthorities(paths),
+      ({ name, path, cause }) => new UsageError(`cannot read ${FLAGS[name]} ${path}: ${errorMessage(cause)}`),
+    );
+    return { ...files, skipVerify };
+  };
+  // Without files there is no wrong usage to find. The client then asks only when it dials an https endpoint.
+  return cacert === "" && cert === "" ? read : read();
 }

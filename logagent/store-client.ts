@@ -1,5 +1,5 @@
 import { CodedError, errorMessage } from "../base/errors.ts";
-import { readTlsFiles, type TlsFileProblem } from "../base/tls-files.ts";
+import { readTlsFiles, type TlsFileProblem, withGrpcAuthorities } from "../base/tls-files.ts";
 import type { AgentConfig } from "../conf/agent-config.ts";
 import { StoreClient } from "../store/client/client.ts";
 import type { ConnectionState } from "../store/client/types.ts";
@@ -14,7 +14,7 @@ export function openStoreClient(
 ): StoreClient {
   return StoreClient.create({
     endpoints: store.endpoints,
-    tls: () => readTlsFiles(store.tls, unusable),
+    tls: () => readTlsFiles(withGrpcAuthorities(store.tls), unusable),
     ...(store.username !== "" && { credentials: { user: store.username, password: store.password } }),
     onConnectionState,
   });

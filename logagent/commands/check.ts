@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import { Command } from "commander";
 import { CodedError, errorMessage } from "../../base/errors.ts";
-import { readTlsFiles, type TlsFileProblem } from "../../base/tls-files.ts";
+import { readNamedTlsFiles, type TlsFileProblem } from "../../base/tls-files.ts";
 import type { AgentConfig } from "../../conf/agent-config.ts";
 import type { Entry } from "../../conf/collect-config.ts";
 import { shownValue } from "../../conf/field-issues.ts";
@@ -56,7 +56,7 @@ async function readPemFiles({ store, sink }: AgentConfig, file: string): Promise
     ...(isKafka && sink.tls.enabled && { "sink.tls": sink.tls }),
   };
   for (const [name, paths] of Object.entries(sections)) {
-    const { cert, key } = await readTlsFiles(paths, unreadable(name));
+    const { cert, key } = await readNamedTlsFiles(paths, unreadable(name));
     if ((cert === undefined) === (key === undefined)) continue;
     const [there, missing] = cert === undefined ? ["key", "cert"] : ["cert", "key"];
     process.stderr.write(

@@ -16,7 +16,7 @@ import type { Method } from "./method.ts";
 
 /** What a TLS connection is made with; PEM. */
 export interface TlsOptions {
-  /** Absent: the machine's own authorities. */
+  /** Absent: only the authorities of Node. `readTlsFiles` adds those of the system. */
   readonly ca?: Buffer;
   /** The client's certificate and key, where the store asks for one. */
   readonly cert?: Buffer;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { before, suite, test } from "node:test";
-import { createSecureContext } from "node:tls";
+import { createSecureContext, rootCertificates } from "node:tls";
 import { errorMessage } from "../../base/errors.ts";
 import { readTlsFiles } from "../../base/tls-files.ts";
 import { Certificates, type KeyPair } from "../support/certificates.ts";
@@ -43,7 +43,16 @@ suite("readTlsFiles()", () => {
     ]) {
       createSecureContext(await read(paths));
     }
-    assert.deepEqual(await read({}), {});
+  });
+
+  test("keeps each of Node's bundled authorities, once, where no file names others", async () => {
+    const oneLine = (pem: string) => pem.replaceAll("\n", "");
+    const trusted = oneLine(String((await read({})).ca));
+    for (const pem of rootCertificates) assert.equal(trusted.split(oneLine(pem)).length, 2);
+  });
+
+  test("adds no authority to those of a named file", async () => {
+    assert.deepEqual(await read({ ca: certificates.ca.cert }), { ca: readFileSync(certificates.ca.cert) });
   });
 
   for (const [what, paths, message] of [
