@@ -1,12 +1,20 @@
 import { Metadata } from "@grpc/grpc-js";
 import type { Connection } from "./connection.ts";
-import { failureOf } from "./failure.ts";
+import { type Failure, failureOf, isTokenOutdated } from "./failure.ts";
 import { METHODS } from "./method.ts";
 
 /** A user of the store and the password. */
 export interface Credentials {
   readonly user: string;
   readonly password: string;
+}
+
+/** The token as one try has got it. */
+export interface Token {
+  /** Empty where the store asks for none. */
+  readonly text: string;
+  /** It was fetched for this try. */
+  readonly isFresh: boolean;
 }
 
 const NO_TOKEN = "";
@@ -16,28 +24,29 @@ const NOT_ENABLED = "etcdserver: authentication is not enabled";
 export class AuthToken {
   readonly #credentials: Credentials;
   #token: string | undefined;
-  /** A fresh token that is refused is no reason to fetch another one. */
-  #fresh = false;
 
   constructor(credentials: Credentials) {
     this.#credentials = credentials;
   }
 
-  /** The token; undefined where the store asks for none. Rejects with a gRPC ServiceError. */
+  /** Rejects with a gRPC ServiceError. */
   async get(options: {
     readonly connection: Connection;
     readonly timeoutMs: number;
     readonly signal: AbortSignal;
-  }): Promise<string | undefined> {
-    this.#fresh = this.#token === undefined;
+  }): Promise<Token> {
+    const isFresh = this.#token === undefined;
     this.#token ??= await this.#fetch(options);
-    return this.#token === NO_TOKEN ? undefined : this.#token;
+    return { text: this.#token, isFresh };
   }
 
-  /** The store refused the token. Returns whether fetching another one may help. */
-  forget(): boolean {
-    if (this.#token === undefined || this.#fresh) return false;
-    this.#token = undefined;
+  /** A try with `token` has failed. Forgets the token if another one may help, and returns whether that is so. */
+  forget(token: Token, failure: Failure): boolean {
+    if (failure.code !== "Unauthenticated") return false;
+    // A fresh token that is refused is no reason to fetch another one, unless users or roles have changed again.
+    if (token.isFresh && !isTokenOutdated(failure.detail)) return false;
+    // Another call may have replaced it already.
+    if (this.#token === token.text) this.#token = undefined;
     return true;
   }
 
@@ -56,4 +65,11 @@ export class AuthToken {
       throw error;
     }
   }
+}
+
+/** The headers of a call: the token, where the client signs in. */
+export function callMetadata(token: Token | undefined): Metadata {
+  const metadata = new Metadata();
+  if (token !== undefined && token.text !== NO_TOKEN) metadata.set("token", token.text);
+  return metadata;
 }

@@ -1,9 +1,9 @@
-import { Metadata } from "@grpc/grpc-js";
+import type { Metadata } from "@grpc/grpc-js";
 import { backoffMs } from "../../base/backoff.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Random } from "../../base/random.ts";
 import type { ClientLimits } from "../../conf/client-config.ts";
-import type { AuthToken } from "./auth-token.ts";
+import { type AuthToken, callMetadata, type Token } from "./auth-token.ts";
 import { ClientError } from "./client-error.ts";
 import type { Connection } from "./connection.ts";
 import type { Connections } from "./connections.ts";
@@ -88,6 +88,11 @@ export function backoffLimits(limits: ClientLimits): { readonly baseMs: number; 
   return { baseMs: limits.backoffBaseMs, maxMs: limits.backoffMaxMs };
 }
 
+/** A learner has refused the request before it did anything, and there are other endpoints to ask. */
+export function isLearnerAmongOthers(context: CallContext, failure: Failure): boolean {
+  return failure.code === "NotSupportedForLearner" && context.connections.endpointCount > 1;
+}
+
 async function tryOnce<Result>(
   context: CallContext,
   plan: CallPlan,
@@ -101,9 +106,11 @@ async function tryOnce<Result>(
   const { signal } = plan;
   const within = (limitMs: number) => Math.max(1, Math.min(limitMs, endsAtMs - context.clock.monotonicMs()));
   let begun = false;
+  let token: Token | undefined;
   try {
     await connection.settled({ timeoutMs: within(context.limits.dialTimeoutMs), signal });
-    const metadata = await callMetadata(context, { connection, signal });
+    token = await context.auth?.get({ connection, signal, timeoutMs: context.limits.tryTimeoutMs });
+    const metadata = callMetadata(token);
     const timeoutMs = within(context.limits.tryTimeoutMs);
     begun = true;
     const result = await options.attempt({ connection, metadata, timeoutMs, signal });
@@ -114,23 +121,11 @@ async function tryOnce<Result>(
     const found = failureOf(error);
     // Signing in may have failed half-way; the request itself had not begun.
     const failure = { ...found, left: found.left && begun };
-    if (!failure.transient) context.connections.succeeded(connection);
-    if (failure.code === "Unauthenticated" && context.auth?.forget()) {
-      return { ...failure, transient: true, left: false };
-    }
-    return failure;
+    const isWrongMember = plan.connection === undefined && isLearnerAmongOthers(context, failure);
+    if (!failure.transient && !isWrongMember) context.connections.succeeded(connection);
+    const isCurable = isWrongMember || (token !== undefined && context.auth?.forget(token, failure));
+    return isCurable ? { ...failure, transient: true, left: false } : failure;
   }
-}
-
-/** The headers of a call: the token, where the client signs in. */
-export async function callMetadata(
-  context: CallContext,
-  options: { readonly connection: Connection; readonly signal: AbortSignal },
-): Promise<Metadata> {
-  const metadata = new Metadata();
-  const token = await context.auth?.get({ ...options, timeoutMs: context.limits.tryTimeoutMs });
-  if (token !== undefined) metadata.set("token", token);
-  return metadata;
 }
 
 function clientError(options: {

@@ -7,7 +7,7 @@ export interface Failure {
   readonly code: ClientErrorCode;
   /** The store's words, or the transport's, without the wrapping of the library. */
   readonly detail: string;
-  /** False only where the request provably did not leave this process: then even a write may be sent again. */
+  /** False only where the request provably did not leave this process, or was turned away unread: then even a write may be sent again. */
   readonly left: boolean;
   /** Another try, or another endpoint, may succeed. */
   readonly transient: boolean;
@@ -37,6 +37,9 @@ const NOT_SENT = /^(No connection established|Name resolution failed|Channel clo
 
 /** etcd's words for a request without (good) credentials; it does not always use the status code of its own for them. */
 const NOT_AUTHENTICATED = /^etcdserver: (invalid auth token|user name is empty|authentication failed)/;
+
+/** Users or roles have changed since the token was given. An older etcd has the second wording. */
+const OUTDATED_TOKEN = /^(etcdserver: revision of auth store is old|auth: revision in header is old)/;
 
 /** What grpc-js throws for a call on a connection that was closed while the call was about to begin. */
 const SHUT_DOWN = "Channel has been shut down";
@@ -68,6 +71,16 @@ export function storeErrorCode(text: string): StoreErrorCode | undefined {
   return CODE_BY_TEXT.get(text);
 }
 
+/** The store's words say that it did not take the credentials of a request, and so did not carry it out. */
+export function isNotAuthenticated(detail: string): boolean {
+  return NOT_AUTHENTICATED.test(detail) || isTokenOutdated(detail);
+}
+
+/** The store's words say that the token is older than the last change of users or roles. */
+export function isTokenOutdated(detail: string): boolean {
+  return OUTDATED_TOKEN.test(detail);
+}
+
 function isServiceError(error: unknown): error is ServiceError {
   return error instanceof Error && "code" in error && typeof error.code === "number" && "details" in error;
 }
@@ -83,7 +96,7 @@ function codeOf(error: ServiceError, detail: string): ClientErrorCode {
     case GRPC_CODE.unauthenticated:
       return "Unauthenticated";
     default:
-      return NOT_AUTHENTICATED.test(detail) ? "Unauthenticated" : "Rejected";
+      return isNotAuthenticated(detail) ? "Unauthenticated" : "Rejected";
   }
 }
 

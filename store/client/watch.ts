@@ -1,16 +1,20 @@
 import type { ClientDuplexStream } from "@grpc/grpc-js";
 import { backoffMs } from "../../base/backoff.ts";
 import { WatchCreateRequest_FilterType, type WatchRequest, type WatchResponse } from "../proto/gen/rpc.ts";
-import { backoffLimits, type CallContext, callMetadata, callUnary } from "./call.ts";
+import { callMetadata, type Token } from "./auth-token.ts";
+import { backoffLimits, type CallContext, callUnary, isLearnerAmongOthers } from "./call.ts";
 import { ClientError } from "./client-error.ts";
 import type { Connection } from "./connection.ts";
 import { headerOf } from "./decode-results.ts";
 import { rangeRequest } from "./encode-operations.ts";
-import { type Failure, failureOf, storeErrorCode, TransportTrouble } from "./failure.ts";
+import { type Failure, failureOf, isNotAuthenticated, storeErrorCode, TransportTrouble } from "./failure.ts";
 import { keyRange } from "./key-range.ts";
 import { METHODS } from "./method.ts";
 import type { Header, WatchItem, WatchOptions } from "./types.ts";
 import { WatchCursor } from "./watch-cursor.ts";
+
+/** etcd puts this before its words where a gRPC status is the reason why it ends a watch. */
+const STATUS_PREFIX = /^rpc error: code = \w+ desc = /;
 
 /** The store ended the watch, in its own words, and the stream may still stand. */
 class WatchRefused extends Error {
@@ -30,15 +34,23 @@ export async function* watch(context: CallContext, wanted: WatchOptions): AsyncG
     options.signal.throwIfAborted();
     const connection = connections.current();
     const openedAtMs = clock.monotonicMs();
+    let token: Token | undefined;
     try {
-      for await (const item of watchStream(context, { connection, cursor, options })) {
+      const { signal } = options;
+      await connection.settled({ timeoutMs: limits.dialTimeoutMs, signal });
+      token = await context.auth?.get({ connection, signal, timeoutMs: limits.tryTimeoutMs });
+      for await (const item of watchStream(context, { connection, token, cursor, options })) {
         yield item;
         if (item.kind === "compacted") return;
       }
     } catch (error) {
       options.signal.throwIfAborted();
-      const failure = streamFailure(error, context);
-      if (!failure.transient) throw refused(options, { failure, endpoint: connection.endpoint.text });
+      const failure = streamFailure(error);
+      const again =
+        failure.transient ||
+        isLearnerAmongOthers(context, failure) ||
+        (token !== undefined && context.auth?.forget(token, failure));
+      if (!again) throw refused(options, { failure, endpoint: connection.endpoint.text });
       // A stream that served for a while says nothing about the next one; one that breaks at once says "slow down".
       if (clock.monotonicMs() - openedAtMs > limits.backoffMaxMs) failures = 0;
       const round = Math.floor(failures / connections.endpointCount);
@@ -52,6 +64,7 @@ export async function* watch(context: CallContext, wanted: WatchOptions): AsyncG
 
 interface StreamOptions {
   readonly connection: Connection;
+  readonly token: Token | undefined;
   readonly cursor: WatchCursor;
   readonly options: WatchOptions;
 }
@@ -61,8 +74,7 @@ async function* watchStream(context: CallContext, stream: StreamOptions): AsyncG
   const { connection, cursor, options } = stream;
   const { signal } = options;
   cursor.restart();
-  await connection.settled({ timeoutMs: context.limits.dialTimeoutMs, signal });
-  const metadata = await callMetadata(context, { connection, signal });
+  const metadata = callMetadata(stream.token);
   // A member cut off from the leader then ends the stream, instead of leaving it silent.
   metadata.set("hasleader", "true");
   const call = connection.stream(METHODS.watch, metadata);
@@ -154,19 +166,19 @@ function responses(call: ClientDuplexStream<WatchRequest, WatchResponse>): Async
   return call;
 }
 
-function streamFailure(error: unknown, context: CallContext): Failure {
+function streamFailure(error: unknown): Failure {
   if (error instanceof ClientError) {
     const { code, detail, retryable: transient } = error;
     return { code, detail, left: true, transient, answered: false, cause: error };
   }
   if (error instanceof WatchRefused) {
-    const code = storeErrorCode(error.message) ?? "Rejected";
+    const isAboutToken = isNotAuthenticated(error.message.replace(STATUS_PREFIX, ""));
+    const detail = isAboutToken ? error.message.replace(STATUS_PREFIX, "") : error.message;
+    const code = isAboutToken ? "Unauthenticated" : (storeErrorCode(detail) ?? "Rejected");
     const transient = code === "NoLeader" || code === "Stopped";
-    return { code, detail: error.message, left: true, transient, answered: true, cause: error };
+    return { code, detail, left: true, transient, answered: true, cause: error };
   }
-  const failure = failureOf(error);
-  const again = failure.code === "Unauthenticated" && context.auth?.forget() === true;
-  return again ? { ...failure, transient: true } : failure;
+  return failureOf(error);
 }
 
 function refused(

@@ -1,10 +1,13 @@
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
 import { logctl } from "../../ctl/run-logctl.ts";
 import { type EtcdServer, etcdctl, startEtcd } from "../../support/etcd.ts";
+import { temporaryFolder } from "../../support/process.ts";
 
-const signal = AbortSignal.timeout(60_000);
+const signal = AbortSignal.timeout(240_000);
 
 suite("StoreClient with a user and a password, against an etcd that asks for them", () => {
   let etcd: EtcdServer;
@@ -47,6 +50,17 @@ suite("StoreClient with a user and a password, against an etcd that asks for the
     await assert.doesNotReject(client.put("b", "2", { signal }));
   });
 
+  test("a token that was revoked is replaced for a watch", async () => {
+    using client = open("root", "secret");
+    await client.get("b", { signal });
+    // Setting a password revokes the user's tokens.
+    const args = ["user", "passwd", "root", "--interactive=false", "--user=root:secret"];
+    assert.equal((await etcdctl(args, { endpoint: etcd.endpoint, stdin: "secret\n" })).code, 0);
+    const watch = client.watch({ key: "b", signal })[Symbol.asyncIterator]();
+    assert.equal((await watch.next()).value?.kind, "created");
+    await watch.return?.();
+  });
+
   test("a wrong password, no credentials and a forbidden key are errors with a code", async () => {
     using wrong = open("root", "guess");
     await assert.rejects(wrong.get("a", { signal }), {
@@ -80,5 +94,53 @@ suite("StoreClient with a user and a password, against an etcd that asks for the
       credentials: { user: "root", password: "x" },
     });
     await client.put("a", "1", { signal });
+  });
+});
+
+suite("StoreClient, when a change of roles has outdated its token", () => {
+  let etcd: EtcdServer;
+
+  async function administer(...args: readonly string[]): Promise<void> {
+    const { code, stderr } = await etcdctl([...args, "--user=root:secret"], { endpoint: etcd.endpoint });
+    assert.equal(code, 0, stderr);
+  }
+
+  async function outdatedClient(newRole: string): Promise<StoreClient> {
+    const credentials = { user: "root", password: "secret" };
+    const client = StoreClient.create({ endpoints: [etcd.endpoint], credentials });
+    await client.get("a", { signal });
+    await administer("role", "add", newRole);
+    return client;
+  }
+
+  before(async () => {
+    // Only a JWT carries the revision of users and roles.
+    const key = path.join(temporaryFolder("jwt"), "key");
+    writeFileSync(key, "signs the tokens of this test");
+    etcd = await startEtcd({
+      args: [`--auth-token=jwt,sign-method=HS256,priv-key=${key}`, "--bcrypt-cost=4"],
+    });
+    await administer("user", "add", "root:secret");
+    await administer("user", "grant-role", "root", "root");
+    await administer("auth", "enable");
+  });
+  after(() => etcd.stop());
+
+  test("signs in again for a read", async () => {
+    using client = await outdatedClient("read");
+    await assert.doesNotReject(client.get("a", { signal }));
+  });
+
+  test("carries out each of several writes at a time, once", async () => {
+    using client = await outdatedClient("write");
+    await Promise.all(Array.from({ length: 10 }, () => client.put("counted", "1", { signal })));
+    assert.equal((await client.get("counted", { signal })).kv?.version, 10);
+  });
+
+  test("signs in again for a watch", async () => {
+    using client = await outdatedClient("watch");
+    const watch = client.watch({ key: "a", signal })[Symbol.asyncIterator]();
+    assert.equal((await watch.next()).value?.kind, "created");
+    await watch.return?.();
   });
 });

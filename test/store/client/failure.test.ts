@@ -48,6 +48,7 @@ suite("failureOf()", () => {
   test("what no code fits is Rejected, and credentials are Unauthenticated", () => {
     assert.equal(failureOf(status(7, "etcdserver: permission denied")).code, "Rejected");
     assert.equal(failureOf(status(12, "unknown service")).code, "Rejected");
+    assert.equal(failureOf(status(2, "auth: revision in header is old")).code, "Unauthenticated");
     assert.equal(failureOf(status(16, "etcdserver: invalid auth token")).code, "Unauthenticated");
     assert.equal(failureOf(status(3, "etcdserver: user name is empty")).code, "Unauthenticated");
   });
