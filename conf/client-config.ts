@@ -4,6 +4,8 @@ import { CodedError } from "../base/errors.ts";
 export interface ClientLimits {
   /** To reach one endpoint: name, TCP, TLS, HTTP/2. */
   readonly dialTimeoutMs: number;
+  /** One endpoint is dialled alone for so long. Then the others are dialled too, and the first that connects is used. */
+  readonly dialAloneMs: number;
   /** For one endpoint to answer a request; then another endpoint is asked, where asking again is safe. */
   readonly tryTimeoutMs: number;
   /** For a call with all its tries and waits. */
@@ -22,6 +24,7 @@ export interface ClientLimits {
 /** The one place of their defaults. Not a schema: programs set them, no person does, and a short command would load zod for it. */
 const DEFAULTS: ClientLimits = {
   dialTimeoutMs: 2_000,
+  dialAloneMs: 200,
   tryTimeoutMs: 5_000,
   callTimeoutMs: 10_000,
   retriesMax: 100,

@@ -64,9 +64,9 @@ export async function callWithRetries<Result>(
   const tried = new Map<string, string>();
   for (let tries = 0; ; tries++) {
     plan.signal.throwIfAborted();
-    const connection = plan.connection ?? connections.current();
-    const failure = await tryOnce(context, plan, { connection, endsAtMs, attempt });
-    if ("result" in failure) return failure.result;
+    const outcome = await tryOnce(context, plan, { endsAtMs, attempt });
+    if ("result" in outcome) return outcome.result;
+    const { connection, failure } = outcome;
     const leftMs = endsAtMs - clock.monotonicMs();
     // A try that the call's deadline has cut short says less about the endpoint than the one before it.
     const isCutShort = leftMs < TIMER_SLACK_MS && !failure.answered && tried.has(connection.endpoint.text);
@@ -97,18 +97,20 @@ async function tryOnce<Result>(
   context: CallContext,
   plan: CallPlan,
   options: {
-    readonly connection: Connection;
     readonly endsAtMs: number;
     readonly attempt: (attempt: Try) => Promise<Result>;
   },
-): Promise<Failure | { readonly result: Result }> {
-  const { connection, endsAtMs } = options;
+): Promise<{ readonly connection: Connection; readonly failure: Failure } | { readonly result: Result }> {
+  const { endsAtMs } = options;
   const { signal } = plan;
   const within = (limitMs: number) => Math.max(1, Math.min(limitMs, endsAtMs - context.clock.monotonicMs()));
+  let connection = plan.connection ?? context.connections.current();
   let begun = false;
   let token: Token | undefined;
   try {
-    await connection.settled({ timeoutMs: within(context.limits.dialTimeoutMs), signal });
+    const dial = { timeoutMs: within(context.limits.dialTimeoutMs), signal };
+    if (plan.connection === undefined) connection = await context.connections.settled(connection, dial);
+    else await connection.settled(dial);
     token = await context.auth?.get({ connection, signal, timeoutMs: context.limits.tryTimeoutMs });
     const metadata = callMetadata(token);
     const timeoutMs = within(context.limits.tryTimeoutMs);
@@ -124,7 +126,7 @@ async function tryOnce<Result>(
     const isWrongMember = plan.connection === undefined && isLearnerAmongOthers(context, failure);
     if (!failure.transient && !isWrongMember) context.connections.succeeded(connection);
     const isCurable = isWrongMember || (token !== undefined && context.auth?.forget(token, failure));
-    return isCurable ? { ...failure, transient: true, left: false } : failure;
+    return { connection, failure: isCurable ? { ...failure, transient: true, left: false } : failure };
   }
 }
 

@@ -1,3 +1,4 @@
+import type { Socket } from "node:net";
 import {
   type ChannelCredentials,
   type ChannelOptions,
@@ -10,6 +11,7 @@ import {
 import { errorMessage } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
 import type { ClientLimits } from "../../conf/client-config.ts";
+import { withDialSockets } from "./dial-sockets.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { TransportTrouble } from "./failure.ts";
 import type { Method } from "./method.ts";
@@ -45,6 +47,9 @@ export class Connection {
   #opening: Promise<Client> | undefined;
   #client: Client | undefined;
   #closed = false;
+  #hasConnected = false;
+  /** Those that were opened before it first connected. */
+  readonly #dialSockets = new Set<Socket>();
 
   constructor(endpoint: Endpoint, options: ConnectionOptions) {
     this.endpoint = endpoint;
@@ -54,6 +59,16 @@ export class Connection {
   /** Closed by {@link close}, or never usable again. */
   get closed(): boolean {
     return this.#closed;
+  }
+
+  /** The other side has greeted, and the connection still stands. */
+  get isConnected(): boolean {
+    return this.#client?.getChannel().getConnectivityState(false) === connectivityState.READY;
+  }
+
+  /** It was connected at some time. */
+  get hasConnected(): boolean {
+    return this.#hasConnected || this.isConnected;
   }
 
   /**
@@ -77,7 +92,8 @@ export class Connection {
       }, timeoutMs);
       signal.addEventListener("abort", onAbort, { once: true });
       const look = () => {
-        const state = this.#closed ? connectivityState.SHUTDOWN : channel.getConnectivityState(true);
+        const state = this.#closed ? connectivityState.SHUTDOWN : this.#dial();
+        if (state === connectivityState.READY) this.#hasConnected = true;
         if (state === connectivityState.IDLE || state === connectivityState.CONNECTING) {
           channel.watchConnectivityState(state, Number.POSITIVE_INFINITY, look);
         } else {
@@ -143,7 +159,20 @@ export class Connection {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
+    if (!this.hasConnected) for (const socket of this.#dialSockets) socket.destroy();
     this.#client?.close();
+  }
+
+  /** Starts to connect if it is idle. */
+  #dial(): connectivityState {
+    const onSocket = (socket: Socket) => {
+      if (this.#hasConnected) return;
+      // The library may dial after the close. Node tells of a socket before `connect`, which would revive a destroyed one.
+      if (this.#closed) process.nextTick(() => socket.destroy());
+      this.#dialSockets.add(socket);
+      socket.once("close", () => this.#dialSockets.delete(socket));
+    };
+    return withDialSockets(onSocket, () => this.#settledClient.getChannel().getConnectivityState(true));
   }
 
   get #settledClient(): Client {

@@ -3,6 +3,7 @@ import type { ClientLimits } from "../../conf/client-config.ts";
 import { ClientError } from "./client-error.ts";
 import { Connection, type TlsOptions, type TlsSource } from "./connection.ts";
 import type { Endpoint } from "./endpoint.ts";
+import { TransportTrouble } from "./failure.ts";
 import type { ConnectionState } from "./types.ts";
 
 export interface ConnectionsOptions {
@@ -16,6 +17,7 @@ export interface ConnectionsOptions {
 /**
  * The one connection in use and, when it fails, the next endpoint's. The first endpoint is drawn at random, so that a
  * fleet spreads over the members; after that the client stays where it is for as long as it is served there.
+ * An endpoint that is slow to connect gets the others as rivals, and the first that connects takes its place.
  */
 export class Connections {
   readonly #options: ConnectionsOptions;
@@ -24,6 +26,13 @@ export class Connections {
   #told: ConnectionState | undefined;
   /** Of this one it was told that it broke. */
   #broken: Connection | undefined;
+  /** They are dialled beside the current one. */
+  readonly #rivals = new Set<Connection>();
+  /**
+   * These have connected and then failed, since the last success. They get their turn, but are no rivals: a learner nearby would
+   * win each time against a voter far away.
+   */
+  readonly #unhelpful = new Set<Endpoint>();
   readonly #closing = new AbortController();
 
   constructor(options: ConnectionsOptions) {
@@ -40,7 +49,7 @@ export class Connections {
     return this.#closing.signal;
   }
 
-  /** The connection to use now; the caller waits until it is settled. Throws when the client was closed. */
+  /** The connection to use now; the caller waits with {@link settled}. Throws when the client was closed. */
   current(): Connection {
     this.closing.throwIfAborted();
     if (this.#current === undefined || this.#current.closed) {
@@ -48,6 +57,21 @@ export class Connections {
       this.#current = this.open(endpoint);
     }
     return this.#current;
+  }
+
+  /** Waits and throws as {@link Connection.settled} does. Resolves with `connection`, or with a rival that has taken its place. */
+  async settled(
+    connection: Connection,
+    options: { readonly timeoutMs: number; readonly signal: AbortSignal },
+  ): Promise<Connection> {
+    const timer = setTimeout(() => this.#dialRivals(connection), this.#options.limits.dialAloneMs);
+    try {
+      await connection.settled(options);
+    } finally {
+      clearTimeout(timer);
+    }
+    if (connection === this.#current) this.#closeRivals();
+    return connection.closed && this.#current?.isConnected ? this.#current : connection;
   }
 
   /** A connection of its own to one endpoint; the caller closes it. */
@@ -58,6 +82,7 @@ export class Connections {
   /** `connection` serves. */
   succeeded(connection: Connection): void {
     if (connection !== this.#current) return;
+    this.#unhelpful.clear();
     const endpoint = connection.endpoint.text;
     if (this.#told?.kind === "connected" && this.#told.endpoint === endpoint) return;
     this.#tell({ kind: "connected", endpoint });
@@ -82,6 +107,9 @@ export class Connections {
   ): void {
     // Others that used the same connection have moved on already.
     if (connection !== this.#current) return;
+    this.#closeRivals();
+    if (connection.hasConnected) this.#unhelpful.add(connection.endpoint);
+    else this.#unhelpful.delete(connection.endpoint);
     if (!failure.answered || this.endpointCount > 1) {
       this.#current = undefined;
       this.#at = (this.#at + 1) % this.endpointCount;
@@ -98,6 +126,41 @@ export class Connections {
     this.#closing.abort(new ClientError("Unreachable", message, { detail: "closed", retryable: false }));
     this.#current?.close();
     this.#current = undefined;
+    this.#closeRivals();
+  }
+
+  #dialRivals(slow: Connection): void {
+    if (slow !== this.#current || this.#rivals.size > 0) return;
+    for (const endpoint of this.#options.endpoints) {
+      if (endpoint !== slow.endpoint && !this.#unhelpful.has(endpoint)) void this.#race(slow, endpoint);
+    }
+  }
+
+  async #race(slow: Connection, endpoint: Endpoint): Promise<void> {
+    const rival = this.open(endpoint);
+    this.#rivals.add(rival);
+    try {
+      // Closing the rival ends the wait.
+      await rival.settled({
+        timeoutMs: this.#options.limits.dialTimeoutMs,
+        signal: new AbortController().signal,
+      });
+    } catch (error) {
+      // The endpoint gives its reason when its turn comes.
+      if (!(error instanceof TransportTrouble)) throw error;
+    }
+    this.#rivals.delete(rival);
+    if (!rival.isConnected || slow.isConnected) return rival.close();
+    this.#current = rival;
+    this.#at = this.#options.endpoints.indexOf(endpoint);
+    this.#closeRivals();
+    // This wakes the calls that wait for it.
+    slow.close();
+  }
+
+  #closeRivals(): void {
+    for (const rival of this.#rivals) rival.close();
+    this.#rivals.clear();
   }
 
   #tell(state: ConnectionState): void {

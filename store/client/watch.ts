@@ -32,12 +32,12 @@ export async function* watch(context: CallContext, wanted: WatchOptions): AsyncG
   const cursor = new WatchCursor(options.startRevision);
   for (let failures = 0; ; failures++) {
     options.signal.throwIfAborted();
-    const connection = connections.current();
+    let connection = connections.current();
     const openedAtMs = clock.monotonicMs();
     let token: Token | undefined;
     try {
       const { signal } = options;
-      await connection.settled({ timeoutMs: limits.dialTimeoutMs, signal });
+      connection = await connections.settled(connection, { timeoutMs: limits.dialTimeoutMs, signal });
       token = await context.auth?.get({ connection, signal, timeoutMs: limits.tryTimeoutMs });
       for await (const item of watchStream(context, { connection, token, cursor, options })) {
         yield item;

@@ -11,6 +11,8 @@ const LIMITS = {
   backoffBaseMs: 5,
   backoffMaxMs: 50,
   dialTimeoutMs: 500,
+  // A busy machine must not change which endpoint is used.
+  dialAloneMs: 60_000,
   tryTimeoutMs: 400,
   callTimeoutMs: 8_000,
 };

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
 import { type EtcdServer, etcdctl, startEtcd } from "../../support/etcd.ts";
-import { freePort } from "../../support/process.ts";
+import { eventually, freePort } from "../../support/process.ts";
+import { TcpProxy } from "../../support/tcp-proxy.ts";
 
 const signal = AbortSignal.timeout(240_000);
 /** Chooses the first endpoint. */
@@ -43,6 +44,24 @@ suite("StoreClient that starts on a learner of etcd", () => {
     const watch = client.watch({ key: "a", signal })[Symbol.asyncIterator]();
     assert.equal((await watch.next()).value?.kind, "created");
     await watch.return?.();
+  });
+
+  test("does not go back to the learner while a voter is slow to connect", async () => {
+    await using near = await TcpProxy.start(learner.endpoint);
+    await using far = await TcpProxy.start(voter.endpoint);
+    await using silent = await TcpProxy.start(voter.endpoint);
+    far.hang();
+    silent.hang();
+    using client = StoreClient.create({
+      endpoints: [near.endpoint, far.endpoint, silent.endpoint],
+      limits: { dialTimeoutMs: 60_000, callTimeoutMs: 60_000 },
+      random,
+    });
+    await client.get("a", { signal, serializable: true });
+    const dialled = silent.accepted;
+    const raced = eventually(() => assert.ok(silent.accepted > dialled));
+    await Promise.all([client.put("far", "1", { signal }), raced.then(() => far.heal())]);
+    assert.equal(near.accepted, 1);
   });
 
   test("passes the refusal on where there is no other endpoint", async () => {

@@ -132,7 +132,7 @@ for (const { name, start } of STORES) {
         endpoints: [silent.endpoint, good.endpoint],
         // The first draw chooses the endpoint.
         random: { next: () => 0, uint64: () => 0n },
-        limits: { ...LIMITS, keepAliveTimeMs: 300, keepAliveTimeoutMs: 300 },
+        limits: { ...LIMITS, dialAloneMs: 60_000, keepAliveTimeMs: 300, keepAliveTimeoutMs: 300 },
         onConnectionState: (state) => states.push(state),
       });
       const watch = follow(client, { key: "silent/", prefix: true });
