@@ -64,7 +64,7 @@ export interface CheckpointRecord extends FileIdentity {
   readonly leftAtMs?: number;
   /** What became of its bytes. */
   readonly account: FileAccount;
-  /** It was rotated, shipped to its end and quiet for long when it was let go: if it goes, nothing is lost. */
+  /** No more bytes are expected. If all is shipped, its deletion loses nothing. */
   readonly isResting?: boolean;
   /** An agent has seen that it is gone: a file like it that comes to its path is another one. */
   readonly isGone?: boolean;

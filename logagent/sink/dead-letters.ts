@@ -63,7 +63,7 @@ export class DeadLetters {
     } catch (error) {
       if (error instanceof DeliveryError) throw error;
       const message = `Cannot keep a line that topic ${letter.topic} refuses in ${path}: ${errorMessage(error)}`;
-      throw new DeliveryError(errorCode(error) ?? "EIO", message, { remedy: "slow", cause: error });
+      throw new DeliveryError(errorCode(error) ?? "EIO", message, { remedy: "wait", cause: error });
     }
   }
 
@@ -107,7 +107,7 @@ export class DeadLetters {
       DEAD_LETTERS_FULL,
       `Cannot keep a refused line of ${wanted} bytes: ${path} holds ${size} of at most ${this.#bytesMax} ` +
         "(sink.maxDeadLetterBytes): take the file away, and it goes on",
-      { remedy: "slow" },
+      { remedy: "wait" },
     );
   }
 }

@@ -36,6 +36,8 @@ export interface Destination {
 export interface ProducerIdentity {
   readonly producerId: bigint;
   readonly epoch: number;
+  /** It stands for the cluster that gave the id. */
+  readonly issuer?: object;
 }
 
 /** Who sends a batch, and the number of its first record; 31 bits, then 0 again. */
@@ -79,27 +81,27 @@ export interface Batch {
  * What follows a failed attempt. There are four outcomes.
  *
  * Again, with something changed:
- * - `soon`: with newer metadata or a new connection.
+ * - `again`: with newer metadata or a new connection.
  * - `too-large`: in two halves. A single line is set aside.
  * - `rewrite`: with another time stamp or compression.
  * - `next-epoch`, `new-producer`: with sequence numbers that begin at 0.
  *
  * Set aside:
- * - `refused`: the lines that the error names go to the dead letters. If it names none, halving finds them.
+ * - `set-aside`: the lines that the error names go to the dead letters. If it names none, halving finds them.
  *
  * Wait, and name the cause:
- * - `slow`: a person has to do something, such as create the topic or grant a right.
+ * - `wait`: a person has to do something, such as create the topic or grant a right.
  *
  * Let go: no error leads to it, only `Sink.letGo`.
  */
 export type DeliveryRemedy =
-  | "soon"
+  | "again"
   | "too-large"
   | "rewrite"
   | "next-epoch"
   | "new-producer"
-  | "refused"
-  | "slow";
+  | "set-aside"
+  | "wait";
 
 /** A failed attempt to deliver or to describe; the message is a sentence for people. */
 export class DeliveryError extends CodedError {
@@ -131,6 +133,6 @@ export class DeliveryError extends CodedError {
 
   /** The batch itself has to change. Waiting would not help. */
   get needsMending(): boolean {
-    return this.remedy === "too-large" || this.remedy === "rewrite" || this.remedy === "refused";
+    return this.remedy === "too-large" || this.remedy === "rewrite" || this.remedy === "set-aside";
   }
 }

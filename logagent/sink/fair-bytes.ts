@@ -141,7 +141,8 @@ export class FairBytes {
     const shareBytes = (this.#limitBytes - this.#heldBytes) * SHARE_OF_FREE;
     const overBytes = account.heldBytes + bytes - shareBytes;
     if (overBytes <= 0) return true;
-    // Stuck partitions may have taken the whole share. The topic's other partitions then get up to one more.
-    return overBytes <= shareBytes && overBytes <= account.stuckBytes();
+    // Stuck partitions may have taken the whole share. The topic's other partitions then get up to one more, or one delivery at a time.
+    const stuckBytes = account.stuckBytes();
+    return overBytes <= stuckBytes && (overBytes <= shareBytes || stuckBytes === account.heldBytes);
   }
 }

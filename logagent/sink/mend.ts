@@ -28,7 +28,7 @@ export async function mend(batch: Batch, error: DeliveryError, parts: MendParts)
   if (error.remedy === "rewrite") {
     const rewritten = await parts.destination.rewrite?.(parts.topic, batch, error);
     if (rewritten === undefined)
-      throw new DeliveryError(error.code, error.message, { remedy: "slow", isTopicStale: true });
+      throw new DeliveryError(error.code, error.message, { remedy: "wait", isTopicStale: true });
     return { parts: [rewritten] };
   }
   const named = ledger.linesWhere((line) => error.refusedLines.has(line));
@@ -70,7 +70,8 @@ async function setAside(
       reason: error.refusedLines.get(line) ?? error.message,
     };
   });
-  const kept = new Set(refused.slice(0, await deps.deadLetters?.write(letters)));
-  const rest = ledger.linesWhere((line) => !kept.has(line));
-  return { parts: rest.length === 0 ? [] : [await batch.select(rest)], setAside: ledger.select([...kept]) };
+  const count = deps.deadLetters === undefined ? letters.length : await deps.deadLetters.write(letters);
+  const aside = new Set(refused.slice(0, count));
+  const rest = ledger.linesWhere((line) => !aside.has(line));
+  return { parts: rest.length === 0 ? [] : [await batch.select(rest)], setAside: ledger.select([...aside]) };
 }

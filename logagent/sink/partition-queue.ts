@@ -1,3 +1,4 @@
+import { invariant } from "../../base/invariant.ts";
 import type { BatchLedger } from "./batch-ledger.ts";
 import type { Batch, Destination, TopicInfo } from "./destination.ts";
 import { DeliveryError } from "./destination.ts";
@@ -143,7 +144,7 @@ export class PartitionQueue {
 
   async #step(): Promise<void> {
     const { nowMs } = this.#now();
-    if (this.#hasUnwanted && this.#window.isQuiet) return await this.#dropUnwanted();
+    if (this.#hasUnwanted) return await (this.#window.isQuiet ? this.#dropUnwanted() : this.#wait(undefined));
     if (this.#staleDescription === this.#host.descriptions) {
       // After the back-off the brokers may agree.
       if (nowMs < this.#window.notBeforeMs) return await this.#wait(this.#window.notBeforeMs);
@@ -159,7 +160,8 @@ export class PartitionQueue {
         return void this.#send(step);
       case "identify": {
         const identity = await this.#parts.destination.identify?.(step);
-        return identity && this.#window.identified(identity);
+        invariant(identity !== undefined, "a destination that numbers batches has identities");
+        return this.#window.identified(identity);
       }
       case "mend":
         return await this.#mend(step.batch, step.error);
@@ -260,7 +262,8 @@ export class PartitionQueue {
 
   #free(lines: BatchLedger): void {
     this.#host.freed(lines);
-    const [{ number: oldest } = { number: Number.POSITIVE_INFINITY }] = this.#window.batches();
+    const [first] = this.#window.batches();
+    const oldest = first?.number ?? Number.POSITIVE_INFINITY;
     while (this.#drainWaiters[0] !== undefined && this.#drainWaiters[0].number < oldest)
       this.#drainWaiters.shift()?.resolve();
   }

@@ -239,7 +239,7 @@ export class SendWindow<B> {
   }
 
   #backOff(error: DeliveryError, now: Now): void {
-    const limits = error.remedy === "slow" ? SLOW : SOON;
+    const limits = error.remedy === "wait" ? SLOW : SOON;
     this.#notBeforeMs = now.nowMs + backoffMs(this.#failures++, limits, now.random);
   }
 

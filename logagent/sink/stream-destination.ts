@@ -59,7 +59,7 @@ function failure(cause: Error): DeliveryError {
     errorCode(cause) ?? "EIO",
     `Cannot write to standard output: ${errorMessage(cause)}`,
     {
-      remedy: "slow",
+      remedy: "wait",
       cause,
     },
   );

@@ -51,7 +51,7 @@ export class TroubleLog {
     if (!heldUp.codes.has(error.code) && this.#mayTell(nowMs)) {
       heldUp.codes.add(error.code);
       const fields = { topic, code: error.code, reason: error.message };
-      if (error.remedy === "slow") this.#logger.error(fields, "A topic cannot be written to and waits");
+      if (error.remedy === "wait") this.#logger.error(fields, "A topic cannot be written to and waits");
       else this.#logger.warn(fields, "Delivery to a topic is held up, trying again");
     }
     if (nowMs - this.#remindedAtMs >= REMIND_MS) this.#remind(topic, error, nowMs);

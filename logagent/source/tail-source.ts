@@ -175,6 +175,7 @@ export class TailSource {
       if (errorCode(error) === undefined) throw error;
       this.#context.problems.set("scan", `Cannot look for files: ${errorMessage(error)}`);
     }
+    this.#context.refusedLines.clearIfOver();
     const hasFiles = this.openFiles > 0 || this.closedFiles > 0;
     this.#withoutFilesSinceMs = hasFiles ? undefined : (this.#withoutFilesSinceMs ?? clock.monotonicMs());
   }

@@ -32,7 +32,7 @@ for (const type of ["kafka", "kafkajs"] as const) {
     ["were read before a long outage", 0, HOUR_MS, { before: "300000" }],
     ["have a clock that is two hours ahead", 2 * HOUR_MS, 0, {}],
     ["have a clock that is behind", -2 * HOUR_MS, 0, { before: "300000", after: "9223372036854775807" }],
-    ["have a wrong clock and two limits", HOUR_MS, 0, { before: "300000", after: "300000" }],
+    ["have a wrong clock and two limits", 48 * HOUR_MS, 0, { before: "86400000", after: "86400000" }],
   ] as const) {
     test(`lines that ${name} arrive, with their first time in a header (${type})`, async () => {
       const topic = await newTopic(
@@ -57,6 +57,7 @@ for (const type of ["kafka", "kafkajs"] as const) {
         records.map(({ value, headers }) => `${value} ${headers.pos} ${headers.readAt}`),
         ["a", "b", "c"].map((text, at) => `${text} ${file.id}:${at * 2} ${new Date(readAtMs).toISOString()}`),
       );
+      assert.ok(records.every(({ timestampMs }) => timestampMs < Date.now() + HOUR_MS));
       // kafkajs does not learn the broker's range, so a wrong clock leaves its records without a time.
       assert.equal(
         records.every(({ timestampMs }) => timestampMs === -1),

@@ -64,9 +64,9 @@ suite("reading is fair by bytes", () => {
 suite("a sink is shared fairly", () => {
   test("a topic that is answered once for twenty answers of another keeps it from nothing", async () => {
     const bed = new SinkBed();
-    const slow = bed.destination.holdBack("slow");
-    const slowPump = bed.pump("slow", 1_000);
-    await until("the slow topic has what it may have", () => bed.destination.sends("slow") > 0);
+    const slow = bed.destination.holdBack("wait");
+    const slowPump = bed.pump("wait", 1_000);
+    await until("the slow topic has what it may have", () => bed.destination.sends("wait") > 0);
     let answeredSlow = 0;
     bed.destination.onSent = (topic) => {
       if (topic !== "fast" || bed.destination.sends("fast") % 20 !== 0) return;
@@ -76,11 +76,11 @@ suite("a sink is shared fairly", () => {
     await bed.pump("fast", 400);
     await until("all of the fast topic is acknowledged", () => bed.acked("fast") === 400);
     assert.ok(answeredSlow <= bed.destination.sends("fast") / 20, `${answeredSlow} answers`);
-    assert.ok(bed.acked("slow") < 1_000, "the slow topic has not been waited for");
+    assert.ok(bed.acked("wait") < 1_000, "the slow topic has not been waited for");
     slow.answerAll();
     await slowPump;
     await bed.sink.flush({ signal });
-    assert.equal(bed.acked("slow"), 1_000);
+    assert.equal(bed.acked("wait"), 1_000);
     await bed.sink.close();
   });
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { REFUSED_TELL_MS } from "../../logagent/source/context/refused-lines.ts";
+import { REFUSED_SHOWN_MS, REFUSED_TELL_MS } from "../../logagent/source/context/refused-lines.ts";
 import { SourceBed } from "../support/source-bed.ts";
 
 test("RefusedLines.add() says a run of refused lines at once and then once a minute, with their number", async () => {
@@ -27,5 +27,8 @@ test("RefusedLines.add() says a run of refused lines at once and then once a min
   );
   assert.equal(bed.logged.filter(({ about }) => about === "rejected").length, 2);
   assert.equal(running.context.totals.linesRejected, 100);
+  bed.clock.advance(REFUSED_SHOWN_MS);
+  await bed.step(running);
+  assert.deepEqual(running.context.problems.list(), []);
   await bed.stop(running);
 });

@@ -1,13 +1,13 @@
 import { CodedError, errorCode } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
-import type {
-  Batch,
+import {
+  type Batch,
   DeliveryError,
-  Destination,
-  ProducerIdentity,
-  ProducerStamp,
-  SendTarget,
-  TopicInfo,
+  type Destination,
+  type ProducerIdentity,
+  type ProducerStamp,
+  type SendTarget,
+  type TopicInfo,
 } from "../destination.ts";
 import type { SinkDeps } from "../options.ts";
 import type { Delivery } from "../port.ts";
@@ -97,16 +97,19 @@ export class KafkaDestination implements Destination {
     invariant(batch instanceof KafkaBatch, "a Kafka sink sends the batches it made");
     const { topic, partition } = target;
     const what = `Cannot deliver to partition ${partition} of topic ${topic} on ${this.#options.brokers.join(",")}`;
-    if (stamp !== NO_PRODUCER && !this.#cluster.producerIds.isIssued(stamp))
-      throw protocolError(CODES.INVALID_PRODUCER_ID_MAPPING, what, {
-        errorMessage: "the cluster was replaced",
+    if (this.#cluster.producerIds.isForeign(stamp))
+      throw new DeliveryError("CLUSTER_REPLACED", `${what}: the new cluster needs a new producer id`, {
+        remedy: "new-producer",
+        isTopicStale: true,
+        mayBeWritten: false,
       });
     if (this.#timestamps.wouldRefuse(topic, batch)) throw protocolError(CODES.INVALID_TIMESTAMP, what);
     const result = await this.#cluster.produce(target, batch, stamp);
     const { remedy } = outcomeOf(result.errorCode);
     if (remedy === "done") return;
     if (remedy === "too-large") this.#configs.delete(topic);
-    if (result.errorCode === CODES.INVALID_TIMESTAMP) this.#timestamps.learn(topic, result);
+    if (result.errorCode === CODES.INVALID_TIMESTAMP)
+      this.#timestamps.learn(topic, result, (await this.#config(topic)).aheadMaxMs);
     throw protocolError(result.errorCode, what, result);
   }
 

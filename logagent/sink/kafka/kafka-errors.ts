@@ -1,7 +1,7 @@
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import type { TlsFileProblem } from "../../../base/tls-files.ts";
 import { DeliveryError } from "../destination.ts";
-import { outcomeOf } from "./outcomes.ts";
+import { outcomeOf, SILENCES } from "./outcomes.ts";
 import type { PartitionResult } from "./protocol/produce.ts";
 
 /** A broker's text may list thousands of records. */
@@ -11,21 +11,21 @@ const DETAIL_CHARACTERS_MAX = 300;
 export function protocolError(
   code: number,
   what: string,
-  { errorMessage: message, recordErrors }: Partial<PartitionResult> = {},
+  { errorMessage: message, recordErrors, ...broker }: Partial<PartitionResult> = {},
 ): DeliveryError {
-  const { name, remedy, hint, mayBeWritten = false } = outcomeOf(code);
+  const { name, remedy, hint, mayBeWritten = false } = outcomeOf(code, broker);
   const sentence = (detail = "") => {
-    const isHintNeeded = detail === "" || remedy === "slow";
+    const isHintNeeded = detail === "" || remedy === "wait";
     const why = [detail.slice(0, DETAIL_CHARACTERS_MAX), isHintNeeded && hint].filter(Boolean).join("; ");
     return `${what}: ${name}${why === "" ? "" : ` (${why})`}`;
   };
   const [firstDetail] = recordErrors?.values() ?? [];
   return new DeliveryError(name, sentence(firstDetail || message), {
-    remedy: remedy === "done" ? "soon" : remedy,
-    isTopicStale: remedy !== "refused" && remedy !== "rewrite",
+    remedy: remedy === "done" ? "again" : remedy,
+    isTopicStale: remedy !== "set-aside" && remedy !== "rewrite",
     mayBeWritten,
     refusedLines: new Map(
-      remedy === "refused"
+      remedy === "set-aside"
         ? recordErrors?.entries().map(([line, detail]) => [line, sentence(detail)] as const)
         : [],
     ),
@@ -34,7 +34,7 @@ export function protocolError(
 
 export function loginError(why: string): DeliveryError {
   return new DeliveryError("SASL_AUTHENTICATION_FAILED", `the SASL login failed (sink.sasl): ${why}`, {
-    remedy: "slow",
+    remedy: "wait",
   });
 }
 
@@ -68,7 +68,7 @@ const CERTIFICATE_PROBLEMS: ReadonlySet<string> = new Set([
   "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
 ]);
 
-/** The outcome of a silence: a broker could not be reached, or did not answer. */
+/** A broker could not be reached, or did not answer. */
 export function connectionError(
   what: string,
   cause: unknown,
@@ -77,12 +77,12 @@ export function connectionError(
   const root = rootCause(cause);
   const code = errorCode(root) ?? "NETWORK_EXCEPTION";
   const isCertificate = CERTIFICATE_PROBLEMS.has(code);
-  const needsPerson = isCertificate || (root instanceof DeliveryError && root.remedy === "slow");
+  const needsPerson = isCertificate || (root instanceof DeliveryError && root.remedy === "wait");
   return new DeliveryError(
     code,
     `${what}: ${errorMessage(root).trim()}${isCertificate ? " (see sink.tls)" : ""}`,
     {
-      remedy: needsPerson ? "slow" : "soon",
+      remedy: SILENCES[needsPerson ? "connection not acceptable" : "connection failed"],
       isTopicStale: true,
       mayBeWritten,
       cause,
@@ -93,7 +93,7 @@ export function connectionError(
 /** One of the PEM files of the options cannot be read, or is of no use: DeliveryError "ETLSFILE", which names option and file. */
 export function tlsFileError({ name, path, cause }: TlsFileProblem): DeliveryError {
   const message = `Cannot read sink.tls.${name} ${path}: ${errorMessage(cause)}`;
-  return new DeliveryError("ETLSFILE", message, { remedy: "slow", cause });
+  return new DeliveryError("ETLSFILE", message, { remedy: "wait", cause });
 }
 
 /** Node wraps the errors of a name with several addresses, and kafkajs wraps all. */

@@ -14,28 +14,39 @@ type Treatment = Omit<Outcome, "name">;
 
 const DONE: Treatment = { remedy: "done" };
 /** With newer metadata, from another broker. */
-const AGAIN: Treatment = { remedy: "soon" };
-const AGAIN_UNSURE: Treatment = { remedy: "soon", mayBeWritten: true };
+const AGAIN: Treatment = { remedy: "again" };
+const AGAIN_UNSURE: Treatment = { remedy: "again", mayBeWritten: true };
 const AGAIN_SMALLER: Treatment = { remedy: "too-large" };
 /** With another time stamp or compression. */
 const AGAIN_REWRITTEN: Treatment = { remedy: "rewrite" };
 const AGAIN_NEXT_EPOCH: Treatment = { remedy: "next-epoch" };
 const AGAIN_NEW_PRODUCER: Treatment = { remedy: "new-producer" };
-const SET_ASIDE: Treatment = { remedy: "refused" };
+const SET_ASIDE: Treatment = { remedy: "set-aside" };
 /** Meanwhile the agent renews its metadata, its connection and its login. */
-const WAIT: Treatment = { remedy: "slow" };
+const WAIT: Treatment = { remedy: "wait" };
 const UNEXPECTED: Treatment = {
-  remedy: "slow",
+  remedy: "wait",
   mayBeWritten: true,
   hint: "this is no answer for a producer: see the log of the broker, or of a proxy before it",
 };
+
+/** The outcome of a silence: a broker could not be reached, or did not answer. */
+export const SILENCES = {
+  /** Refused, reset, timed out, not resolved, or not Kafka. The next attempt has newer metadata and a new connection. */
+  "connection failed": "again",
+  /** The next attempt has a smaller request. */
+  "request cut off": "again",
+  "batch too large for any request": "too-large",
+  /** A certificate, a login, a version or the cluster's id. */
+  "connection not acceptable": "wait",
+} as const satisfies Record<string, DeliveryRemedy>;
 
 /** Every code of `org.apache.kafka.common.protocol.Errors` in Kafka 4.1. */
 const TABLE = [
   [-1, "UNKNOWN_SERVER_ERROR", AGAIN_UNSURE, "the broker's log has the reason"],
   [0, "NONE", DONE],
   [1, "OFFSET_OUT_OF_RANGE", UNEXPECTED],
-  [2, "CORRUPT_MESSAGE", SET_ASIDE, "before Kafka 2.4: a record without a key on a compacted topic"],
+  [2, "CORRUPT_MESSAGE", AGAIN, "a checksum did not match on arrival"],
   [3, "UNKNOWN_TOPIC_OR_PARTITION", AGAIN],
   [4, "INVALID_FETCH_SIZE", UNEXPECTED],
   [5, "LEADER_NOT_AVAILABLE", AGAIN],
@@ -183,7 +194,9 @@ const OUTCOMES = new Map<number, Outcome>(
   ]),
 );
 
-/** A code of a later Kafka counts as unexpected. */
-export function outcomeOf(code: number): Outcome {
+/** A code of a later Kafka counts as unexpected. Before Kafka 2.4 an invalid record is called corrupt. */
+export function outcomeOf(code: number, { mayBeOld = false }: { readonly mayBeOld?: boolean } = {}): Outcome {
+  if (mayBeOld && code === CODES.CORRUPT_MESSAGE)
+    return { ...outcomeOf(CODES.INVALID_RECORD), name: "CORRUPT_MESSAGE" };
   return OUTCOMES.get(code) ?? { name: `KAFKA_ERROR_${code}`, ...UNEXPECTED };
 }

@@ -43,8 +43,11 @@ export class Timestamps {
   }
 
   /** Looks for the topic's range in a refusal. */
-  learn(topic: string, { recordErrors }: PartitionResult): void {
-    const range = recordErrors.values().map(rangeIn).find(Boolean);
+  learn(topic: string, { recordErrors }: PartitionResult, aheadMaxMs: number = AFTER_DEFAULT_MS): void {
+    const range = recordErrors
+      .values()
+      .map((text) => rangeIn(text, aheadMaxMs))
+      .find(Boolean);
     if (range !== undefined) this.#ranges.set(topic, { ...range, atMs: this.#deps.clock.monotonicMs() });
   }
 
@@ -99,14 +102,14 @@ export class Timestamps {
 }
 
 /** Kafka names the range only in its text: "The timestamp should be within [1, 2]". */
-export function rangeIn(text: string): TimeRange | undefined {
+function rangeIn(text: string, aheadMaxMs: number): TimeRange | undefined {
   const [from, to] = /within \[(-?\d{1,19}), (-?\d{1,19})\]/.exec(text)?.slice(1).map(BigInt) ?? [];
   if (from === undefined || to === undefined) return undefined;
   const [fromMs, toMs] = [Number(from), Number(to)];
   if (to < 0n)
     return { fromMs, toMs: Number.POSITIVE_INFINITY, brokerMs: Number(BigInt.asIntN(64, to - UNLIMITED)) };
   if (from < -UNLIMITED / 2n) return { fromMs, toMs, brokerMs: Math.min(toMs, Number(from + UNLIMITED)) };
-  return { fromMs, toMs, brokerMs: Math.max((fromMs + toMs) / 2, toMs - AFTER_DEFAULT_MS) };
+  return { fromMs, toMs, brokerMs: toMs - aheadMaxMs > fromMs ? toMs - aheadMaxMs : (fromMs + toMs) / 2 };
 }
 
 function isWithin(timeMs: number, { fromMs, toMs }: TimeRange): boolean {

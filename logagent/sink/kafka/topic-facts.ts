@@ -27,7 +27,7 @@ export function missingTopic(topic: string, brokers: readonly string[]): Deliver
   return new DeliveryError(
     "UNKNOWN_TOPIC_OR_PARTITION",
     `Topic ${topic} does not exist on ${brokers.join(",")} and sink.createTopics is false: create it, or correct the name in the collect config`,
-    { remedy: "slow" },
+    { remedy: "wait" },
   );
 }
 

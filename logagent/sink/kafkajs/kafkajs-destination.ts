@@ -219,7 +219,7 @@ function protocolCode(error: unknown): number | undefined {
 function toDeliveryError(error: unknown, what: string): DeliveryError {
   if (error instanceof DeliveryError) return error;
   const code = protocolCode(error);
-  if (code !== undefined) return protocolError(code, what);
+  if (code !== undefined) return protocolError(code, what, { mayBeOld: true });
   if ([error, rootCause(error)].some((one) => errorMessage(one).includes("SASL")))
     return connectionError(what, loginError(errorMessage(rootCause(error))));
   const known = errorCode(error);

@@ -8,6 +8,9 @@ import type { Problems } from "./problems.ts";
 /** While a destination refuses lines of an entry, the log says so this often, with their number. */
 export const REFUSED_TELL_MS = 60_000;
 
+/** The problem is shown for this long after the last refusal. The dead letters and their counter stay. */
+export const REFUSED_SHOWN_MS = 3_600_000;
+
 /** Bytes of a file that the destination refused permanently. */
 export interface RefusedRange {
   readonly from: number;
@@ -32,6 +35,11 @@ export class RefusedLines {
 
   constructor(parts: RefusedLinesParts) {
     this.#parts = parts;
+  }
+
+  clearIfOver(): void {
+    const { clock, problems } = this.#parts;
+    if (clock.monotonicMs() - this.#toldAtMs >= REFUSED_SHOWN_MS) problems.clear("rejected");
   }
 
   /** Logs the first refusal at once. Further ones within REFUSED_TELL_MS are counted, and logged with the first one after that time. */

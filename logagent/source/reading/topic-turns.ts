@@ -84,7 +84,8 @@ export class TopicTurns {
   /** Call this when the file's topic has accepted a delivery. */
   took(file: TailedFile): void {
     const topic = this.#topicOf(file);
-    if (topic?.isStuck === true) topic.isStuck = this.#flows(file);
+    // A file in a healthy partition says nothing of the stuck ones.
+    if (topic?.isStuck === true && !this.#flows(file)) topic.isStuck = false;
   }
 
   /** Aborts shipments that wait for a topic and hold chunks that others need. They are retried later. Call this once per poll. */
@@ -116,7 +117,7 @@ export class TopicTurns {
     const { entry, deps } = this.#context;
     const name = topicOfFile(entry, record.path);
     return (
-      entry.key === undefined &&
+      entry.key === "none" &&
       deps.sink.flows?.(name, cursor.ledger) === true &&
       deps.sink.topic(name).kind === "waiting"
     );

@@ -76,7 +76,7 @@ describe("BatchedSink", () => {
     let sent = 0;
     const destination: Destination = {
       describe: async (name) => {
-        if (!isKnown) throw new DeliveryError("NETWORK_EXCEPTION", "no answer", { remedy: "soon" });
+        if (!isKnown) throw new DeliveryError("NETWORK_EXCEPTION", "no answer", { remedy: "again" });
         return { name, partitions: 1, batchBytesMax: 1_000, warnings: [] };
       },
       newBatch: () => new LineBatch(1_000),

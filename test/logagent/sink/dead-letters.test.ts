@@ -83,7 +83,7 @@ describe("DeadLetters", () => {
   it("write() refuses at the limit, and goes on when the file is taken away", async () => {
     const letters = open(400);
     await letters.write([letter("t4", "fits")]);
-    const expected = { code: "DEAD_LETTERS_FULL", remedy: "slow", message: /holds \d+ of at most 400/ };
+    const expected = { code: "DEAD_LETTERS_FULL", remedy: "wait", message: /holds \d+ of at most 400/ };
     await assert.rejects(letters.write([letter("t4", "x".repeat(200))]), expected);
     assert.equal(lettersOf("t4").length, 1);
     rmSync(path.join(folder, "t4.jsonl"));
@@ -111,7 +111,7 @@ describe("DeadLetters", () => {
       disk.failNth(operation, 1, "ENOSPC");
       await assert.rejects(letters.write([letter("t", "then")]), (error: DeliveryError) => {
         assert.equal(error.code, "ENOSPC");
-        assert.equal(error.remedy, "slow");
+        assert.equal(error.remedy, "wait");
         assert.match(error.message, /^Cannot keep a line that topic t refuses in \/dead\/t\.jsonl: ENOSPC/);
         return true;
       });
@@ -132,10 +132,10 @@ describe("DeadLetters", () => {
 
   it("write() says why a file cannot be written, and stays within its folder", async () => {
     mkdirSync(path.join(folder, "dir.jsonl"));
-    await assert.rejects(open().write([letter("dir", "x")]), { code: "EISDIR", remedy: "slow" });
+    await assert.rejects(open().write([letter("dir", "x")]), { code: "EISDIR", remedy: "wait" });
     writeFileSync(path.join(folder, "file"), "");
     const below = new DeadLetters({ folder: path.join(folder, "file"), disk: nodeDisk, bytesMax: 1_000 });
-    await assert.rejects(below.write([letter("t", "x")]), { remedy: "slow" });
+    await assert.rejects(below.write([letter("t", "x")]), { remedy: "wait" });
     await open().write([letter("../up", "x")]);
     assert.equal(lettersOf("..%2Fup").length, 1);
   });

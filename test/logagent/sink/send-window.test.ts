@@ -91,7 +91,7 @@ describe("SendWindow", () => {
     const { next, send, answer, pass } = newWindow(5);
     answer(send().attempt);
     const [a, b, c] = [send(), send(), send()];
-    assert.deepEqual(answer(b.attempt, fail("soon")), { settled: [], failure: undefined });
+    assert.deepEqual(answer(b.attempt, fail("again")), { settled: [], failure: undefined });
     assert.equal(next().kind, "wait", "nothing new while others are on their way");
     assert.deepEqual(answer(a.attempt).settled, ["b1"]);
     const { settled, failure } = answer(c.attempt);

@@ -10,8 +10,8 @@ import { recordedLog } from "../../support/recorded-log.ts";
 import { SettlingClock } from "../../support/settling-clock.ts";
 import { RecordedFile } from "./recorded-file.ts";
 
-const AWAY = new DeliveryError("ECONNREFUSED", "Cannot reach Kafka at k:9092: refused", { remedy: "soon" });
-const MISSING = new DeliveryError("UNKNOWN_TOPIC", "Cannot deliver: no such topic", { remedy: "slow" });
+const AWAY = new DeliveryError("ECONNREFUSED", "Cannot reach Kafka at k:9092: refused", { remedy: "again" });
+const MISSING = new DeliveryError("UNKNOWN_TOPIC", "Cannot deliver: no such topic", { remedy: "wait" });
 
 function newLog() {
   const { log, lines } = recordedLog();

@@ -51,7 +51,8 @@ with tempfile.TemporaryDirectory() as home:
     with open(f"{home}/nginx.conf", "w") as config:
         config.write(CONFIG.format(home=home, logs=logs))
     server = subprocess.Popen(["nginx", "-e", f"{home}/error.log", "-p", home, "-c", f"{home}/nginx.conf"])
-    wait_for(f"{home}/socket", server)
+    # The socket has its name before it listens. The pid file comes after that.
+    wait_for(f"{home}/pid", server)
     connection = UnixConnection(f"{home}/socket")
     for line in sys.stdin:
         connection.request("GET", "/", headers={"Host": "app", "Line": line.rstrip("\n")})

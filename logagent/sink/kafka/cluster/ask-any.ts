@@ -1,3 +1,4 @@
+import { setMaxListeners } from "node:events";
 import type { Clock } from "../../../../base/clock.ts";
 import { sleepUnlessAborted } from "../../../../base/clock.ts";
 import { invariant } from "../../../../base/invariant.ts";
@@ -27,22 +28,20 @@ export async function askAny<Answer>(
 ): Promise<Answer> {
   const result = Promise.withResolvers<Answer>();
   const over = new AbortController();
+  setMaxListeners(brokers.length, over.signal);
   const failures: Failure[] = [];
   const ask = async (broker: Broker) => {
     const outcome = await askOne(broker, question);
     if ("answer" in outcome) result.resolve(outcome.answer);
     // Any other broker would refuse it too.
-    else if (outcome.isRefusal && outcome.error.remedy === "slow") result.reject(outcome.error);
+    else if (outcome.isRefusal && outcome.error.remedy === "wait") result.reject(outcome.error);
     else if (failures.push(outcome) === brokers.length) result.reject(summary(failures, name));
     else return;
     over.abort();
   };
   const askInTurn = async () => {
     for (const broker of brokers) {
-      await Promise.race([
-        ask(broker),
-        sleepUnlessAborted(clock, ASK_NEXT_MS, { signal: AbortSignal.any([over.signal]) }),
-      ]);
+      await Promise.race([ask(broker), sleepUnlessAborted(clock, ASK_NEXT_MS, over)]);
       if (over.signal.aborted) return;
       broker.doubt();
     }
@@ -71,7 +70,7 @@ async function askOne<Answer>(
 function summary(failures: readonly Failure[], name: string): DeliveryError {
   const errors = failures
     .map(({ error }) => error)
-    .sort((a, b) => Number(b.remedy === "slow") - Number(a.remedy === "slow"));
+    .sort((a, b) => Number(b.remedy === "wait") - Number(a.remedy === "wait"));
   const [first] = errors;
   invariant(first !== undefined, "a broker was asked");
   if (errors.length === 1) return first;
@@ -80,7 +79,7 @@ function summary(failures: readonly Failure[], name: string): DeliveryError {
     : "Cannot reach any Kafka broker";
   const why = [...new Set(errors.map(({ message }) => message))].slice(0, REASONS_MAX).join("; ");
   return new DeliveryError(first.code, `${what} of ${name}: ${why}`, {
-    remedy: first.remedy === "slow" ? "slow" : "soon",
+    remedy: first.remedy === "wait" ? "wait" : "again",
     isTopicStale: true,
   });
 }

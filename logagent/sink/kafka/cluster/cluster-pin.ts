@@ -69,7 +69,7 @@ export class ClusterPin {
       throw new DeliveryError(
         "ECLUSTERFILE",
         `${errorMessage(cause)}: remove ${this.#file?.path} to accept the cluster that answers now`,
-        { remedy: "slow", cause },
+        { remedy: "wait", cause },
       );
     }
   }
@@ -103,7 +103,7 @@ export class ClusterPin {
     return new DeliveryError(
       "INCONSISTENT_CLUSTER_ID",
       `it belongs to cluster ${id || "without an id"}, expected ${ours}${cure}`,
-      { remedy: isConfigured ? "slow" : "soon" },
+      { remedy: isConfigured ? "wait" : "again" },
     );
   }
 }

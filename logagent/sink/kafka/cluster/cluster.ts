@@ -21,7 +21,14 @@ import { ProduceRequests } from "./produce-requests.ts";
 import { ProducerIds } from "./producer-ids.ts";
 import { TopicQuestions } from "./topic-questions.ts";
 
-const CONFIG_KEYS = ["max.message.bytes", "min.insync.replicas"];
+const CONFIG_KEYS = [
+  "max.message.bytes",
+  "min.insync.replicas",
+  "message.timestamp.after.max.ms",
+  "message.timestamp.difference.max.ms",
+];
+/** While trouble lasts, the next broker is asked after this time. Each turn costs a connection and a login. */
+const INFORMANT_KEPT_MS = { passing: 3_000, needsPerson: 30_000 };
 
 export interface TopicMetadata {
   readonly partitions: number;
@@ -32,6 +39,8 @@ export interface TopicMetadata {
 export interface TopicConfig {
   readonly maxMessageBytes?: number | undefined;
   readonly minInsyncReplicas?: number | undefined;
+  /** How far a record's time may be ahead of the broker's clock. */
+  readonly aheadMaxMs?: number | undefined;
 }
 
 interface Node {
@@ -55,6 +64,7 @@ export class Cluster {
   #controller: string | undefined;
   /** It gave the last metadata. */
   #informant: Broker | undefined;
+  #informantSinceMs = 0;
   #closedBy: Error | undefined;
 
   constructor(brokers: readonly string[], parts: BrokerParts) {
@@ -83,8 +93,8 @@ export class Cluster {
     try {
       const result = await requests.send({ ...target, topicId: leader.topicId }, batch, stamp);
       const { remedy } = outcomeOf(result.errorCode);
-      if (remedy === "soon" || remedy === "slow") this.#doubt(leader, broker);
-      if (remedy === "slow" || result.errorCode === CODES.UNKNOWN_SERVER_ERROR) broker.renew();
+      if (remedy === "again" || remedy === "wait") this.#doubt(leader, broker);
+      if (remedy === "wait" || result.errorCode === CODES.UNKNOWN_SERVER_ERROR) broker.renew();
       return result;
     } catch (error) {
       this.#doubt(leader, broker);
@@ -128,8 +138,12 @@ export class Cluster {
 
   #doubt(leader: Leader | undefined, broker?: Broker): void {
     if (leader !== undefined) this.#leaders.failed(leader);
-    this.#informant?.doubt();
+    this.#doubtInformant(INFORMANT_KEPT_MS.passing);
     broker?.doubt();
+  }
+
+  #doubtInformant(keptMs: number): void {
+    if (this.#parts.deps.clock.monotonicMs() - this.#informantSinceMs >= keptMs) this.#informant?.doubt();
   }
 
   #initProducerId(): Promise<ProducerIdentity> {
@@ -159,6 +173,7 @@ export class Cluster {
     const controller = response.nodes.get(response.controllerId);
     this.#controller = controller && hostPortText(controller);
     this.#advertised = [...response.nodes.values().map(hostPortText)];
+    if (broker !== this.#informant) this.#informantSinceMs = this.#parts.deps.clock.monotonicMs();
     this.#informant = broker;
     this.#leaders.learn(response);
     this.#dropUnused();
@@ -179,8 +194,8 @@ export class Cluster {
       errorCode || CODES.LEADER_NOT_AVAILABLE,
       `Cannot find topic ${topic} on ${this.#name}`,
     );
-    this.#informant?.doubt();
-    if (error.remedy === "slow") this.#informant?.renew();
+    this.#doubtInformant(INFORMANT_KEPT_MS.needsPerson);
+    if (error.remedy === "wait") this.#informant?.renew();
     throw error;
   }
 
@@ -189,10 +204,10 @@ export class Cluster {
       connection.request(DESCRIBE_CONFIGS, { topics, keys: CONFIG_KEYS }),
     );
     return (topic) => {
-      const [maxMessageBytes, minInsyncReplicas] = CONFIG_KEYS.map(
+      const [maxMessageBytes, minInsyncReplicas, afterMs, differenceMs] = CONFIG_KEYS.map(
         (key) => Number(found.get(topic)?.get(key)) || undefined,
       );
-      return { maxMessageBytes, minInsyncReplicas };
+      return { maxMessageBytes, minInsyncReplicas, aheadMaxMs: afterMs ?? differenceMs };
     };
   }
 

@@ -5,8 +5,8 @@ import { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import type { KafkaConnection } from "../connection/connection.ts";
 import { connectionError, isCutOff } from "../kafka-errors.ts";
-import { CODES } from "../outcomes.ts";
-import type { PartitionAddress, PartitionResult } from "../protocol/produce.ts";
+import { CODES, SILENCES } from "../outcomes.ts";
+import type { PartitionAddress, PartitionResult, ProduceResponse } from "../protocol/produce.ts";
 import { PRODUCE, PRODUCE_BY_NAME, ZSTD_FROM } from "../protocol/produce.ts";
 import { NO_UUID } from "../protocol/wire.ts";
 import { BATCH_HEADER_BYTES } from "../records/batch-header.ts";
@@ -23,6 +23,8 @@ const TOPIC_BYTES_MAX = 249;
 const REPLICA_WAIT_SHARE = 0.75;
 /** One line that is cut off this often for its size is set aside. */
 const LINE_CUTS_MAX = 3;
+/** No topic has this partition, or those right below it. */
+const NO_PARTITION = 0x7fff_ffff;
 const CUT_OFF = "REQUEST_CUT_OFF";
 
 interface Waiting extends PromiseWithResolvers<PartitionResult> {
@@ -47,6 +49,7 @@ export class ProduceRequests {
   readonly #inFlight = new Set<Request>();
   #waiting: Waiting[] = [];
   #isSending = false;
+  #isProbing = false;
   #throttledUntilMs = 0;
   #hasToldLimit = false;
 
@@ -57,7 +60,7 @@ export class ProduceRequests {
   }
 
   get isIdle(): boolean {
-    return this.#waiting.length + this.#inFlight.size === 0;
+    return !this.#isProbing && this.#waiting.length + this.#inFlight.size === 0;
   }
 
   /** The records of a larger batch do not fit into a request. */
@@ -73,7 +76,10 @@ export class ProduceRequests {
       bytes > this.#bytesMax &&
       (batch.ledger.lines > 1 || (this.#lineCuts.get(batch) ?? 0) >= LINE_CUTS_MAX)
     )
-      throw new DeliveryError(CUT_OFF, this.#cutOffText(bytes), { remedy: "too-large", mayBeWritten: false });
+      throw new DeliveryError(CUT_OFF, this.#cutOffText(bytes), {
+        remedy: SILENCES["batch too large for any request"],
+        mayBeWritten: false,
+      });
     const waiting = { ...Promise.withResolvers<PartitionResult>(), address, batch, stamp, bytes };
     this.#waiting.push(waiting);
     void this.#sendWaiting();
@@ -85,7 +91,7 @@ export class ProduceRequests {
   }
 
   get #maySend(): boolean {
-    return this.#waiting.length > 0 && this.#inFlight.size < REQUESTS_IN_FLIGHT_MAX;
+    return !this.#isProbing && this.#waiting.length > 0 && this.#inFlight.size < REQUESTS_IN_FLIGHT_MAX;
   }
 
   async #sendWaiting(): Promise<void> {
@@ -138,13 +144,8 @@ export class ProduceRequests {
   async #request(connection: KafkaConnection, request: Request): Promise<void> {
     this.#inFlight.add(request);
     try {
-      const batches = request.batches.map(({ address, batch, stamp }) => ({
-        ...address,
-        parts: batch.seal(stamp),
-      }));
-      const api = batches.some(({ topicId }) => topicId === NO_UUID) ? PRODUCE_BY_NAME : PRODUCE;
-      this.#deps.observer?.onRequest?.({ bytes: request.bytes, batches: batches.length });
-      const response = await connection.request(api, { timeoutMs: this.#replicaWaitMs, batches });
+      this.#deps.observer?.onRequest?.({ bytes: request.bytes, batches: request.batches.length });
+      const response = await this.#produce(connection, request.batches);
       this.#inFlight.delete(request);
       this.#limit.passed(request.bytes);
       this.#throttledUntilMs = Math.max(
@@ -160,18 +161,46 @@ export class ProduceRequests {
       }
     } catch (error) {
       connection.close(error);
-      if (this.#inFlight.has(request)) this.#failAll(error);
+      if (this.#inFlight.has(request)) await this.#failAll(error);
     }
     void this.#sendWaiting();
   }
 
+  #produce(connection: KafkaConnection, waiting: readonly Waiting[]): Promise<ProduceResponse> {
+    const batches = waiting.map(({ address, batch, stamp }) => ({ ...address, parts: batch.seal(stamp) }));
+    const api = batches.some(({ topicId }) => topicId === NO_UUID) ? PRODUCE_BY_NAME : PRODUCE;
+    return connection.request(api, { timeoutMs: this.#replicaWaitMs, batches });
+  }
+
+  /**
+   * Sends a request again, to partitions that do not exist. A broker that can read it refuses it at once.
+   * A wrong guess would repeat lines: a broker that has written a batch does not know its halves.
+   */
+  async #isCutForSize({ batches }: Request): Promise<boolean> {
+    this.#isProbing = true;
+    const connection = await this.#broker.connection().catch(() => undefined);
+    try {
+      const harmless = batches.map((one, at) => ({
+        ...one,
+        address: { ...one.address, partition: NO_PARTITION - at },
+      }));
+      if (connection !== undefined) await this.#produce(connection, harmless);
+      return false;
+    } catch (error) {
+      return isCutOff(error);
+    } finally {
+      this.#isProbing = false;
+    }
+  }
+
   /** The waiting batches fail too. On the next connection they would overtake those that were sent. */
-  #failAll(cause: unknown): void {
+  async #failAll(cause: unknown): Promise<void> {
     const requests = [...this.#inFlight];
     this.#inFlight.clear();
     const largest = requests.reduce((a, b) => (b.bytes > a.bytes ? b : a));
-    const isTooLarge = isCutOff(cause) && this.#limit.cutOff(largest.bytes, this.#deps.clock.monotonicMs());
-    const error = isTooLarge ? this.#noteCutOff(largest) : this.#lost(cause);
+    const isSuspect = isCutOff(cause) && this.#limit.cutOff(largest.bytes, this.#deps.clock.monotonicMs());
+    const error =
+      isSuspect && (await this.#isCutForSize(largest)) ? this.#noteCutOff(largest) : this.#lost(cause);
     for (const { reject } of [...requests.flatMap(({ batches }) => batches), ...this.#waiting.splice(0)])
       reject(error);
   }
@@ -179,6 +208,7 @@ export class ProduceRequests {
   #noteCutOff({ batches: [first, second], bytes }: Request): DeliveryError {
     if (first !== undefined && second === undefined)
       this.#lineCuts.set(first.batch, (this.#lineCuts.get(first.batch) ?? 0) + 1);
+    this.#limit.halve(bytes, this.#deps.clock.monotonicMs());
     const reason = this.#cutOffText(bytes);
     if (!this.#hasToldLimit)
       this.#deps.logger.warn(
@@ -186,7 +216,7 @@ export class ProduceRequests {
         "A broker cuts off large requests, so they are halved until they pass (said once)",
       );
     this.#hasToldLimit = true;
-    return new DeliveryError(CUT_OFF, reason, { remedy: "soon", isTopicStale: true });
+    return new DeliveryError(CUT_OFF, reason, { remedy: SILENCES["request cut off"], isTopicStale: true });
   }
 
   #cutOffText(bytes: number): string {

@@ -5,7 +5,6 @@ import type { ProducerIdentity } from "../../destination.ts";
 export class ProducerIds {
   readonly #newId: () => Promise<ProducerIdentity>;
   readonly #shared = new SharedPromise(() => this.fresh());
-  readonly #issued = new Set<bigint>();
 
   /** `newId` asks the brokers; rejects with DeliveryError. */
   constructor(newId: () => Promise<ProducerIdentity>) {
@@ -14,14 +13,12 @@ export class ProducerIds {
 
   /** One that nobody has sent with. Rejects with DeliveryError. */
   async fresh(): Promise<ProducerIdentity> {
-    const identity = await this.#newId();
-    this.#issued.add(identity.producerId);
-    return identity;
+    return { ...(await this.#newId()), issuer: this };
   }
 
   /** In another cluster the same id may be another producer's. Our batches would then be dropped as its repeats. */
-  isIssued({ producerId }: ProducerIdentity): boolean {
-    return this.#issued.has(producerId);
+  isForeign({ issuer = this }: ProducerIdentity): boolean {
+    return issuer !== this;
   }
 
   /** The same for all who ask. Rejects with DeliveryError; then the next one asks anew. */

@@ -149,6 +149,6 @@ function versionError(
   return new DeliveryError(
     "UNSUPPORTED_VERSION",
     `it speaks ${spoken}, expected one of ${versions.min} to ${versions.max}: ${cure}`,
-    { remedy: "slow" },
+    { remedy: "wait" },
   );
 }

@@ -1,9 +1,11 @@
 import { once } from "node:events";
 import { connect, isIP, type Socket } from "node:net";
-import { connect as connectTls } from "node:tls";
+import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
+import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../../../base/clock.ts";
 import { CodedError } from "../../../../base/errors.ts";
 import type { HostPort } from "../../../../base/host-port.ts";
+import type { TlsFiles } from "../../../../base/tls-files.ts";
 import { readTlsFiles } from "../../../../base/tls-files.ts";
 import { isCutOff, tlsFileError } from "../kafka-errors.ts";
 import { METADATA } from "../protocol/metadata.ts";
@@ -26,6 +28,7 @@ export class Dialer {
   readonly #options: KafkaOptions;
   readonly #clock: Clock;
   readonly #mechanism: Mechanism | undefined;
+  #tls: { readonly files: TlsFiles; readonly context: SecureContext } | undefined;
 
   constructor(options: KafkaOptions, clock: Clock) {
     this.requestTimeoutMs = options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS_DEFAULT;
@@ -62,6 +65,13 @@ export class Dialer {
     }
   }
 
+  /** Parsing the system's authorities holds up the event loop, so it is done only when a file has changed. */
+  #contextOf(files: TlsFiles): SecureContext {
+    if (this.#tls === undefined || !isDeepStrictEqual(this.#tls.files, files))
+      this.#tls = { files, context: createSecureContext(files) };
+    return this.#tls.context;
+  }
+
   async #connect({ host, port }: HostPort, signal: AbortSignal): Promise<Socket> {
     const { tls } = this.#options;
     const files = tls.enabled ? await readTlsFiles(tls, tlsFileError) : undefined;
@@ -70,7 +80,12 @@ export class Dialer {
     const socket: Socket =
       files === undefined
         ? connect({ host, port })
-        : connectTls({ host, port, ...files, ...(isIP(host) === 0 && { servername: host }) });
+        : connectTls({
+            host,
+            port,
+            secureContext: this.#contextOf(files),
+            ...(isIP(host) === 0 && { servername: host }),
+          });
     const onAbort = () => socket.destroy(signal.reason);
     signal.addEventListener("abort", onAbort);
     socket.once("close", () => signal.removeEventListener("abort", onAbort));

@@ -144,7 +144,7 @@ function jsonOf(text: string): unknown {
 
 function tokenError(source: string, cause: unknown): DeliveryError {
   return new DeliveryError("ETOKEN", `Cannot get a token from ${source}: ${errorMessage(rootCause(cause))}`, {
-    remedy: "slow",
+    remedy: "wait",
     cause,
   });
 }

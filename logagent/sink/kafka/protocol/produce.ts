@@ -26,6 +26,8 @@ export interface PartitionResult {
   readonly errorMessage: string;
   /** Why single records were refused, by their index in the batch (KIP-467). */
   readonly recordErrors: ReadonlyMap<number, string>;
+  /** The broker may be older than Kafka 2.4, which brought these and INVALID_RECORD. */
+  readonly mayBeOld?: boolean;
 }
 
 export interface ProduceResponse {
@@ -77,5 +79,10 @@ function readResult(reader: WireReader, version: number): PartitionResult {
   const recordErrors = new Map(
     version >= 8 ? reader.structs(() => [reader.int32(), reader.string()] as const) : [],
   );
-  return { errorCode, recordErrors, errorMessage: version >= 8 ? reader.string() : "" };
+  return {
+    errorCode,
+    recordErrors,
+    mayBeOld: version < 8,
+    errorMessage: version >= 8 ? reader.string() : "",
+  };
 }

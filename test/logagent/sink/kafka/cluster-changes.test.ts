@@ -2,10 +2,12 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
+import { FairBytes } from "../../../../logagent/sink/fair-bytes.ts";
 import { CODES } from "../../../../logagent/sink/kafka/outcomes.ts";
 import { PRODUCE } from "../../../../logagent/sink/kafka/protocol/produce.ts";
 import { openSink } from "../../../../logagent/sink/open-sink.ts";
 import { partitionFor } from "../../../../logagent/sink/partition-for.ts";
+import { SENT_MAX } from "../../../../logagent/sink/send-window.ts";
 import { temporaryFolder } from "../../../support/process.ts";
 import { TcpProxy } from "../../../support/tcp-proxy.ts";
 import { RecordedFile, testDeps } from "../recorded-file.ts";
@@ -150,4 +152,50 @@ suite("Sink.letGo()", () => {
       assert.deepEqual([cluster.log("t").lines, sink.inFlightBytes], [expected, 0]);
     });
   }
+});
+
+test("answers that are lost again and again are not taken for a limit of size", async () => {
+  await using bed = await SinkBed.start();
+  bed.cluster.maxMessageBytes = 1_000_000;
+  let lost = 0;
+  bed.cluster.script = () => (lost++ < 5 ? { lost: "answer" } : undefined);
+  await bed.deliver(1_000);
+  await bed.flush();
+  bed.assertExactlyOnce();
+  assert.ok(!bed.codes.includes("REQUEST_CUT_OFF"));
+});
+
+test("a producer id of the old cluster is not used, even if the new one gives us the same number", async () => {
+  await using bed = await SinkBed.start({ clusterId: "any" });
+  const { cluster, sink } = bed;
+  const idle = new RecordedFile("idle");
+  for (const id of ["one", "two"]) {
+    cluster.replace(id);
+    for (const topic of ["t", "idle"]) cluster.createTopic(topic);
+    await bed.deliver(1);
+    await bed.flush();
+    await sink.deliver(idle.next("idle", [id]), soon());
+    await bed.flush();
+  }
+  assert.deepEqual(cluster.log("idle").stamps, [{ producerId: 1002n, epoch: 0, baseSequence: 0 }]);
+});
+
+test("lines are let go while a slow broker keeps answering", async () => {
+  await using bed = await SinkBed.start();
+  bed.cluster.script = () => {
+    if (bed.cluster.calls.length === 2) bed.sink.letGo?.({ topics: ["t"], files: [bed.file] });
+    return undefined;
+  };
+  await bed.deliver(200);
+  await bed.flush();
+  assert.ok(bed.cluster.calls.length <= 1 + SENT_MAX);
+});
+
+test("a topic whose stuck partitions hold more than its share still takes a delivery for another one", () => {
+  const bytes = new FairBytes(1_000);
+  const account = bytes.newAccount(() => 800);
+  assert.deepEqual(
+    [800, 10, 10].map((size) => bytes.tryTake(account, size, () => false)),
+    [true, true, false],
+  );
 });

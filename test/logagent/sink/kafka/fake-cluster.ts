@@ -118,8 +118,12 @@ export class FakeCluster implements AsyncDisposable {
     return this.#nodes.map(({ server }) => `127.0.0.1:${(server.address() as AddressInfo).port}`);
   }
 
-  get connections(): number {
-    return this.#nodes.reduce((sum, { sockets }) => sum + sockets.size, 0);
+  /** Another cluster takes its place, and counts its producer ids from the start. */
+  replace(clusterId: string): void {
+    this.clusterId = clusterId;
+    this.#lastProducerId = 1000n;
+    this.#topics.clear();
+    this.cutConnections();
   }
 
   cutConnections(): void {

@@ -12,10 +12,10 @@ suite("connectionError()", () => {
       "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
       "ERR_TLS_CERT_ALTNAME_INVALID",
     ]) {
-      assert.equal(remedyOf(code), "slow", code);
+      assert.equal(remedyOf(code), "wait", code);
     }
     for (const code of ["ECONNREFUSED", "ECONNRESET", "ETIMEDOUT"])
-      assert.equal(remedyOf(code), "soon", code);
+      assert.equal(remedyOf(code), "again", code);
   });
 
   test("names what the error is about in the end, also through what the library wraps it in", () => {
@@ -26,6 +26,6 @@ suite("connectionError()", () => {
       error.message,
       "Cannot connect to Kafka broker k:9092: certificate has expired (see sink.tls)",
     );
-    assert.deepEqual([error.code, error.remedy], ["CERT_HAS_EXPIRED", "slow"]);
+    assert.deepEqual([error.code, error.remedy], ["CERT_HAS_EXPIRED", "wait"]);
   });
 });

@@ -10,12 +10,13 @@ import { fileFor, SinkBed, until, within } from "./sink-bed.ts";
 
 /** What each code has to lead to while a broker keeps giving it. All others wait, and name the cause. */
 const DONE = [0, 46];
-const SET_ASIDE = [2, 10, 18, 87];
+const SET_ASIDE = [10, 18, 87];
 const NEXT_EPOCH = [45, 59];
 const NEW_PRODUCER = [47, 48, 49, 90, 120];
 /** These are warnings in the log, and no errors. */
 const PASSING = [
   -1,
+  2,
   3,
   5,
   6,

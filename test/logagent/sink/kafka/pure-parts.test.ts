@@ -42,12 +42,13 @@ test("FrameReader finds the same answers wherever the bytes are cut, and knows o
 });
 
 suite("RequestLimit", () => {
-  test("halves from the third cut on, and forgets after its time", () => {
+  test("suspects the size from the second cut on, and forgets a limit after its time", () => {
     const limit = new RequestLimit();
     assert.deepEqual(
-      [800_000, 800_000, 800_000, 400_000].map((bytes) => limit.cutOff(bytes, 0)),
-      [false, false, true, true],
+      [800_000, 800_000, 400_000].map((bytes) => limit.cutOff(bytes, 0)),
+      [false, true, true],
     );
+    limit.halve(400_000, 0);
     assert.deepEqual([limit.bytesMax(1), limit.bytesMax(LIMIT_KEPT_MS)], [200_000, REQUEST_BYTES_MAX]);
   });
 
