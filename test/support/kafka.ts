@@ -1,13 +1,9 @@
-import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import path from "node:path";
+import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import kafkajs, { type Admin } from "kafkajs";
 import { ensureKafka, type KafkaPart } from "../../deploy/parts.js";
-import { eventually, freePort, type RunningProcess, run, startProcess, temporaryFolder } from "./process.ts";
+import { classArchive, type NodeOptions, startKafkaNode } from "./kafka-node.ts";
+import { eventually, freePort, type RunningProcess, temporaryFolder } from "./process.ts";
 
-/** A broker needs seven seconds of a core, which on a busy machine take their time; one that fails ends. */
-const READY_TIMEOUT_MS = 180_000;
-const STOP_TIMEOUT_MS = 15_000;
 /** Set by test/support/global.ts for the test files of one run. */
 const SHARED_BROKERS_VARIABLE = "TEST_KAFKA_BROKERS";
 
@@ -24,23 +20,19 @@ export interface KafkaServer extends AsyncDisposable {
 
 export interface TopicOptions {
   readonly partitions?: number;
+  /** The ids of the brokers that hold each partition, its leader first. It takes the place of `partitions`. */
+  readonly replicas?: readonly (readonly number[])[];
   /** Settings of the topic, by Kafka's names: `max.message.bytes`. */
   readonly configs?: Readonly<Record<string, string>>;
 }
 
-export interface KafkaOptions {
+export interface KafkaOptions extends NodeOptions {
   readonly dataDir?: string;
   readonly port?: number;
-  readonly signal?: AbortSignal;
   /** A broker of our own even where KAFKA_BROKERS names another: for a test that kills it. */
   readonly own?: boolean;
   /** More settings of the broker, by Kafka's names. */
   readonly settings?: Readonly<Record<string, string>>;
-  readonly heapMiB?: number;
-  /** `quick` starts soonest; `full` is for measurements. */
-  readonly jvm?: "quick" | "full";
-  /** Where Java keeps the classes that it has loaded, once the broker stops. */
-  readonly classesTo?: string;
 }
 
 /** Starts a broker and waits until it serves. With KAFKA_BROKERS set, that one is used instead, unless `own` is asked for. */
@@ -74,11 +66,6 @@ export async function keepClasses(): Promise<void> {
   await broker.stop();
   // Another run may have been faster, or Java may be one that keeps no classes.
   if (existsSync(making)) renameSync(making, classArchive(part.folder));
-}
-
-/** Beside the broker's jars. Java looks at it only if jars and Java are those that it was made with. */
-function classArchive(jars: string): string {
-  return `${jars}.jsa`;
 }
 
 /**
@@ -153,13 +140,11 @@ interface OwnParts {
 class OwnKafka implements KafkaServer {
   readonly brokers: readonly string[];
   readonly #parts: OwnParts;
-  readonly #container: string;
   #process: RunningProcess | undefined;
 
   constructor(parts: OwnParts) {
     this.#parts = parts;
     this.brokers = [`127.0.0.1:${parts.port}`];
-    this.#container = `logagent-kafka-${process.pid}-${parts.port}`;
   }
 
   createTopic(name: string, options: TopicOptions = {}): Promise<void> {
@@ -169,20 +154,7 @@ class OwnKafka implements KafkaServer {
   async restart(): Promise<void> {
     await this.#process?.stop();
     const { dataDir, part, options } = this.#parts;
-    const settings = path.join(dataDir, "server.properties");
-    writeFileSync(settings, properties(this.#parts));
-    if (!existsSync(path.join(dataDir, "data", "meta.properties"))) await this.#format(settings);
-    const [command, args] = this.#command("kafka.Kafka", [settings]);
-    this.#process = await startProcess(command, args, {
-      readyLine: "Kafka Server started",
-      readyTimeoutMs: READY_TIMEOUT_MS,
-      stopTimeoutMs: options.classesTo === undefined ? STOP_TIMEOUT_MS : READY_TIMEOUT_MS,
-      logFile: path.join(dataDir, "kafka.log"),
-      ...(options.signal === undefined ? {} : { signal: options.signal }),
-      ...(part.kind === "image"
-        ? { sendKill: () => void execFileSync("docker", ["kill", this.#container]) }
-        : {}),
-    });
+    this.#process = await startKafkaNode({ ...options, part, dataDir, settings: properties(this.#parts) });
   }
 
   async stop(): Promise<void> {
@@ -198,68 +170,11 @@ class OwnKafka implements KafkaServer {
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
   }
-
-  async #format(settings: string): Promise<void> {
-    const [command, args] = this.#command("kafka.tools.StorageTool", [
-      "format",
-      "--cluster-id",
-      "bG9nYWdlbnQtdGVzdHMtMQ",
-      "--config",
-      settings,
-    ]);
-    const { code, stdout, stderr } = await run(command, args, { timeoutMs: READY_TIMEOUT_MS });
-    if (code !== 0) throw new Error(`Kafka's storage cannot be formatted: code ${code}\n${stdout}${stderr}`);
-  }
-
-  #classes(main: string, jars: string): string[] {
-    const { classesTo, jvm } = this.#parts.options;
-    if (classesTo !== undefined)
-      return main !== "kafka.Kafka" ? [] : [`-XX:ArchiveClassesAtExit=${classesTo}`];
-    const archive = classArchive(jars);
-    return jvm !== "full" && existsSync(archive) ? [`-XX:SharedArchiveFile=${archive}`] : [];
-  }
-
-  #command(main: string, args: readonly string[]): [string, string[]] {
-    const { part, options, dataDir } = this.#parts;
-    const heapMiB = options.heapMiB ?? (options.jvm === "full" ? 1024 : 512);
-    const heap = `-Xmx${heapMiB}m`;
-    const quick =
-      options.jvm === "full" ? [] : ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"];
-    if (part.kind === "jars") {
-      return [
-        "java",
-        [
-          heap,
-          ...quick,
-          ...this.#classes(main, part.folder),
-          "-cp",
-          path.join(part.folder, "*"),
-          main,
-          ...args,
-        ],
-      ];
-    }
-    const docker = [
-      "run",
-      "--rm",
-      "--name",
-      this.#container,
-      "--network",
-      "host",
-      "--volume",
-      `${dataDir}:${dataDir}`,
-    ];
-    const user =
-      process.getuid === undefined ? [] : ["--user", `${process.getuid()}:${process.getgid?.() ?? 0}`];
-    const java = ["--env", `KAFKA_HEAP_OPTS=${heap}`, "--env", `LOG_DIR=${dataDir}`];
-    const entry = ["--entrypoint", "/opt/kafka/bin/kafka-run-class.sh", part.image, main, ...args];
-    return ["docker", [...docker, ...user, ...java, ...entry]];
-  }
 }
 
 /** One KRaft broker that is its own controller, with what makes it wait in production set to nothing. */
-function properties({ dataDir, port, controllerPort, options }: OwnParts): string {
-  const all: Record<string, string> = {
+function properties({ port, controllerPort, options }: OwnParts): Record<string, string> {
+  return {
     "process.roles": "broker,controller",
     "node.id": "1",
     "controller.quorum.voters": `1@127.0.0.1:${controllerPort}`,
@@ -267,7 +182,6 @@ function properties({ dataDir, port, controllerPort, options }: OwnParts): strin
     "advertised.listeners": `PLAINTEXT://127.0.0.1:${port}`,
     "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
     "controller.listener.names": "CONTROLLER",
-    "log.dirs": path.join(dataDir, "data"),
     "auto.create.topics.enable": "false",
     "num.partitions": "1",
     "group.initial.rebalance.delay.ms": "0",
@@ -284,13 +198,16 @@ function properties({ dataDir, port, controllerPort, options }: OwnParts): strin
     "num.io.threads": "4",
     ...options.settings,
   };
-  return Object.entries(all)
-    .map(([name, value]) => `${name}=${value}\n`)
-    .join("");
 }
 
-async function createTopic(brokers: readonly string[], name: string, options: TopicOptions): Promise<void> {
-  const { partitions = 1, configs = {} } = options;
+/** Creates a topic, and waits until each of its partitions has a leader. */
+export async function createTopic(
+  brokers: readonly string[],
+  name: string,
+  options: TopicOptions,
+): Promise<void> {
+  const { replicas, configs = {} } = options;
+  const partitions = replicas?.length ?? options.partitions ?? 1;
   await withAdmin(brokers, async (admin) => {
     const created = await admin.createTopics({
       // Its own wait ends with an error when the broker has not heard of the topic yet.
@@ -298,8 +215,9 @@ async function createTopic(brokers: readonly string[], name: string, options: To
       topics: [
         {
           topic: name,
-          numPartitions: partitions,
-          replicationFactor: 1,
+          ...(replicas === undefined
+            ? { numPartitions: partitions, replicationFactor: 1 }
+            : { replicaAssignment: replicas.map((ids, partition) => ({ partition, replicas: [...ids] })) }),
           configEntries: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
         },
       ],

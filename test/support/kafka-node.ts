@@ -1,0 +1,110 @@
+import { execFileSync } from "node:child_process";
+import { existsSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import type { KafkaPart } from "../../deploy/parts.js";
+import { type RunningProcess, run, startProcess } from "./process.ts";
+
+/** A broker needs seven seconds of a core, which on a busy machine take their time; one that fails ends. */
+export const READY_TIMEOUT_MS = 180_000;
+export const CLUSTER_ID_DEFAULT = "bG9nYWdlbnQtdGVzdHMtMQ";
+/** Java starts soonest with these flags. */
+export const QUICK_JVM: readonly string[] = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"];
+const STOP_TIMEOUT_MS = 15_000;
+const SERVER_CLASS = "kafka.Kafka";
+
+/** Settings by Kafka's names. */
+export type Settings = Readonly<Record<string, string>>;
+
+export interface NodeOptions {
+  /** 16 bytes in base64url. A data folder that is formatted already keeps its own id. */
+  readonly clusterId?: string;
+  readonly signal?: AbortSignal;
+  readonly heapMiB?: number;
+  /** `quick` starts soonest; `full` is for measurements. */
+  readonly jvm?: "quick" | "full";
+  /** Where Java keeps the classes that it has loaded, once the broker stops. */
+  readonly classesTo?: string;
+}
+
+export interface KafkaNode extends NodeOptions {
+  readonly part: KafkaPart;
+  /** It holds the settings, the log and the folder `data`. */
+  readonly dataDir: string;
+  readonly settings: Settings;
+}
+
+/** Starts one process of Kafka, a broker or a controller, and waits until it serves. A new data folder is formatted first. */
+export async function startKafkaNode(node: KafkaNode): Promise<RunningProcess> {
+  const data = path.join(node.dataDir, "data");
+  const file = path.join(node.dataDir, "server.properties");
+  writeProperties(file, { "log.dirs": data, ...node.settings });
+  started += 1;
+  const named = { ...node, container: `logagent-kafka-${process.pid}-${started}` };
+  if (!existsSync(path.join(data, "meta.properties"))) await format(named, file);
+  return startProcess(...command(named, SERVER_CLASS, [file]), {
+    readyLine: "Kafka Server started",
+    readyTimeoutMs: READY_TIMEOUT_MS,
+    stopTimeoutMs: node.classesTo === undefined ? STOP_TIMEOUT_MS : READY_TIMEOUT_MS,
+    logFile: path.join(node.dataDir, "kafka.log"),
+    ...(node.signal === undefined ? {} : { signal: node.signal }),
+    ...(node.part.kind === "image"
+      ? { sendKill: () => void execFileSync("docker", ["kill", named.container]) }
+      : {}),
+  });
+}
+let started = 0;
+
+export function writeProperties(file: string, settings: Settings): void {
+  const lines = Object.entries(settings).map(([name, value]) => `${name}=${value}\n`);
+  writeFileSync(file, lines.join(""));
+}
+
+/** Beside the broker's jars. Java looks at it only if jars and Java are those that it was made with. */
+export function classArchive(jars: string): string {
+  return `${jars}.jsa`;
+}
+
+interface NamedNode extends KafkaNode {
+  readonly container: string;
+}
+
+async function format(node: NamedNode, file: string): Promise<void> {
+  const args = ["format", `--cluster-id=${node.clusterId ?? CLUSTER_ID_DEFAULT}`, "--config", file];
+  const { code, stdout, stderr } = await run(...command(node, "kafka.tools.StorageTool", args), {
+    timeoutMs: READY_TIMEOUT_MS,
+  });
+  if (code !== 0) throw new Error(`Kafka's storage cannot be formatted: code ${code}\n${stdout}${stderr}`);
+}
+
+function command(node: NamedNode, main: string, args: readonly string[]): [string, string[]] {
+  const { part, dataDir, jvm, container } = node;
+  const heap = `-Xmx${node.heapMiB ?? (jvm === "full" ? 1024 : 512)}m`;
+  if (part.kind === "jars") {
+    const flags = [heap, ...(jvm === "full" ? [] : QUICK_JVM), ...classes(node, { main, jars: part.folder })];
+    return ["java", [...flags, "-cp", path.join(part.folder, "*"), main, ...args]];
+  }
+  const docker = [
+    "run",
+    "--rm",
+    "--name",
+    container,
+    "--network",
+    "host",
+    "--volume",
+    `${dataDir}:${dataDir}`,
+  ];
+  const user =
+    process.getuid === undefined ? [] : ["--user", `${process.getuid()}:${process.getgid?.() ?? 0}`];
+  const java = ["--env", `KAFKA_HEAP_OPTS=${heap}`, "--env", `LOG_DIR=${dataDir}`];
+  const entry = ["--entrypoint", "/opt/kafka/bin/kafka-run-class.sh", part.image, main, ...args];
+  return ["docker", [...docker, ...user, ...java, ...entry]];
+}
+
+function classes(
+  { classesTo, jvm }: NodeOptions,
+  { main, jars }: { readonly main: string; readonly jars: string },
+): string[] {
+  if (classesTo !== undefined) return main === SERVER_CLASS ? [`-XX:ArchiveClassesAtExit=${classesTo}`] : [];
+  const archive = classArchive(jars);
+  return jvm !== "full" && existsSync(archive) ? [`-XX:SharedArchiveFile=${archive}`] : [];
+}
