@@ -1,0 +1,159 @@
+import { mkdirSync, rmSync } from "node:fs";
+import path from "node:path";
+import type { KafkaPart } from "../../deploy/parts.js";
+import { CLUSTER_ID_DEFAULT, type Settings, startKafkaNode, writeProperties } from "./kafka-node.ts";
+import type { KafkaWires } from "./kafka-wires.ts";
+import { type RunningProcess, temporaryFolder } from "./process.ts";
+import { TcpProxy } from "./tcp-proxy.ts";
+
+const HEAP_MIB = 320;
+
+/** What the brokers of one cluster share. */
+export interface ClusterParts {
+  readonly part: KafkaPart;
+  readonly wires: KafkaWires;
+  readonly settings: Settings;
+  /** It never gives a port twice. */
+  readonly newPort: () => Promise<number>;
+}
+
+type Ports = Readonly<Record<"client" | "peer" | "peerDoor" | "direct", number>>;
+
+/** One broker of a cluster. It has three listeners: for the client under test, for its peers, and for the test itself. */
+export class ClusterBroker implements AsyncDisposable {
+  readonly id: number;
+  readonly #cluster: ClusterParts;
+  readonly #ports: Ports;
+  readonly #dataDir: string;
+  readonly #bootstrap: TcpProxy;
+  #advertised: TcpProxy;
+  #process: RunningProcess | undefined;
+
+  private constructor(parts: {
+    readonly id: number;
+    readonly cluster: ClusterParts;
+    readonly ports: Ports;
+    readonly dataDir: string;
+    readonly bootstrap: TcpProxy;
+    readonly advertised: TcpProxy;
+  }) {
+    this.id = parts.id;
+    this.#cluster = parts.cluster;
+    this.#ports = parts.ports;
+    this.#dataDir = parts.dataDir;
+    this.#bootstrap = parts.bootstrap;
+    this.#advertised = parts.advertised;
+  }
+
+  /** Prepares its links and its disk. The process starts with restart(). */
+  static async open(id: number, cluster: ClusterParts): Promise<ClusterBroker> {
+    const { newPort, wires } = cluster;
+    const ports = {
+      client: await newPort(),
+      peer: await newPort(),
+      peerDoor: await newPort(),
+      direct: await newPort(),
+    };
+    await wires.open({ nodeId: id, port: ports.peerDoor, targetPort: ports.peer });
+    const advertised = await TcpProxy.start(`http://127.0.0.1:${ports.client}`, { port: await newPort() });
+    const bootstrap = await TcpProxy.start(advertised.endpoint);
+    const broker = new ClusterBroker({
+      id,
+      cluster,
+      ports,
+      dataDir: temporaryFolder("broker"),
+      bootstrap,
+      advertised,
+    });
+    broker.#emptyDisk();
+    return broker;
+  }
+
+  /** The broker advertises this address to the client under test. */
+  get address(): string {
+    return new URL(this.#advertised.endpoint).host;
+  }
+
+  /** This address leads to the advertised one even after replace(), as a name in the DNS would. */
+  get bootstrapAddress(): string {
+    return new URL(this.#bootstrap.endpoint).host;
+  }
+
+  /** The test's own clients use this address. It is never cut, and never changes. */
+  get directAddress(): string {
+    return `127.0.0.1:${this.#ports.direct}`;
+  }
+
+  /** Starts it, after a SIGTERM if it still runs. The settings hold for this start only. */
+  async restart(settings: Settings = {}): Promise<void> {
+    await this.#process?.stop();
+    const { client, peer, peerDoor } = this.#ports;
+    const direct = `DIRECT://${this.directAddress}`;
+    this.#process = await startKafkaNode({
+      part: this.#cluster.part,
+      dataDir: this.#dataDir,
+      heapMiB: HEAP_MIB,
+      settings: {
+        "process.roles": "broker",
+        "node.id": String(this.id),
+        listeners: `CLIENT://127.0.0.1:${client},PEER://127.0.0.1:${peer},${direct}`,
+        "advertised.listeners": `CLIENT://${this.address},PEER://127.0.0.1:${peerDoor},${direct}`,
+        "inter.broker.listener.name": "PEER",
+        ...this.#cluster.settings,
+        ...settings,
+      },
+    });
+  }
+
+  /** SIGKILL; the data stays, for restart(). */
+  async kill(): Promise<void> {
+    await this.#process?.kill();
+  }
+
+  /** Kills it, and starts a broker with the same id, an empty disk and a new address for clients. */
+  async replace(): Promise<void> {
+    await this.kill();
+    await this.#advertised[Symbol.asyncDispose]();
+    const port = await this.#cluster.newPort();
+    this.#advertised = await TcpProxy.start(`http://127.0.0.1:${this.#ports.client}`, { port });
+    this.#bootstrap.target = this.#advertised.endpoint;
+    this.#emptyDisk();
+    await this.restart();
+  }
+
+  /** `break` ends each connection at once. `hang` lets nothing through. `mute` lets requests through and swallows answers. */
+  cutFromClients(how: "break" | "hang" | "mute"): void {
+    if (how === "break") this.#advertised.cut({ refuse: true });
+    else if (how === "hang") this.#advertised.hang();
+    else this.#advertised.isMute = true;
+  }
+
+  /** Cuts its links to the controller and to its peers. It goes on answering clients with what it knew. */
+  cutFromCluster(): void {
+    this.#cluster.wires.cutOff(this.id);
+  }
+
+  /** Mends all of its links. */
+  heal(): void {
+    // TCP never goes on behind a gap.
+    if (this.#advertised.isMute) this.#advertised.cut();
+    this.#advertised.isMute = false;
+    this.#advertised.heal();
+    this.#cluster.wires.heal(this.id);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.kill();
+    await this.#bootstrap[Symbol.asyncDispose]();
+    await this.#advertised[Symbol.asyncDispose]();
+  }
+
+  /** A broker needs only this file of what Kafka's storage tool writes. That spares a start of Java. */
+  #emptyDisk(): void {
+    const data = path.join(this.#dataDir, "data");
+    rmSync(data, { recursive: true, force: true });
+    mkdirSync(data);
+    const identity = { version: "1", "cluster.id": CLUSTER_ID_DEFAULT, "node.id": String(this.id) };
+    writeProperties(path.join(data, "meta.properties"), identity);
+  }
+}

@@ -1,0 +1,107 @@
+import assert from "node:assert/strict";
+import { ensureKafka } from "../../deploy/parts.js";
+import { createTopic, type TopicOptions, withAdmin } from "./kafka.ts";
+import { ClusterBroker } from "./kafka-cluster-broker.ts";
+import { READY_TIMEOUT_MS, type Settings, startKafkaNode } from "./kafka-node.ts";
+import { KafkaWires } from "./kafka-wires.ts";
+import { eventually, freePort, temporaryFolder } from "./process.ts";
+
+const CONTROLLER_ID = 100;
+const CONTROLLER_HEAP_MIB = 192;
+
+/** The cluster notices a fault within seconds, and its nodes take little memory. */
+const SETTINGS: Settings = {
+  "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,CLIENT:PLAINTEXT,PEER:PLAINTEXT,DIRECT:PLAINTEXT",
+  "controller.listener.names": "CONTROLLER",
+  "auto.create.topics.enable": "false",
+  "group.initial.rebalance.delay.ms": "0",
+  "offsets.topic.num.partitions": "1",
+  "log.cleaner.dedupe.buffer.size": "4194304",
+  "broker.session.timeout.ms": "4000",
+  "broker.heartbeat.interval.ms": "500",
+  "initial.broker.registration.timeout.ms": String(READY_TIMEOUT_MS),
+  "leader.imbalance.check.interval.seconds": "2",
+  "num.network.threads": "1",
+  "num.io.threads": "4",
+};
+
+export interface KafkaCluster extends AsyncDisposable {
+  /** Their ids are 1, 2 and 3. */
+  readonly brokers: readonly [ClusterBroker, ClusterBroker, ClusterBroker];
+  /** The test's own clients use these addresses. They are never cut. */
+  readonly direct: readonly string[];
+  createTopic(name: string, options?: TopicOptions): Promise<void>;
+  /** Waits until all brokers are known, all replicas are in sync, and the first replica of each partition leads it. */
+  settled(): Promise<void>;
+}
+
+/**
+ * Starts a controller and three brokers on the loopback, each in a process of its own. `settings` go to all four. Their links run
+ * through this process, so a test must not block it for seconds.
+ */
+export async function startKafkaCluster(
+  options: { readonly settings?: Settings } = {},
+): Promise<KafkaCluster> {
+  const part = await ensureKafka();
+  await using stack = new AsyncDisposableStack();
+  const wires = stack.use(new KafkaWires());
+  const newPort = distinctPorts();
+  const door = { nodeId: CONTROLLER_ID, port: await newPort(), targetPort: await newPort() };
+  await wires.open(door);
+  const settings = {
+    ...SETTINGS,
+    "controller.quorum.voters": `${CONTROLLER_ID}@127.0.0.1:${door.port}`,
+    ...options.settings,
+  };
+  const controller = await startKafkaNode({
+    part,
+    dataDir: temporaryFolder("controller"),
+    heapMiB: CONTROLLER_HEAP_MIB,
+    settings: {
+      "process.roles": "controller",
+      "node.id": String(CONTROLLER_ID),
+      listeners: `CONTROLLER://127.0.0.1:${door.targetPort}`,
+      "advertised.listeners": `CONTROLLER://127.0.0.1:${door.port}`,
+      ...settings,
+    },
+  });
+  stack.defer(async () => void (await controller.kill()));
+  const open = async (id: number): Promise<ClusterBroker> =>
+    stack.use(await ClusterBroker.open(id, { part, wires, settings, newPort }));
+  const brokers = [await open(1), await open(2), await open(3)] as const;
+  await Promise.all(brokers.map((broker) => broker.restart()));
+  const direct = brokers.map(({ directAddress }) => directAddress);
+  await settled(direct);
+  const owned = stack.move();
+  return {
+    brokers,
+    direct,
+    createTopic: (name, topic = {}) => createTopic(direct, name, topic),
+    settled: () => settled(direct),
+    [Symbol.asyncDispose]: () => owned.disposeAsync(),
+  };
+}
+
+function distinctPorts(): () => Promise<number> {
+  const taken = new Set<number>();
+  return async () => {
+    const port = await freePort(taken);
+    taken.add(port);
+    return port;
+  };
+}
+
+async function settled(direct: readonly string[]): Promise<void> {
+  const ask = (address: string): Promise<void> =>
+    withAdmin([address], async (admin) => {
+      assert.equal((await admin.describeCluster()).brokers.length, direct.length, "A broker is missing");
+      for (const { name, partitions } of (await admin.fetchTopicMetadata()).topics) {
+        for (const { partitionId, leader, replicas, isr } of partitions) {
+          const state = `${name}-${partitionId} has leader ${leader}, and ${isr} of ${replicas} are in sync`;
+          assert.ok(leader === replicas[0] && isr.length === replicas.length, state);
+        }
+      }
+    });
+  // A broker that was cut off still tells of the time before, so each one is asked.
+  await eventually(() => Promise.all(direct.map(ask)), { timeoutMs: READY_TIMEOUT_MS, intervalMs: 500 });
+}

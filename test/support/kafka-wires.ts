@@ -1,0 +1,91 @@
+import { once } from "node:events";
+import { connect, createServer, type Server, type Socket } from "node:net";
+
+/** A request begins with its size, API key, version and correlation id. The length of the client id follows. */
+const CLIENT_ID_LENGTH_AT = 12;
+const CLIENT_ID_AT = 14;
+
+/** The node `nodeId` advertises `port`, and listens on `targetPort`. */
+export interface Door {
+  readonly nodeId: number;
+  readonly port: number;
+  readonly targetPort: number;
+}
+
+/**
+ * The network between the nodes of one Kafka cluster. All nodes call from 127.0.0.1, so a caller is known by the client id of its
+ * first request: `2`, `raft-client-2` or `broker-2-fetcher-0`.
+ */
+export class KafkaWires implements AsyncDisposable {
+  readonly #servers: Server[] = [];
+  /** Each socket has the ids of the nodes at the two ends of its connection. */
+  readonly #sockets = new Map<Socket, readonly number[]>();
+  readonly #cutOff = new Set<number>();
+
+  async open(door: Door): Promise<void> {
+    const server = createServer((caller) => this.#greet(caller, door));
+    this.#servers.push(server);
+    await once(server.listen(door.port, "127.0.0.1"), "listening");
+  }
+
+  /** Nothing goes to this node or comes from it, and nobody is told. */
+  cutOff(nodeId: number): void {
+    this.#cutOff.add(nodeId);
+  }
+
+  /** The node's connections have lost bytes, so they are broken. New ones work. */
+  heal(nodeId: number): void {
+    if (!this.#cutOff.delete(nodeId)) return;
+    for (const [socket, ends] of this.#sockets) if (ends.includes(nodeId)) socket.destroy();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const closed = this.#servers.splice(0).map((server) => once(server.close(), "close"));
+    for (const socket of this.#sockets.keys()) socket.destroy();
+    await Promise.all(closed);
+  }
+
+  #greet(caller: Socket, door: Door): void {
+    this.#keep(caller);
+    let head = Buffer.alloc(0);
+    const onHead = (chunk: Buffer): void => {
+      head = Buffer.concat([head, chunk]);
+      const clientId = clientIdOf(head);
+      if (clientId === undefined) return;
+      caller.off("data", onHead);
+      const ends = [Number(/\d+/.exec(clientId)?.[0]), door.nodeId];
+      const called = connect(door.targetPort, "127.0.0.1");
+      this.#keep(called);
+      this.#link({ from: caller, to: called }, ends);
+      this.#link({ from: called, to: caller }, ends);
+      if (this.#isWhole(ends)) called.write(head);
+    };
+    caller.on("data", onHead);
+  }
+
+  #keep(socket: Socket): void {
+    this.#sockets.set(socket, []);
+    socket.setNoDelay(true);
+    socket.on("error", () => socket.destroy());
+    socket.on("close", () => this.#sockets.delete(socket));
+  }
+
+  #link({ from, to }: { readonly from: Socket; readonly to: Socket }, ends: readonly number[]): void {
+    this.#sockets.set(from, ends);
+    from.on("data", (chunk: Buffer) => {
+      if (this.#isWhole(ends)) to.write(chunk);
+    });
+    from.on("close", () => to.destroy());
+  }
+
+  #isWhole(ends: readonly number[]): boolean {
+    return !ends.some((nodeId) => this.#cutOff.has(nodeId));
+  }
+}
+
+/** The result is undefined until enough of the request has come. */
+function clientIdOf(head: Buffer): string | undefined {
+  if (head.length < CLIENT_ID_AT) return undefined;
+  const end = CLIENT_ID_AT + head.readInt16BE(CLIENT_ID_LENGTH_AT);
+  return head.length < end ? undefined : head.toString("utf8", CLIENT_ID_AT, end);
+}
