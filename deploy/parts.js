@@ -1,6 +1,6 @@
 // The real Kafka, etcd and logrotate that tests (and `npm start -- --kafka`) run against, and the scripts of etcd-io/raft's own
 // tests: fetched or built once, into a cache folder. Plain JavaScript, no dependencies: it also runs on the machine's own Node.
-//   node deploy/parts.js kafka etcd raft logrotate
+//   node deploy/parts.js kafka oldest-kafka etcd raft logrotate
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { chmod, copyFile, cp, mkdir, readdir, rm } from "node:fs/promises";
@@ -12,6 +12,7 @@ import { ensurePart, findPart, onPath, PartError, root, translated } from "./par
 import { runWithProgress } from "./progress.js";
 
 export const KAFKA_VERSION = "4.1.0";
+export const OLDEST_KAFKA_VERSION = "2.1.1";
 export const ETCD_VERSION = "3.7.3";
 /** The release of go.etcd.io/raft/v3 that etcd of the version above is built with. */
 export const RAFT_VERSION = "3.7.0";
@@ -33,6 +34,8 @@ const recipes = path.join(root, "test", "support", "parts");
 /** Everything `npm test` needs. A broker named in KAFKA_BROKERS makes our own unnecessary. */
 export async function ensureTestParts() {
   if (!process.env.KAFKA_BROKERS) await ensureKafka();
+  // Without Java or Maven only the test of this part fails, and it says what to install.
+  if (onPath("java") && onPath("mvn")) await ensureOldestKafka();
   await ensureEtcd();
   await ensureRaftScripts();
   await ensureLogrotate();
@@ -47,19 +50,7 @@ export async function ensureTestParts() {
 export async function ensureKafka() {
   const java = onPath("java");
   if (java && onPath("mvn")) {
-    const recipe = path.join(recipes, "kafka");
-    const folder = await ensurePart(`kafka-${KAFKA_VERSION}`, recipe, (target) =>
-      runWithProgress(`Kafka ${KAFKA_VERSION}: fetching its jars with Maven`, "mvn", [
-        "--batch-mode",
-        "--no-transfer-progress",
-        "--file",
-        path.join(recipe, "pom.xml"),
-        "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies",
-        "-DincludeScope=runtime",
-        `-DoutputDirectory=${target}`,
-      ]),
-    );
-    return { kind: "jars", folder };
+    return { kind: "jars", folder: await ensureJars(KAFKA_VERSION, path.join(recipes, "kafka")) };
   }
   const built = await findPart(`kafka-${KAFKA_VERSION}`, path.join(recipes, "kafka"));
   if (java && built !== undefined) return { kind: "jars", folder: built };
@@ -76,6 +67,40 @@ export async function ensureKafka() {
   throw new PartError(
     `Kafka cannot be fetched: ${java ? "mvn" : "java"} is not on the PATH. ` +
       "Install Java 17 and Maven 3.6 or newer, or Docker, or set KAFKA_BROKERS to the address of a broker of yours.",
+  );
+}
+
+/**
+ * The oldest broker that the agent ships to, with its ZooKeeper. Apache publishes no image of it.
+ *
+ * @returns {Promise<string>} the folder that holds the jars of both, for a Java 17
+ * @throws {PartError}
+ */
+export async function ensureOldestKafka() {
+  const recipe = path.join(recipes, "oldest-kafka");
+  const built = await findPart(`kafka-${OLDEST_KAFKA_VERSION}`, recipe);
+  if (onPath("java") && (built !== undefined || onPath("mvn")))
+    return ensureJars(OLDEST_KAFKA_VERSION, recipe);
+  throw new PartError(
+    `Kafka ${OLDEST_KAFKA_VERSION} cannot be had: ${onPath("java") ? "mvn" : "java"} is not on the PATH. Install Java 17 and Maven 3.6 or newer.`,
+  );
+}
+
+/**
+ * @param {string} version
+ * @param {string} recipe
+ */
+function ensureJars(version, recipe) {
+  return ensurePart(`kafka-${version}`, recipe, (target) =>
+    runWithProgress(`Kafka ${version}: fetching its jars with Maven`, "mvn", [
+      "--batch-mode",
+      "--no-transfer-progress",
+      "--file",
+      path.join(recipe, "pom.xml"),
+      "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies",
+      "-DincludeScope=runtime",
+      `-DoutputDirectory=${target}`,
+    ]),
   );
 }
 
@@ -242,10 +267,14 @@ export async function ensureLogrotate() {
 async function main(names) {
   for (const name of names) {
     if (name === "kafka") await ensureKafka();
+    else if (name === "oldest-kafka") await ensureOldestKafka();
     else if (name === "etcd") await ensureEtcd();
     else if (name === "raft") await ensureRaftScripts();
     else if (name === "logrotate") await ensureLogrotate();
-    else throw new PartError(`Unknown part "${name}": the parts are kafka, etcd, raft and logrotate`);
+    else
+      throw new PartError(
+        `Unknown part "${name}": the parts are kafka, oldest-kafka, etcd, raft and logrotate`,
+      );
   }
 }
 
