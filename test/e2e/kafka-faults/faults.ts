@@ -1,0 +1,182 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import kafkajs, { type AclEntry } from "kafkajs";
+import type { Random } from "../../../base/random.ts";
+import { withAdmin } from "../../support/kafka.ts";
+import type { ClusterBroker } from "../../support/kafka-cluster-broker.ts";
+import { type FaultBed, HOUR_MS, replicasFor, usualConfigs } from "./fault-bed.ts";
+import { GROWING_TOPICS, STAMPED_TOPICS, TOPICS } from "./numbered-logs.ts";
+
+const { AclOperationTypes, AclPermissionTypes, AclResourceTypes, ConfigResourceTypes, ResourcePatternTypes } =
+  kafkajs;
+
+/** So many lines of one file are above each lowered limit, even when they are compressed. */
+const BURST_LINES = 250;
+/** A change has reached all brokers, or the agent's clock, after this time. */
+const SPREAD_MS = 2_000;
+
+export interface Turn {
+  readonly bed: FaultBed;
+  readonly random: Random;
+  /** A fault that needs a broker takes this one. */
+  readonly broker: ClusterBroker;
+}
+
+export interface Ended {
+  readonly detail: string;
+  /** A lowered limit or a wrong clock stays until all lines have arrived. This call takes it back. */
+  readonly restore?: () => void | Promise<void>;
+}
+
+/** A fault resolves when it has ended. The agent's minute begins then. */
+export type Fault = (turn: Turn) => Promise<Ended>;
+
+export const FAULTS: Readonly<Record<string, Fault>> = {
+  restart: async ({ broker }) => {
+    await broker.restart();
+    return { detail: `broker ${broker.id}` };
+  },
+  kill: async ({ bed, broker, random }) => {
+    bed.logs.write(BURST_LINES);
+    await sleep(between(random, [0, 200]));
+    await broker.kill();
+    await broker.restart();
+    return { detail: `broker ${broker.id}` };
+  },
+  replace: async ({ broker }) => {
+    await broker.replace();
+    return { detail: `broker ${broker.id}` };
+  },
+  "clients-break": (turn) => cut(turn, () => turn.broker.cutFromClients("break")),
+  "clients-hang": (turn) => cut(turn, () => turn.broker.cutFromClients("hang")),
+  "clients-mute": (turn) => cut(turn, () => turn.broker.cutFromClients("mute")),
+  "cluster-cut": (turn) => cut(turn, () => turn.broker.cutFromCluster()),
+  "message-bytes": lowerMessageBytes,
+  "request-bytes": lowerRequestBytes,
+  "timestamp-limit": lowerTimestampLimit,
+  "deny-write": (turn) => deny(turn, AclOperationTypes.WRITE),
+  "deny-all": (turn) => deny(turn, AclOperationTypes.ALL),
+  partitions: addPartitions,
+  "clock-ahead": ({ bed, random }) => moveClock(bed, between(random, [2, 12])),
+  "clock-behind": ({ bed, random }) => moveClock(bed, -between(random, [2, 12])),
+};
+
+export function shuffled<T>(items: readonly T[], random: Random): T[] {
+  return items
+    .map((item) => ({ item, rank: random.next() }))
+    .sort((a, b) => a.rank - b.rank)
+    .map(({ item }) => item);
+}
+
+/** Some cuts are shorter than the agent's timeout for a request, and some are longer. */
+async function cut({ broker, random }: Turn, begin: () => void): Promise<Ended> {
+  const seconds = between(random, [8, 40]);
+  begin();
+  await sleep(seconds * 1_000);
+  broker.heal();
+  return { detail: `broker ${broker.id} for ${seconds} s` };
+}
+
+async function lowerMessageBytes({ bed, random }: Turn): Promise<Ended> {
+  const topics = half(TOPICS, random);
+  const bytes = between(random, [2_000, 20_000]);
+  await configure(bed, topics, { "max.message.bytes": String(bytes) });
+  bed.logs.write(BURST_LINES);
+  return { detail: `${bytes} bytes`, restore: () => configure(bed, topics, {}) };
+}
+
+async function lowerRequestBytes({ bed, broker, random }: Turn): Promise<Ended> {
+  const bytes = between(random, [30_000, 70_000]);
+  await broker.restart({ "socket.request.max.bytes": String(bytes) });
+  // The limit matters only when the broker leads again.
+  await bed.cluster.settled();
+  bed.logs.write(BURST_LINES);
+  return { detail: `broker ${broker.id}, ${bytes} bytes`, restore: () => broker.restart() };
+}
+
+/** An outage makes the waiting lines older than the new limit. */
+async function lowerTimestampLimit({ bed, broker, random }: Turn): Promise<Ended> {
+  const topics = half(STAMPED_TOPICS, random);
+  const limitMs = between(random, [5_000, 10_000]);
+  await configure(bed, topics, {
+    "message.timestamp.before.max.ms": String(limitMs),
+    "message.timestamp.after.max.ms": String(limitMs),
+  });
+  broker.cutFromClients("break");
+  await sleep(limitMs + SPREAD_MS);
+  broker.heal();
+  return { detail: `broker ${broker.id}, ${limitMs} ms`, restore: () => configure(bed, topics, {}) };
+}
+
+async function deny({ bed, random }: Turn, operation: AclEntry["operation"]): Promise<Ended> {
+  const seconds = between(random, [5, 20]);
+  const acl = half(TOPICS, random).flatMap((resourceName): AclEntry[] => {
+    const subject = {
+      resourceType: AclResourceTypes.TOPIC,
+      resourceName,
+      resourcePatternType: ResourcePatternTypes.LITERAL,
+      principal: "User:ANONYMOUS",
+      host: "*",
+    };
+    // A topic with one rule is closed for everything that no rule allows.
+    return [
+      { ...subject, operation: AclOperationTypes.ALL, permissionType: AclPermissionTypes.ALLOW },
+      { ...subject, operation, permissionType: AclPermissionTypes.DENY },
+    ];
+  });
+  await withAdmin(bed.cluster.direct, (admin) => admin.createAcls({ acl }));
+  await sleep(seconds * 1_000);
+  await withAdmin(bed.cluster.direct, (admin) => admin.deleteAcls({ filters: acl }));
+  return { detail: `for ${seconds} s` };
+}
+
+/** A broker is out of reach meanwhile. So the agent asks for metadata, and has lines that others could overtake. */
+async function addPartitions({ bed, broker, random }: Turn): Promise<Ended> {
+  const names = half(GROWING_TOPICS, random);
+  broker.cutFromClients("break");
+  await sleep(SPREAD_MS);
+  await withAdmin(bed.cluster.direct, async (admin) => {
+    const { topics } = await admin.fetchTopicMetadata({ topics: names });
+    const topicPartitions = topics.map(({ name, partitions: { length } }) => ({
+      topic: name,
+      count: length + 1,
+      assignments: [replicasFor(TOPICS.indexOf(name) + length)],
+    }));
+    await admin.createPartitions({ topicPartitions });
+  });
+  await sleep(between(random, [6_000, 12_000]));
+  broker.heal();
+  return { detail: `${names.join(" ")}, broker ${broker.id} out of reach` };
+}
+
+async function moveClock(bed: FaultBed, hours: number): Promise<Ended> {
+  bed.setClock(hours * HOUR_MS);
+  await sleep(SPREAD_MS);
+  return { detail: `${hours} h`, restore: () => bed.setClock(0) };
+}
+
+/** AlterConfigs takes back each setting that it does not name. */
+async function configure(
+  bed: FaultBed,
+  topics: readonly string[],
+  configs: Readonly<Record<string, string>>,
+): Promise<void> {
+  const resources = topics.map((topic) => ({
+    type: ConfigResourceTypes.TOPIC,
+    name: topic,
+    configEntries: Object.entries({ ...usualConfigs(topic), ...configs }).map(([name, value]) => ({
+      name,
+      value,
+    })),
+  }));
+  await withAdmin(bed.cluster.direct, (admin) => admin.alterConfigs({ validateOnly: false, resources }));
+  await sleep(SPREAD_MS);
+}
+
+function half(topics: readonly string[], random: Random): string[] {
+  return shuffled(topics, random).slice(0, topics.length / 2);
+}
+
+/** Both ends may come. */
+function between(random: Random, [least, most]: readonly [number, number]): number {
+  return least + Math.floor(random.next() * (most - least + 1));
+}

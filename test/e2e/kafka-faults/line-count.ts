@@ -1,0 +1,66 @@
+const NUMBERS_SHOWN = 8;
+
+/** What is wrong with the lines that were read. Each number counts lines. */
+export interface Flaws {
+  readonly missing: number;
+  readonly twice: number;
+  readonly outOfOrder: number;
+}
+
+export interface Arrival {
+  /** The lines of a file are numbered from 0. */
+  readonly number: number;
+  readonly partition: number;
+  /** The broker stored it at this time. Only a topic with LogAppendTime tells it. */
+  readonly storedMs: number | undefined;
+}
+
+/** Counts the lines of one file. Those of one partition must be added in the order of their offsets. */
+export class LineCount {
+  readonly #first = new Map<number, Arrival>();
+  readonly #highestByPartition = new Map<number, number>();
+  readonly #overtaken = new Set<number>();
+  readonly #twice: number[] = [];
+
+  add(arrival: Arrival): void {
+    const { number, partition } = arrival;
+    if (this.#first.has(number)) {
+      this.#twice.push(number);
+      return;
+    }
+    this.#first.set(number, arrival);
+    if (number < (this.#highestByPartition.get(partition) ?? 0)) this.#overtaken.add(number);
+    else this.#highestByPartition.set(partition, number);
+    this.#compare({ earlier: this.#first.get(number - 1), later: arrival });
+    this.#compare({ earlier: arrival, later: this.#first.get(number + 1) });
+  }
+
+  /** The first `written` lines are expected. */
+  flaws(written: number): Flaws {
+    return {
+      missing: this.#missing(written).length,
+      twice: this.#twice.length,
+      outOfOrder: this.#overtaken.size,
+    };
+  }
+
+  /** Names the first few lines of each flaw. */
+  describe(written: number): string {
+    const few = (numbers: readonly number[]): string => `[${numbers.slice(0, NUMBERS_SHOWN)}]`;
+    const flaws = `missing ${few(this.#missing(written))}, twice ${few(this.#twice)}, out of order ${few([...this.#overtaken])}`;
+    return `has ${this.#first.size} lines in partitions ${[...this.#highestByPartition.keys()]}: ${flaws}`;
+  }
+
+  #missing(written: number): number[] {
+    return Array.from({ length: written }, (_, number) => number).filter(
+      (number) => !this.#first.has(number),
+    );
+  }
+
+  /** Offsets of two partitions have no order, so the brokers' common clock decides. */
+  #compare({ earlier, later }: Record<"earlier" | "later", Arrival | undefined>): void {
+    if (earlier?.storedMs === undefined || later?.storedMs === undefined) return;
+    if (earlier.partition !== later.partition && later.storedMs < earlier.storedMs)
+      this.#overtaken.add(earlier.number);
+  }
+}

@@ -1,0 +1,131 @@
+import { writeFileSync } from "node:fs";
+import { parseArgs } from "node:util";
+import { seededRandom } from "../../../base/random.ts";
+import { keepClasses } from "../../support/kafka.ts";
+import { Audit } from "./audit.ts";
+import { type FaultBed, openFaultBed } from "./fault-bed.ts";
+import { FAULTS, type Fault, shuffled } from "./faults.ts";
+import { FILES } from "./numbered-logs.ts";
+
+const ARRIVAL_LIMIT_MS = 60_000;
+/** The last check reads all topics again from their beginning. */
+const RECOUNT_LIMIT_MS = 300_000;
+/** The run ends if one step takes this long. */
+const STEP_LIMIT_MS = 600_000;
+const METRICS_TIMEOUT_MS = 5_000;
+const LOG_LINES_SHOWN = 20;
+const EXIT = { passed: 0, violation: 1, broken: 2 };
+
+interface Plan {
+  readonly seed: number;
+  readonly faults: number;
+  readonly kinds: readonly (readonly [string, Fault])[];
+  readonly agentLog: string | undefined;
+}
+
+const watchdog = setTimeout(() => {
+  console.error(`The run stands still: one step took more than ${STEP_LIMIT_MS} ms`);
+  process.exit(EXIT.broken);
+}, STEP_LIMIT_MS);
+
+try {
+  process.exitCode = (await run(readPlan())) ? EXIT.passed : EXIT.violation;
+} catch (error) {
+  console.error(error);
+  process.exitCode = EXIT.broken;
+}
+// kafkajs may leave a timer behind when a consumer has failed.
+process.exit();
+
+function readPlan(): Plan {
+  const text = { type: "string" } as const;
+  const { values } = parseArgs({ options: { seed: text, faults: text, kinds: text, "agent-log": text } });
+  const kinds = (values.kinds?.split(",") ?? Object.keys(FAULTS)).map((kind) => {
+    const found = Object.entries(FAULTS).find(([name]) => name === kind);
+    if (found !== undefined) return found;
+    throw new Error(`The kind "${kind}" is unknown: the kinds are ${Object.keys(FAULTS).join(", ")}`);
+  });
+  const { seed = "1", faults = String(kinds.length) } = values;
+  if (!/^\d+$/.test(seed)) throw new Error(`--seed is "${seed}", expected a whole number`);
+  if (!/^[1-9]\d*$/.test(faults)) throw new Error(`--faults is "${faults}", expected a whole number above 0`);
+  return { seed: Number(seed), faults: Number(faults), kinds, agentLog: values["agent-log"] };
+}
+
+async function run(plan: Plan): Promise<boolean> {
+  console.log(`Seed ${plan.seed} plays ${plan.faults} faults.`);
+  await keepClasses();
+  await using bed = await openFaultBed();
+  try {
+    const hasPassed = await play(bed, plan);
+    console.log(
+      `Seed ${plan.seed} has ${hasPassed ? "passed" : "FAILED"}. ${bed.logs.written * FILES.length} lines were written.`,
+    );
+    return hasPassed;
+  } finally {
+    if (plan.agentLog !== undefined) writeFileSync(plan.agentLog, bed.agent.running().output());
+  }
+}
+
+/** It stops at the first violation, because later faults would inherit it. */
+async function play(bed: FaultBed, plan: Plan): Promise<boolean> {
+  const { cluster } = bed;
+  const random = seededRandom(plan.seed);
+  const audit = new Audit(cluster.direct);
+  if (!(await check(bed, audit, { title: "start", detail: "no fault" }))) return false;
+  for (let played = 0; played < plan.faults; ) {
+    for (const [kind, fault] of shuffled(plan.kinds, random).slice(0, plan.faults - played)) {
+      played += 1;
+      // Two brokers in trouble at one time could lose lines through no fault of the agent.
+      await cluster.settled();
+      const [broker = cluster.brokers[0]] = shuffled(cluster.brokers, random);
+      const { detail, restore } = await fault({ bed, random, broker });
+      if (!(await check(bed, audit, { title: `${played} ${kind}`, detail }))) return false;
+      await restore?.();
+    }
+  }
+  await cluster.settled();
+  if (!(await check(bed, audit, { title: "end", detail: "all is restored" }))) return false;
+  return check(bed, new Audit(cluster.direct), {
+    title: "recount",
+    detail: "from the beginning",
+    limitMs: RECOUNT_LIMIT_MS,
+  });
+}
+
+/** Waits for all lines that are written by now, and prints the verdict. */
+async function check(
+  bed: FaultBed,
+  audit: Audit,
+  step: { readonly title: string; readonly detail: string; readonly limitMs?: number },
+): Promise<boolean> {
+  const { title, detail, limitMs = ARRIVAL_LIMIT_MS } = step;
+  watchdog.refresh();
+  bed.logs.write(1);
+  const verdict = await audit.check({ written: bed.logs.written, limitMs });
+  const { missing, twice, outOfOrder, foreign, waitedMs } = verdict;
+  const counts = `missing ${missing}  twice ${twice}  out of order ${outOfOrder}  foreign ${foreign}`;
+  console.log(`${title.padEnd(20)}${(waitedMs / 1_000).toFixed(1).padStart(5)} s  ${counts}  (${detail})`);
+  if (missing + twice + outOfOrder + foreign === 0 && waitedMs <= limitMs) return true;
+  console.log(verdict.flawedFiles.join("\n"));
+  if (audit.readerError !== undefined) console.log(`The reader had a failure: ${audit.readerError}`);
+  const said = bed.agent.running().output().trimEnd().split("\n").slice(-LOG_LINES_SHOWN);
+  console.log(`The agent said last:\n${said.join("\n")}`);
+  console.log(`The agent counts:\n${await unacknowledged(bed)}`);
+  return false;
+}
+
+/** These metrics tell lines that the agent still holds from lines that it takes for delivered. */
+async function unacknowledged({ agent }: FaultBed): Promise<string> {
+  try {
+    const response = await fetch(`http://${agent.http}/metrics`, {
+      signal: AbortSignal.timeout(METRICS_TIMEOUT_MS),
+    });
+    return (
+      (await response.text())
+        .match(/^logagent_(?:bytes_behind|in_flight|dead_letters).* [1-9]\d*$/gm)
+        ?.join("\n") ?? "Nothing waits."
+    );
+  } catch (error) {
+    return `It does not answer: ${error}`;
+  }
+}
