@@ -138,9 +138,8 @@ function shipped<T>(agent: SceneAgent, assertion: () => Promise<T>): Promise<T> 
   });
 }
 
-/** A new client asks the broker that it starts from. */
 async function brokersKnownTo(broker: ClusterBroker): Promise<number[]> {
-  const { brokers } = await withAdmin([broker.directAddress], (admin) => admin.describeCluster());
+  const { brokers } = await broker.ask((admin) => admin.describeCluster());
   return brokers.map(({ nodeId }) => nodeId);
 }
 

@@ -1,5 +1,7 @@
 import { mkdirSync, rmSync } from "node:fs";
+import { connect } from "node:net";
 import path from "node:path";
+import kafkajs, { type Admin } from "kafkajs";
 import type { KafkaPart } from "../../deploy/parts.js";
 import { CLUSTER_ID_DEFAULT, type Settings, startKafkaNode, writeProperties } from "./kafka-node.ts";
 import type { KafkaWires } from "./kafka-wires.ts";
@@ -82,6 +84,21 @@ export class ClusterBroker implements AsyncDisposable {
   /** The test's own clients use this address. It is never cut, and never changes. */
   get directAddress(): string {
     return `127.0.0.1:${this.#ports.direct}`;
+  }
+
+  /** Asks this broker and no other. kafkajs chooses a broker by chance, so all of its connections are led here. */
+  async ask<T>(question: (admin: Admin) => Promise<T>): Promise<T> {
+    const admin = new kafkajs.Kafka({
+      brokers: [this.directAddress],
+      logLevel: kafkajs.logLevel.NOTHING,
+      socketFactory: ({ onConnect }) => connect(this.#ports.direct, "127.0.0.1", onConnect),
+    }).admin();
+    await admin.connect();
+    try {
+      return await question(admin);
+    } finally {
+      await admin.disconnect();
+    }
   }
 
   /** Starts it, after a SIGTERM if it still runs. The settings hold for this start only. */

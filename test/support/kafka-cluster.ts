@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { ensureKafka } from "../../deploy/parts.js";
-import { createTopic, type TopicOptions, withAdmin } from "./kafka.ts";
+import { createTopic, type TopicOptions } from "./kafka.ts";
 import { ClusterBroker } from "./kafka-cluster-broker.ts";
 import { READY_TIMEOUT_MS, type Settings, startKafkaNode } from "./kafka-node.ts";
 import { KafkaWires } from "./kafka-wires.ts";
@@ -71,13 +71,13 @@ export async function startKafkaCluster(
   const brokers = [await open(1), await open(2), await open(3)] as const;
   await Promise.all(brokers.map((broker) => broker.restart()));
   const direct = brokers.map(({ directAddress }) => directAddress);
-  await settled(direct);
+  await settled(brokers);
   const owned = stack.move();
   return {
     brokers,
     direct,
     createTopic: (name, topic = {}) => createTopic(direct, name, topic),
-    settled: () => settled(direct),
+    settled: () => settled(brokers),
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
   };
 }
@@ -91,10 +91,10 @@ function distinctPorts(): () => Promise<number> {
   };
 }
 
-async function settled(direct: readonly string[]): Promise<void> {
-  const ask = (address: string): Promise<void> =>
-    withAdmin([address], async (admin) => {
-      assert.equal((await admin.describeCluster()).brokers.length, direct.length, "A broker is missing");
+async function settled(brokers: readonly ClusterBroker[]): Promise<void> {
+  const ask = (broker: ClusterBroker): Promise<void> =>
+    broker.ask(async (admin) => {
+      assert.equal((await admin.describeCluster()).brokers.length, brokers.length, "A broker is missing");
       for (const { name, partitions } of (await admin.fetchTopicMetadata()).topics) {
         for (const { partitionId, leader, replicas, isr } of partitions) {
           const state = `${name}-${partitionId} has leader ${leader}, and ${isr} of ${replicas} are in sync`;
@@ -103,5 +103,5 @@ async function settled(direct: readonly string[]): Promise<void> {
       }
     });
   // A broker that was cut off still tells of the time before, so each one is asked.
-  await eventually(() => Promise.all(direct.map(ask)), { timeoutMs: READY_TIMEOUT_MS, intervalMs: 500 });
+  await eventually(() => Promise.all(brokers.map(ask)), { timeoutMs: READY_TIMEOUT_MS, intervalMs: 500 });
 }
