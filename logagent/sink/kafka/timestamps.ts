@@ -83,10 +83,11 @@ export class Timestamps {
 
   #warn(topic: string, { firstTimestampMs }: TimedBatch, range: TimeRange | undefined): void {
     const { clock, logger } = this.#deps;
-    if (clock.monotonicMs() - (this.#warnedAtMs.get(topic) ?? Number.NEGATIVE_INFINITY) < WARN_AGAIN_MS)
-      return;
-    this.#warnedAtMs.set(topic, clock.monotonicMs());
     const side = range === undefined ? "*" : firstTimestampMs < range.fromMs ? "before" : "after";
+    const about = `${topic} ${side}`;
+    if (clock.monotonicMs() - (this.#warnedAtMs.get(about) ?? Number.NEGATIVE_INFINITY) < WARN_AGAIN_MS)
+      return;
+    this.#warnedAtMs.set(about, clock.monotonicMs());
     logger.warn(
       {
         topic,
