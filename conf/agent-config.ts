@@ -64,7 +64,9 @@ const saslSchema = z
       .describe("For oauthbearer: the endpoint that gives tokens for client credentials."),
     scope: z.string().optional().describe("The scope that is asked for at tokenUrl."),
     extensions: z
-      .array(z.string().regex(/^(?!auth=)[A-Za-z]+=[ -~]+$/, "name=value, with a name of letters"))
+      .array(
+        z.string().regex(/^(?!auth=)[A-Za-z]+=[ -~]+$/, "name=value, with a name of letters other than auth"),
+      )
       .max(32)
       .optional()
       .describe("For oauthbearer: a list of name=value, which some hosted clusters ask for."),
@@ -79,8 +81,13 @@ const saslSchema = z
       mechanism !== "oauthbearer" || (tokenFile === undefined) !== (tokenUrl === undefined),
     {
       path: ["mechanism"],
-      error: "either tokenFile or tokenUrl beside it",
+      error: "either tokenFile or tokenUrl beside it, not both",
     },
+  )
+  .refine(
+    ({ mechanism, tokenFile, tokenUrl }) =>
+      mechanism === "oauthbearer" || (tokenFile ?? tokenUrl) === undefined,
+    { path: ["mechanism"], error: "oauthbearer, because tokenFile or tokenUrl is set" },
   )
   .refine(
     ({ mechanism, username, tokenUrl }) =>
@@ -92,53 +99,58 @@ const saslSchema = z
   );
 
 /** Where the lines go. */
-const sinkSchema = z.strictObject({
-  type: z
-    .enum(["kafka", "kafkajs", "file", "stdout"])
-    .default("kafka")
-    .describe("kafka, kafkajs (a second driver for it), file, or stdout."),
-  brokers: z
-    .array(hostPort)
-    .min(1)
-    .max(256)
-    .default(["127.0.0.1:9092"])
-    .describe("Kafka brokers to start from; the others are learned from them."),
-  clusterId: z
-    .string()
-    .overwrite((text) => readWord(text, ["auto", "any"]))
-    .regex(/^\S{1,255}$/, "auto, any, or the id of a cluster")
-    .default("auto")
-    .describe(
-      "The only cluster that gets lines (type kafka): auto (the first one that answers), an id, or any (the one at sink.brokers).",
-    ),
-  compression: z
-    .enum(["none", "zstd", "gzip"])
-    .default("zstd")
-    .describe("Of the record batches: none, zstd or gzip."),
-  createTopics: z
-    .boolean()
-    .default(false)
-    .describe("Create a topic that does not exist. Off: a typo in a config must not become a topic."),
-  idempotent: z
-    .boolean()
-    .default(true)
-    .describe(
-      "Number the batches (type kafka), so that brokers drop repeats, and several of a partition are on their way at one time.",
-    ),
-  maxDeadLetterBytes: z
-    .int()
-    .min(0)
-    .max(1024 ** 4)
-    .default(64 * 1024 * 1024)
-    .describe(
-      "Limit of a topic's file in dataDir/dead-letters, where lines are kept that are refused for good; at it the topic waits.",
-    ),
-  path: ownPath
-    .default("/var/lib/logagent/out")
-    .describe("Folder of the file sink: <topic>.log in it holds the lines of a topic."),
-  tls: tlsSchema.prefault({}),
-  sasl: saslSchema.prefault({}),
-});
+const sinkSchema = z
+  .strictObject({
+    type: z
+      .enum(["kafka", "kafkajs", "file", "stdout"])
+      .default("kafka")
+      .describe("kafka, kafkajs (a second driver for it), file, or stdout."),
+    brokers: z
+      .array(hostPort)
+      .min(1)
+      .max(256)
+      .default(["127.0.0.1:9092"])
+      .describe("Kafka brokers to start from; the others are learned from them."),
+    clusterId: z
+      .string()
+      .overwrite((text) => readWord(text, ["auto", "any"]))
+      .regex(/^(?!(?:none|off|no|false|true)$)\S{1,255}$/i, "auto, any, or the id of a cluster")
+      .default("auto")
+      .describe(
+        "The only cluster that gets lines (type kafka): auto (the first one that answers), an id, or any (the one at sink.brokers).",
+      ),
+    compression: z
+      .enum(["none", "zstd", "gzip"])
+      .default("zstd")
+      .describe("Of the record batches: none, zstd or gzip."),
+    createTopics: z
+      .boolean()
+      .default(false)
+      .describe("Create a topic that does not exist. Off: a typo in a config must not become a topic."),
+    idempotent: z
+      .boolean()
+      .default(true)
+      .describe(
+        "Number the batches (type kafka), so that brokers drop repeats, and several of a partition are on their way at one time.",
+      ),
+    maxDeadLetterBytes: z
+      .int()
+      .min(0)
+      .max(1024 ** 4)
+      .default(64 * 1024 * 1024)
+      .describe(
+        "Limit of a topic's file in dataDir/dead-letters, where lines are kept that are refused for good; at it the topic waits.",
+      ),
+    path: ownPath
+      .default("/var/lib/logagent/out")
+      .describe("Folder of the file sink: <topic>.log in it holds the lines of a topic."),
+    tls: tlsSchema.prefault({}),
+    sasl: saslSchema.prefault({}),
+  })
+  .refine(({ type, clusterId }) => type !== "kafkajs" || clusterId === "auto" || clusterId === "any", {
+    path: ["clusterId"],
+    error: "no id with type kafkajs, which can't check it",
+  });
 
 /** Memory for lines on their way unless the config says otherwise. */
 export const MAX_IN_FLIGHT_BYTES_DEFAULT = 64 * 1024 * 1024;

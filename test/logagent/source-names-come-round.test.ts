@@ -27,6 +27,27 @@ test("a log that begins again when its name comes round, as PostgreSQL's, has lo
   await bed.stop(running);
 });
 
+test("hours in a name may come round in a pause, once the agent has seen their files idle", async () => {
+  await using bed = await openCase();
+  const entry = { path: bed.path("db-*.log") };
+  const write = async (hour: string, line: string) => {
+    await sleep(2 * KERNEL_TICK_MS);
+    writeFileSync(bed.path(`db-${hour}.log`), `${line}\n`);
+  };
+  const first = bed.start(entry);
+  for (const hour of ["00", "01", "02"]) {
+    await write(hour, hour);
+    await bed.run(first, 2_000);
+    bed.clock.advance(DAY_MS / 24);
+  }
+  await bed.stop(first);
+  await write("00", "next day");
+  const second = bed.start(entry);
+  await bed.run(second, 15_000);
+  await bed.stop(second);
+  assert.deepEqual([bed.sink.lines(), losses(bed)], [["00", "01", "02", "next day"], []]);
+});
+
 const RINGS = [
   ["db-Sat.log", "db-Sun.log", "db-Mon.log", "db-Tue.log"],
   ["web.log", "web.log.1", "web.log.2", "web.log.3"],

@@ -122,8 +122,10 @@ export class Series {
     const next = this.#nextOf(file);
     if (next?.before === undefined || file.size === 0 || file.record.birthtimeNs === 0n) return undefined;
     if (beganAtMs(next.before) > beganAtMs(next) || !hasEndedBefore(file, next)) return undefined;
-    // `worker-1.log` may only be quiet, so its truncation is still reported.
-    return comesRound(next) || APPENDED_NUMBER.test(next.file.generation.lane) ? "ended in a ring" : "ended";
+    // `worker-1.log` may only be quiet for a moment, so its truncation is still reported.
+    return comesRound(next) || file.usage === "idle" || APPENDED_NUMBER.test(next.file.generation.lane)
+      ? "ended in a ring"
+      : "ended";
   }
 
   remove(file: TailedFile): void {

@@ -6,13 +6,13 @@ import type { SinkDeps } from "../../options.ts";
 import type { KafkaConnection } from "../connection/connection.ts";
 import { connectionError, isCutOff } from "../kafka-errors.ts";
 import { CODES, SILENCES } from "../outcomes.ts";
-import type { PartitionAddress, PartitionResult, ProduceResponse } from "../protocol/produce.ts";
-import { PRODUCE, PRODUCE_BY_NAME, ZSTD_FROM } from "../protocol/produce.ts";
-import { NO_UUID } from "../protocol/wire.ts";
+import type { PartitionAddress, PartitionResult, ProduceRequest } from "../protocol/produce.ts";
+import { PRODUCE, produceApiFor, ZSTD_FROM } from "../protocol/produce.ts";
 import { BATCH_HEADER_BYTES } from "../records/batch-header.ts";
 import type { KafkaBatch } from "../records/kafka-batch.ts";
 import type { Broker, BrokerParts } from "./broker.ts";
 import { RequestLimit } from "./request-limit.ts";
+import { isCutForSize } from "./size-probe.ts";
 
 /** Requests to one broker that wait for their answer. */
 const REQUESTS_IN_FLIGHT_MAX = 5;
@@ -23,8 +23,6 @@ const TOPIC_BYTES_MAX = 249;
 const REPLICA_WAIT_SHARE = 0.75;
 /** One line that is cut off this often for its size is set aside. */
 const LINE_CUTS_MAX = 3;
-/** No topic has this partition, or those right below it. */
-const NO_PARTITION = 0x7fff_ffff;
 const CUT_OFF = "REQUEST_CUT_OFF";
 
 interface Waiting extends PromiseWithResolvers<PartitionResult> {
@@ -145,7 +143,8 @@ export class ProduceRequests {
     this.#inFlight.add(request);
     try {
       this.#deps.observer?.onRequest?.({ bytes: request.bytes, batches: request.batches.length });
-      const response = await this.#produce(connection, request.batches);
+      const sealed = this.#seal(request);
+      const response = await connection.request(produceApiFor(sealed.batches), sealed);
       this.#inFlight.delete(request);
       this.#limit.passed(request.bytes);
       this.#throttledUntilMs = Math.max(
@@ -166,31 +165,11 @@ export class ProduceRequests {
     void this.#sendWaiting();
   }
 
-  #produce(connection: KafkaConnection, waiting: readonly Waiting[]): Promise<ProduceResponse> {
-    const batches = waiting.map(({ address, batch, stamp }) => ({ ...address, parts: batch.seal(stamp) }));
-    const api = batches.some(({ topicId }) => topicId === NO_UUID) ? PRODUCE_BY_NAME : PRODUCE;
-    return connection.request(api, { timeoutMs: this.#replicaWaitMs, batches });
-  }
-
-  /**
-   * Sends a request again, to partitions that do not exist. A broker that can read it refuses it at once.
-   * A wrong guess would repeat lines: a broker that has written a batch does not know its halves.
-   */
-  async #isCutForSize({ batches }: Request): Promise<boolean> {
-    this.#isProbing = true;
-    const connection = await this.#broker.connection().catch(() => undefined);
-    try {
-      const harmless = batches.map((one, at) => ({
-        ...one,
-        address: { ...one.address, partition: NO_PARTITION - at },
-      }));
-      if (connection !== undefined) await this.#produce(connection, harmless);
-      return false;
-    } catch (error) {
-      return isCutOff(error);
-    } finally {
-      this.#isProbing = false;
-    }
+  #seal({ batches }: Request): ProduceRequest {
+    return {
+      timeoutMs: this.#replicaWaitMs,
+      batches: batches.map(({ address, batch, stamp }) => ({ ...address, parts: batch.seal(stamp) })),
+    };
   }
 
   /** The waiting batches fail too. On the next connection they would overtake those that were sent. */
@@ -198,9 +177,13 @@ export class ProduceRequests {
     const requests = [...this.#inFlight];
     this.#inFlight.clear();
     const largest = requests.reduce((a, b) => (b.bytes > a.bytes ? b : a));
-    const isSuspect = isCutOff(cause) && this.#limit.cutOff(largest.bytes, this.#deps.clock.monotonicMs());
-    const error =
-      isSuspect && (await this.#isCutForSize(largest)) ? this.#noteCutOff(largest) : this.#lost(cause);
+    this.#isProbing =
+      !this.#broker.signal.aborted &&
+      isCutOff(cause) &&
+      this.#limit.cutOff(largest.bytes, this.#deps.clock.monotonicMs());
+    const isTooLarge = this.#isProbing && (await isCutForSize(this.#broker, this.#seal(largest)));
+    this.#isProbing = false;
+    const error = isTooLarge ? this.#noteCutOff(largest) : this.#lost(cause);
     for (const { reject } of [...requests.flatMap(({ batches }) => batches), ...this.#waiting.splice(0)])
       reject(error);
   }

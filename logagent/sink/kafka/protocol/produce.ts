@@ -1,5 +1,6 @@
 import type { Api } from "./api.ts";
 import type { WireReader } from "./wire.ts";
+import { NO_UUID } from "./wire.ts";
 
 const ACKS_ALL = -1;
 /** From this version on, a request names its topics by their ids (KIP-516). */
@@ -13,7 +14,7 @@ export interface PartitionAddress {
   readonly partition: number;
 }
 
-interface ProduceRequest {
+export interface ProduceRequest {
   /** How long the broker waits for its replicas. */
   readonly timeoutMs: number;
   /** One for each partition at most. The parts are the header and the records. */
@@ -63,11 +64,11 @@ export const PRODUCE: Api<ProduceRequest, ProduceResponse> = {
   },
 };
 
-/** For topics whose id is not known. */
-export const PRODUCE_BY_NAME: typeof PRODUCE = {
-  ...PRODUCE,
-  versions: { ...PRODUCE.versions, max: TOPIC_IDS_FROM - 1 },
-};
+/** If the id of a topic is not known, only the versions with names will do. */
+export function produceApiFor(batches: readonly PartitionAddress[]): typeof PRODUCE {
+  if (batches.every(({ topicId }) => topicId !== NO_UUID)) return PRODUCE;
+  return { ...PRODUCE, versions: { ...PRODUCE.versions, max: TOPIC_IDS_FROM - 1 } };
+}
 
 function topicKey({ topic, topicId }: PartitionAddress, version: number): string {
   return version >= TOPIC_IDS_FROM ? topicId : topic;

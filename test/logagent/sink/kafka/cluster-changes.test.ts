@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
+import { systemRandom } from "../../../../base/random.ts";
 import { FairBytes } from "../../../../logagent/sink/fair-bytes.ts";
 import { CODES } from "../../../../logagent/sink/kafka/outcomes.ts";
 import { PRODUCE } from "../../../../logagent/sink/kafka/protocol/produce.ts";
@@ -198,4 +199,16 @@ test("a topic whose stuck partitions hold more than its share still takes a deli
     [800, 10, 10].map((size) => bytes.tryTake(account, size, () => false)),
     [true, true, false],
   );
+});
+
+test("a proxy that cuts off every Produce for a while gets no line set aside", async () => {
+  await using bed = await SinkBed.start({}, { deps: { random: { ...systemRandom, next: () => 0.01 } } });
+  await bed.deliver(1);
+  await bed.flush();
+  bed.cluster.requestBytesMax = 90;
+  await bed.deliver(1, "y".repeat(90_000));
+  await until(() => bed.codes.length > 8);
+  bed.cluster.requestBytesMax = Number.POSITIVE_INFINITY;
+  await bed.flush();
+  bed.assertExactlyOnce();
 });

@@ -380,7 +380,7 @@ async function decode(records: Buffer): Promise<Pick<ProduceCall, "stamp" | "lin
     epoch: batch.producerEpoch,
     baseSequence: batch.firstSequence,
   };
-  return { stamp, lines: batch.records.map(({ value }) => value.toString()) };
+  return { stamp, lines: batch.records.map(({ value }) => String(value)) };
 }
 
 function appendPartition(w: Writer, { leader }: Partition, index: number): void {
