@@ -21,7 +21,15 @@ export function withAbsolutePaths(config: AgentConfig, file: string): AgentConfi
   return {
     ...config,
     store: { ...store, tls: withAbsoluteFiles(store.tls, absolute) },
-    sink: { ...sink, path: absolute(sink.path), tls: withAbsoluteFiles(sink.tls, absolute) },
+    sink: {
+      ...sink,
+      path: absolute(sink.path),
+      tls: withAbsoluteFiles(sink.tls, absolute),
+      sasl: {
+        ...sink.sasl,
+        ...(sink.sasl.tokenFile !== undefined && { tokenFile: absolute(sink.sasl.tokenFile) }),
+      },
+    },
     dataDir: absolute(config.dataDir),
     allow: config.allow.map((pattern) =>
       path.isAbsolute(pattern) ? pattern : path.join(literal(folder), pattern),

@@ -13,7 +13,7 @@ const OPENING_BRACE = 0x7b;
 /** Where the keys of records come from: there are none, one is of all records of a file, or each record has its own. */
 export type RecordKeys =
   | { readonly kind: "none" }
-  | { readonly kind: "of all"; readonly keyOf: (origin: RecordOrigin) => Buffer }
+  | { readonly kind: "of all"; readonly keyOf: (origin: Pick<RecordOrigin, "path" | "fields">) => Buffer }
   | { readonly kind: "of each"; readonly keyOf: (record: Uint8Array) => Buffer | undefined };
 
 /**
@@ -47,7 +47,10 @@ function textKey(text: string, pathPattern: string | undefined): RecordKeys {
 }
 
 /** The part of spans that holds the key of all records of a file, if there is one. */
-export function keyOfAll(recordKeys: RecordKeys, origin: RecordOrigin): { readonly keys?: Buffer } {
+export function keyOfAll(
+  recordKeys: RecordKeys,
+  origin: Pick<RecordOrigin, "path" | "fields">,
+): { readonly keys?: Buffer } {
   return recordKeys.kind === "of all" ? { keys: recordKeys.keyOf(origin) } : {};
 }
 

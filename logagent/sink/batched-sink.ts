@@ -86,8 +86,8 @@ export class BatchedSink implements Sink {
     return this.#topics.get(name)?.status ?? { kind: "unknown" };
   }
 
-  flows(topic: string, file: ShippedFile): boolean {
-    return this.#topics.get(topic)?.takes(file, undefined) ?? false;
+  flows(topic: string, file: ShippedFile, key: Uint8Array | undefined): boolean {
+    return this.#topics.get(topic)?.takes(file, key) ?? false;
   }
 
   letGo({

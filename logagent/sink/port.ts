@@ -17,8 +17,8 @@ export interface Sink extends AsyncDisposable {
   flush(options: { readonly signal: AbortSignal }): Promise<void>;
   /** What the driver knows of a topic; "unknown" before the first delivery to it. */
   topic(name: string): TopicStatus;
-  /** For a topic that waits: does the partition of this file's lines without a key take lines all the same? */
-  flows?(topic: string, file: ShippedFile): boolean;
+  /** For a topic that waits: does the partition of this file's lines take lines all the same? */
+  flows?(topic: string, file: ShippedFile, key: Uint8Array | undefined): boolean;
   /**
    * A task has ended. The lines of these files are dropped without an acknowledgement, unless they are on their way already.
    * Its topics are no longer asked about, unless other lines wait for them.

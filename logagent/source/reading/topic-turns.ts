@@ -1,4 +1,6 @@
 import { textsOfFile, topicOfFile } from "../../rules/file-texts.ts";
+import type { RecordKeys } from "../../rules/record-key.ts";
+import { keyOfAll, recordKeys } from "../../rules/record-key.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Shipment, TailedFile } from "../held/tailed-file.ts";
 
@@ -23,10 +25,12 @@ interface Topic {
 export class TopicTurns {
   readonly #context: SourceContext;
   readonly #topics = new Map<string, Topic>();
+  readonly #keys: RecordKeys;
   #shipping = 0;
 
   constructor(context: SourceContext) {
     this.#context = context;
+    this.#keys = recordKeys(context.entry);
   }
 
   /** The topics that are in use, or were used recently. */
@@ -112,14 +116,15 @@ export class TopicTurns {
     }
   }
 
-  /** Is its topic stuck only in other partitions? Lines with keys go to all of them. */
-  #flows({ record, cursor }: TailedFile): boolean {
+  /** Is its topic stuck only in other partitions? Lines with a key each go to all of them. */
+  #flows({ record: { path }, cursor }: TailedFile): boolean {
     const { entry, deps } = this.#context;
-    const name = topicOfFile(entry, record.path);
+    const found = textsOfFile(entry, path);
+    if ("problem" in found || this.#keys.kind === "of each") return false;
+    const { topic, fields } = found.texts;
+    const { keys } = keyOfAll(this.#keys, { path, fields });
     return (
-      entry.key === "none" &&
-      deps.sink.flows?.(name, cursor.ledger) === true &&
-      deps.sink.topic(name).kind === "waiting"
+      deps.sink.flows?.(topic, cursor.ledger, keys) === true && deps.sink.topic(topic).kind === "waiting"
     );
   }
 
