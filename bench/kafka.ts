@@ -16,6 +16,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { seededRandom } from "../base/random.ts";
+import type { Compression } from "../logagent/sink/kafka/records/batch-header.ts";
 import { startKafka, uniqueTopic, withAdmin } from "../test/support/kafka.ts";
 
 const LINE_BYTES = 150;
@@ -62,10 +63,12 @@ const folder = realpathSync(mkdtempSync(join(tmpdir(), "logagent-bench-kafka-"))
 const hasKcat = spawnSync("kcat", ["-V"]).error === undefined;
 if (!hasKcat) console.log("kcat is not installed (Debian: apt install kcat): measured without it");
 const contestants = [
-  ...(hasKcat ? [kcat("none"), kcat("zstd")] : []),
+  ...(hasKcat ? [kcat("none"), kcat("gzip"), kcat("zstd")] : []),
   ours("none", false),
   ours("none", false, "one at a time"),
   ours("none", true),
+  ours("gzip", false),
+  ours("gzip", true),
   ours("zstd", false),
   ours("zstd", true),
 ].filter(({ name }) => name.includes(values.only));
@@ -111,7 +114,7 @@ try {
 }
 
 /** With numbers (sink.idempotent) and five batches on their way, or without and one. */
-function ours(compression: "none" | "zstd", headers: boolean, mode?: "one at a time"): Contestant {
+function ours(compression: Compression, headers: boolean, mode?: "one at a time"): Contestant {
   return {
     name: `logagent ${compression}${headers ? ", headers" : ""}${mode === undefined ? "" : ", one"}`,
     run: async ({ brokers, topic, file, lines: count }) => {
@@ -128,7 +131,7 @@ function ours(compression: "none" | "zstd", headers: boolean, mode?: "one at a t
 }
 
 /** The console producer on librdkafka, which is what most shippers are built on. */
-function kcat(compression: "none" | "zstd"): Contestant {
+function kcat(compression: Compression): Contestant {
   return {
     name: `kcat ${compression}`,
     run: async ({ brokers, topic, file, lines: count }) => {

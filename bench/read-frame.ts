@@ -19,7 +19,7 @@ import { ScanQueue } from "../logagent/source/shared/scan-queue.ts";
 import { TailSource } from "../logagent/source/tail-source.ts";
 
 /**
- * Reading and framing alone, into a sink that takes everything: `node bench/read-frame.ts [lines] [line bytes] [files]`.
+ * Reading and framing alone, into a sink that takes everything: `node bench/read-frame.ts [lines] [line bytes] [files] [fields]`.
  * Prints lines per second and per CPU second. The file is read once before, so that the page cache has it.
  */
 const lines = Number(process.argv[2] ?? 3_000_000);
@@ -60,7 +60,11 @@ async function measure(round: number): Promise<void> {
     deletedFiles: new DeletedFiles({ logger }),
   };
   const deps = { ip: "bench", sink, checkpoints, claims, ...pools, allow, clock, logger };
-  const entry = entrySchema.parse({ path: `${folder}/*.log`, topic: "bench" });
+  const entry = entrySchema.parse({
+    path: `${folder}/*.log`,
+    topic: "bench",
+    ...JSON.parse(process.argv[5] ?? "{}"),
+  });
   claims.add(entry.path);
   const source = new TailSource(new SourceContext(entry, deps));
   const cpuBefore = process.cpuUsage();
@@ -73,7 +77,7 @@ async function measure(round: number): Promise<void> {
   const bytes = arrived * lineBytes;
   console.log(
     `round ${round}: ${arrived} lines of ${lineBytes} bytes in ${files} files: ` +
-      `${(arrived / seconds / 1e6).toFixed(1)} M lines/s, ${(arrived / cpuSeconds / 1e6).toFixed(1)} M lines per CPU second, ` +
+      `${(arrived / seconds / 1e6).toFixed(2)} M lines/s, ${(arrived / cpuSeconds / 1e6).toFixed(2)} M lines per CPU second, ` +
       `${(bytes / seconds / 1e9).toFixed(2)} GB/s`,
   );
   await source.stop();
@@ -99,7 +103,7 @@ function countingSink(take: (delivery: Delivery) => void): Sink {
 
 function writeLog(path: string, count: number): void {
   const perWrite = Math.max(1, Math.floor(1_000_000 / lineBytes));
-  const line = `${"x".repeat(lineBytes - 1)}\n`;
+  const line = `${"2026-12-01 10:00:00,123 INFO ".padEnd(lineBytes, "x").slice(0, lineBytes - 1)}\n`;
   const block = line.repeat(perWrite);
   writeFileSync(path, "");
   for (let written = 0; written < count; written += perWrite) {

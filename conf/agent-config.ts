@@ -121,8 +121,10 @@ const sinkSchema = z
       ),
     compression: z
       .enum(["none", "zstd", "gzip"])
-      .default("zstd")
-      .describe("Of the record batches: none, zstd or gzip."),
+      .default("gzip")
+      .describe(
+        "Of the record batches: gzip (every client reads it), zstd (faster; some clients need a package for it) or none.",
+      ),
     createTopics: z
       .boolean()
       .default(false)

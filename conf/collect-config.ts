@@ -3,6 +3,7 @@ import { containerFields } from "./container-field.ts";
 import { excludePathsField, pathField } from "./entry-paths.ts";
 import { lineRuleFields } from "./line-rules.ts";
 import { pathPatternField } from "./path-pattern-field.ts";
+import { checkRecordFields, recordFields } from "./record-fields.ts";
 import { topicField } from "./topic-field.ts";
 
 /** Longest line shipped as one record; a longer one is cut into parts, with a WARN and a count, never silently. */
@@ -32,12 +33,9 @@ const entryFields = {
     .default(MAX_LINE_BYTES_DEFAULT),
   ...containerFields,
   ...lineRuleFields,
+  ...recordFields,
 };
 
-export const entrySchema = z.strictObject(entryFields).superRefine((entry, context) => {
-  if (entry.format === "raw" && Object.keys(entry.fields).length > 0) {
-    context.addIssue({ code: "custom", path: ["fields"], message: 'none without "format": "json"' });
-  }
-});
+export const entrySchema = z.strictObject(entryFields).superRefine(checkRecordFields);
 
 export type Entry = z.output<typeof entrySchema>;

@@ -31,8 +31,8 @@ sink:
   brokers: [127.0.0.1:9092]
   # The only cluster that gets lines (type kafka): auto (the first one that answers), an id, or any (the one at sink.brokers). [LOGAGENT_SINK_CLUSTER_ID]
   clusterId: auto
-  # Of the record batches: none, zstd or gzip. [LOGAGENT_SINK_COMPRESSION]
-  compression: zstd
+  # Of the record batches: gzip (every client reads it), zstd (faster; some clients need a package for it) or none. [LOGAGENT_SINK_COMPRESSION]
+  compression: gzip
   # Create a topic that does not exist. Off: a typo in a config must not become a topic. [LOGAGENT_SINK_CREATE_TOPICS]
   createTopics: false
   # Number the batches (type kafka), so that brokers drop repeats, and several of a partition are on their way at one time. [LOGAGENT_SINK_IDEMPOTENT]

@@ -64,6 +64,7 @@ export class ContainerPipeline {
     const found = { bytes, base, count: records.count, starts, ends, positions, stamps };
     const ruled = this.#rules?.apply(found, {
       truncated: new Set(records.truncated.keys()),
+      parts: records.parts,
       origin,
       markBytes: 0,
       isEnd: (record) => records.inWholeRows(record) === record,

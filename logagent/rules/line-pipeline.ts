@@ -1,5 +1,6 @@
 import type { Entry } from "../../conf/collect-config.ts";
 import { UTF_8 } from "../../conf/encodings.ts";
+import { isJson } from "../../conf/record-fields.ts";
 import { type FoundLines, NEWLINE_BYTES_MAX } from "../framing/find-lines.ts";
 import { lineCoding } from "../framing/line-coding.ts";
 import { type FramingRules, linesIn, recordsOf } from "../framing/line-framing.ts";
@@ -103,7 +104,7 @@ export class LinePipeline {
     const truncated = new Set(found.truncated);
     if (markBytes > 0) starts[0] = 0;
     const records = { bytes, base, count: found.count, starts, ends };
-    const ruled = rules.apply(records, { truncated, origin, markBytes });
+    const ruled = rules.apply(records, { truncated, parts: found.parts, origin, markBytes });
     const taken = ruled.taken === found.count ? found : upTo(found, ruled.taken, starts[ruled.taken]!);
     const parts = movedParts(taken.parts, ruled.became);
     return {
@@ -155,8 +156,8 @@ function framingRules(entry: Entry, rules: RecordRules | undefined): FramingRule
 }
 
 function hasRecordRules(entry: Entry): boolean {
-  const { encoding, include, exclude, redact, format, longLines } = entry;
-  if (encoding !== UTF_8 || format !== "raw" || longLines !== "cut") return true;
+  const { encoding, include, exclude, redact, invalidUtf8, longLines } = entry;
+  if (encoding !== UTF_8 || invalidUtf8 === "replace" || isJson(entry) || longLines !== "cut") return true;
   return include.length + exclude.length + redact.length > 0;
 }
 

@@ -3,8 +3,9 @@ import { compileGroups } from "../../base/named-groups.ts";
 import type { Entry } from "../../conf/collect-config.ts";
 import { fillIn, TEXT_KEY, type Variables } from "../../conf/variables-in-text.ts";
 import { partsOfPath } from "./file-texts.ts";
-import type { RecordOrigin } from "./json-envelope.ts";
+import { valueAt } from "./json-line.ts";
 import { quoteNumbers } from "./quote-numbers.ts";
+import type { RecordOrigin } from "./schemas/schema.ts";
 
 const FIELD_PREFIX = "field:";
 const NO_PARTS: Variables = new Map();
@@ -68,13 +69,4 @@ function keyInJson(record: Uint8Array, name: string): Buffer | undefined {
   // A parsed number is rounded, so two ids could share a key.
   if (typeof key === "number") return Buffer.from(String(valueAt(JSON.parse(quoteNumbers(text)), name)));
   return typeof key === "string" || typeof key === "boolean" ? Buffer.from(String(key)) : undefined;
-}
-
-/** Of the field with the whole name, before that of a field within another. */
-function valueAt(object: unknown, name: string): unknown {
-  if (typeof object !== "object" || object === null) return undefined;
-  if (Object.hasOwn(object, name)) return (object as Readonly<Record<string, unknown>>)[name];
-  const dot = name.indexOf(".");
-  if (dot === -1 || !Object.hasOwn(object, name.slice(0, dot))) return undefined;
-  return valueAt((object as Readonly<Record<string, unknown>>)[name.slice(0, dot)], name.slice(dot + 1));
 }

@@ -1,7 +1,8 @@
 import { type RuntimeStamps, STREAM_NAMES } from "../framing/runtime-stamps.ts";
-import type { LineSpans } from "../framing/types.ts";
+import type { LineSpans, PartMark } from "../framing/types.ts";
 import { ByteArena } from "./byte-arena.ts";
-import type { JsonEnvelope, RecordStamp } from "./json-envelope.ts";
+import type { JsonEnvelope } from "./json-records.ts";
+import type { RecordStamp } from "./schemas/schema.ts";
 
 /** Output ends when it has so many bytes; the rest of the chunk follows in the next. */
 const OUTPUT_BYTES = 1024 * 1024;
@@ -47,7 +48,7 @@ export class RecordOutput {
   }
 
   /** Ships record `index`, not before the ones that were kept, as these bytes. */
-  keep(index: number, value: Uint8Array): void {
+  keep(index: number, value: Uint8Array, mark: PartMark | undefined): void {
     const { base, starts, ends, positions, stamps } = this.#records;
     const count = this.#count++;
     const position = (positions ?? starts)[index]!;
@@ -62,7 +63,10 @@ export class RecordOutput {
     this.#copy.positions[count] = position;
     starts[count] = arena.length;
     if (this.#envelope === undefined) arena.write(value);
-    else this.#envelope.write(arena, value, base + position, stampOf(stamps, count));
+    else
+      arena.writeText(
+        this.#envelope(value, { offset: base + position, mark, stamp: stampOf(stamps, count) }),
+      );
     ends[count] = arena.length;
   }
 

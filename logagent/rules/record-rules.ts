@@ -2,10 +2,11 @@ import { compilePattern, type LinearPattern } from "../../base/linear-pattern.ts
 import type { Entry } from "../../conf/collect-config.ts";
 import { UTF_8 } from "../../conf/encodings.ts";
 import type { LineSpans, PartMark } from "../framing/types.ts";
-import { JsonEnvelope, type RecordOrigin } from "./json-envelope.ts";
+import { jsonEnvelopes } from "./json-records.ts";
 import { keyOfAll, type RecordKeys } from "./record-key.ts";
 import { type RawRecords, RecordOutput } from "./record-output.ts";
 import { Redactor } from "./redact.ts";
+import type { RecordOrigin } from "./schemas/schema.ts";
 
 /** Stands behind what is left of a truncated line. */
 export const TRUNCATION_MARK = Buffer.from("[truncated]");
@@ -24,6 +25,7 @@ export interface RuledRecords {
 interface RecordsAbout {
   /** The records whose rest was skipped. */
   readonly truncated: ReadonlySet<number>;
+  readonly parts: readonly PartMark[];
   readonly origin: RecordOrigin;
   /** Of a byte order mark at the start of the first record, which is no part of its text. */
   readonly markBytes: number;
@@ -39,11 +41,13 @@ export class RecordRules {
   readonly #exclude: readonly LinearPattern[];
   readonly #redactor: Redactor | undefined;
   readonly #recordKeys: RecordKeys;
+  readonly #envelopeFor: ReturnType<typeof jsonEnvelopes>;
 
   /** Throws PatternError. */
   constructor(entry: Entry, recordKeys: RecordKeys) {
     this.#entry = entry;
-    this.#decoder = lineDecoder(entry.encoding);
+    this.#decoder = lineDecoder(entry);
+    this.#envelopeFor = jsonEnvelopes(entry);
     this.#include = entry.include.map(compilePattern);
     this.#exclude = entry.exclude.map(compilePattern);
     this.#redactor = entry.redact.length > 0 ? new Redactor(entry.redact) : undefined;
@@ -52,9 +56,9 @@ export class RecordRules {
 
   /** Are values other bytes than those of the file? */
   get #copies(): boolean {
-    const { format, longLines } = this.#entry;
+    const { longLines } = this.#entry;
     const changes = this.#decoder !== undefined || this.#redactor !== undefined;
-    return changes || format === "json" || longLines === "truncate";
+    return changes || this.#envelopeFor !== undefined || longLines === "truncate";
   }
 
   /** The text of a line in UTF-8. */
@@ -63,11 +67,11 @@ export class RecordRules {
     return this.#decoder === undefined ? raw : Buffer.from(this.#decoder.decode(raw));
   }
 
-  apply(records: RawRecords, { truncated, origin, markBytes, isEnd }: RecordsAbout): RuledRecords {
+  apply(records: RawRecords, { truncated, parts, origin, markBytes, isEnd }: RecordsAbout): RuledRecords {
     const { bytes, count, starts, ends } = records;
-    const { format } = this.#entry;
+    const marks = new Map(parts.map((mark) => [mark.record, mark]));
     const recordKeys = this.#recordKeys;
-    const envelope = format === "json" ? new JsonEnvelope(origin) : undefined;
+    const envelope = this.#envelopeFor?.(origin);
     const output = new RecordOutput(records, { copies: this.#copies || markBytes > 0, envelope });
     const became = this.#include.length + this.#exclude.length > 0 ? new Int32Array(count) : undefined;
     const keys: (Buffer | undefined)[] = [];
@@ -83,7 +87,7 @@ export class RecordRules {
       if (this.#redactor !== undefined) record = this.#redactor.redact(record);
       if (recordKeys.kind === "of each") keys.push(recordKeys.keyOf(record));
       if (truncated.has(taken)) record = Buffer.concat([record, TRUNCATION_MARK]);
-      output.keep(taken, record);
+      output.keep(taken, record, marks.get(taken));
     }
     return {
       values: {
@@ -111,7 +115,9 @@ export function movedParts(parts: readonly PartMark[], became: Int32Array | unde
 
 type Decoder = InstanceType<typeof TextDecoder>;
 
-/** Of encodings that are decoded; UTF-8 is shipped as it is. */
-function lineDecoder(encoding: string): Decoder | undefined {
-  return encoding === UTF_8 ? undefined : new TextDecoder(encoding, { ignoreBOM: true });
+/** Of encodings that are decoded; UTF-8 is shipped as it is, unless its invalid bytes are to be replaced. */
+function lineDecoder({ encoding, invalidUtf8 }: Entry): Decoder | undefined {
+  return encoding === UTF_8 && invalidUtf8 !== "replace"
+    ? undefined
+    : new TextDecoder(encoding, { ignoreBOM: true });
 }

@@ -1,5 +1,5 @@
 import type { Flush, LinePosition, LineSpans } from "../framing/types.ts";
-import type { RecordOrigin } from "./json-envelope.ts";
+import type { RecordOrigin } from "./schemas/schema.ts";
 
 /** Bytes of a file that were read. Positions are indexes into `bytes`. */
 export interface PipelineInput {

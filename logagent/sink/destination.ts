@@ -12,7 +12,7 @@ export interface Destination {
    * asked again after a back-off.
    */
   describe(topic: string, options: { readonly signal: AbortSignal }): Promise<TopicInfo>;
-  newBatch(topic: TopicInfo): Batch;
+  newBatch(topic: TopicInfo, compression?: Delivery["compression"]): Batch;
   /** Keeps no more than `bytes` of memory for later batches from now on. */
   limitSpares?(bytes: number): void;
   /** Memory that a line of this delivery takes beyond value, key and ledger, for framing and headers; an upper bound. */

@@ -53,6 +53,7 @@ export class PartitionQueue {
   readonly #changed = new Gate();
   readonly #drainWaiters: { readonly number: number; readonly resolve: () => void }[] = [];
   #open: Batch | undefined;
+  #openCompression: Delivery["compression"];
   #closedBatches = 0;
   #isRunning = false;
   #isStuck = false;
@@ -81,8 +82,10 @@ export class PartitionQueue {
 
   /** Takes every line, at once, each charged with so much beyond its bytes in the file. */
   append(delivery: Delivery, lineOverheadBytes: number): void {
+    if (delivery.compression !== this.#openCompression) this.#closeOpen();
+    this.#openCompression = delivery.compression;
     for (let first = 0; first < delivery.spans.count; ) {
-      this.#open ??= this.#parts.destination.newBatch(this.#host.info);
+      this.#open ??= this.#parts.destination.newBatch(this.#host.info, delivery.compression);
       first = this.#open.append(delivery, { first, lineOverheadBytes });
       if (first < delivery.spans.count) this.#closeOpen();
     }

@@ -38,6 +38,8 @@ export interface Delivery {
   readonly readAtMs: number;
   /** Headers `ip`, `path`, `pos` on each record. */
   readonly headers: boolean;
+  /** Absent: that of the sink. */
+  readonly compression?: "none" | "gzip" | "zstd" | undefined;
 }
 
 /** A file as a sink sees it. Ranges are reported for each delivery whole or in parts, in any order across partitions. */

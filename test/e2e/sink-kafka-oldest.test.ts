@@ -42,7 +42,7 @@ suite("an agent that ships to Kafka 2.1", () => {
     const sink = { type: "kafka", brokers: kafka.brokers, createTopics: true };
     agent = stack.use(await startAgent({ endpoint, sink }));
     await putConfig(stack.use(openClient(endpoint)), agent, [
-      { path: fileOf("new"), topic: "new" },
+      { path: fileOf("new"), topic: "new", compression: "zstd" },
       { path: fileOf("compacted"), topic: "compacted", key: "field:user" },
     ]);
   });

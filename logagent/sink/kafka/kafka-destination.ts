@@ -41,7 +41,8 @@ export class KafkaDestination implements Destination {
   readonly #templates = new HeaderTemplates();
   readonly #timestamps: Timestamps;
   readonly #configs = new Map<string, { readonly config: TopicConfig; readonly readAtMs: number }>();
-  readonly #compressions = new Map<string, { readonly compression: Compression; readonly untilMs: number }>();
+  /** By topic and compression: until when it counts as refused. */
+  readonly #refusedUntilMs = new Map<string, number>();
   #cluster: Cluster;
 
   constructor(options: KafkaOptions, deps: SinkDeps) {
@@ -79,9 +80,9 @@ export class KafkaDestination implements Destination {
     this.#buffers.limitSpares(bytes);
   }
 
-  newBatch({ name, batchBytesMax }: TopicInfo): KafkaBatch {
+  newBatch({ name, batchBytesMax }: TopicInfo, wanted: Compression = this.#options.compression): KafkaBatch {
     return newKafkaBatch(
-      { compression: this.#compressionOf(name), templates: this.#templates },
+      { compression: this.#compressionOf(name, wanted), templates: this.#templates },
       {
         recordsBytesMax: Math.min(batchBytesMax - BATCH_HEADER_BYTES, this.#cluster.recordsBytesMax),
         buffers: this.#buffers,
@@ -118,11 +119,11 @@ export class KafkaDestination implements Destination {
     if (code === "INVALID_TIMESTAMP") return await this.#timestamps.retime(topic, batch);
     const compression = NEXT_COMPRESSION[batch.compression];
     if (compression === undefined) return undefined;
-    if (batch.compression === this.#compressionOf(topic)) {
-      this.#compressions.set(topic, {
-        compression,
-        untilMs: this.#deps.clock.monotonicMs() + COMPRESSION_KEPT_MS,
-      });
+    if (batch.compression === this.#compressionOf(topic, batch.compression)) {
+      this.#refusedUntilMs.set(
+        `${topic} ${batch.compression}`,
+        this.#deps.clock.monotonicMs() + COMPRESSION_KEPT_MS,
+      );
       this.#deps.logger.warn(
         { topic, code, compression },
         "A topic refuses sink.compression, so another one is used",
@@ -135,11 +136,9 @@ export class KafkaDestination implements Destination {
     this.#cluster.close(new CodedError("ESINKCLOSED", "the sink is closed"));
   }
 
-  #compressionOf(topic: string): Compression {
-    const other = this.#compressions.get(topic);
-    return other !== undefined && this.#deps.clock.monotonicMs() < other.untilMs
-      ? other.compression
-      : this.#options.compression;
+  #compressionOf(topic: string, wanted: Compression): Compression {
+    const isRefused = this.#deps.clock.monotonicMs() < (this.#refusedUntilMs.get(`${topic} ${wanted}`) ?? 0);
+    return isRefused && wanted !== "none" ? this.#compressionOf(topic, NEXT_COMPRESSION[wanted]) : wanted;
   }
 
   async #metadata(topic: string): Promise<TopicMetadata> {

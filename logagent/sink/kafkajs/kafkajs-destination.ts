@@ -12,6 +12,7 @@ import {
 import { OauthTokens } from "../kafka/connection/oauth-tokens.ts";
 import { connectionError, loginError, protocolError, rootCause } from "../kafka/kafka-errors.ts";
 import { CODES } from "../kafka/outcomes.ts";
+import type { Compression } from "../kafka/records/batch-header.ts";
 import { Timestamps } from "../kafka/timestamps.ts";
 import { BATCH_BYTES_MAX, type KafkaOptions, missingTopic, warningsOf } from "../kafka/topic-facts.ts";
 import type { SinkDeps } from "../options.ts";
@@ -67,8 +68,8 @@ export class KafkajsDestination implements Destination {
     };
   }
 
-  newBatch(topic: TopicInfo): MessageBatch {
-    return new MessageBatch(topic.batchBytesMax);
+  newBatch(topic: TopicInfo, compression?: Compression): MessageBatch {
+    return new MessageBatch(topic.batchBytesMax, compression);
   }
 
   lineOverheadBytes(): number {
@@ -88,7 +89,7 @@ export class KafkajsDestination implements Destination {
       await producer.send({
         topic,
         acks: ACKS_ALL,
-        compression: types[this.#options.compression],
+        compression: types[batch.compression ?? this.#options.compression],
         messages: batch.messages.map((message) => ({ ...message, partition })),
       });
     } catch (error) {

@@ -1,12 +1,10 @@
 import type { Message } from "kafkajs";
+import { partHeader } from "../../framing/part-header.ts";
 import { type RuntimeStamps, STREAM_NAMES } from "../../framing/runtime-stamps.ts";
 import { BatchLedger } from "../batch-ledger.ts";
 import type { Batch } from "../destination.ts";
-import {
-  PART_HEADER_BYTES_MAX,
-  partHeader,
-  STAMP_HEADERS_BYTES_MAX,
-} from "../kafka/records/header-template.ts";
+import type { Compression } from "../kafka/records/batch-header.ts";
+import { PART_HEADER_BYTES_MAX, STAMP_HEADERS_BYTES_MAX } from "../kafka/records/header-template.ts";
 import type { TimedBatch } from "../kafka/timestamps.ts";
 import { READ_AT_HEADER } from "../kafka/timestamps.ts";
 import type { Delivery } from "../port.ts";
@@ -18,6 +16,8 @@ const RECORD_OVERHEAD_BYTES = 40;
 
 /** Lines as kafkajs wants them: an object each. */
 export class MessageBatch implements TimedBatch {
+  /** Undefined: that of the sink. */
+  readonly compression: Compression | undefined;
   readonly retimes: number;
   readonly #bytesMax: number;
   readonly ledger: BatchLedger;
@@ -26,10 +26,12 @@ export class MessageBatch implements TimedBatch {
 
   constructor(
     bytesMax: number,
+    compression?: Compression,
     filled?: { readonly ledger: BatchLedger; readonly messages: Message[]; readonly retimes: number },
   ) {
     this.retimes = filled?.retimes ?? 0;
     this.#bytesMax = bytesMax;
+    this.compression = compression;
     this.ledger = filled?.ledger ?? new BatchLedger();
     this.#messages = filled?.messages ?? [];
   }
@@ -89,7 +91,7 @@ export class MessageBatch implements TimedBatch {
 
   async select(lines: readonly number[]): Promise<Batch> {
     const messages = lines.flatMap((line) => this.#messages[line] ?? []);
-    return new MessageBatch(this.#bytesMax, {
+    return new MessageBatch(this.#bytesMax, this.compression, {
       ledger: this.ledger.select(lines),
       messages,
       retimes: this.retimes,
@@ -102,7 +104,11 @@ export class MessageBatch implements TimedBatch {
       timestamp: String(timestampMs),
       headers: { [READ_AT_HEADER]: new Date(Number(message.timestamp)).toISOString(), ...message.headers },
     }));
-    return new MessageBatch(this.#bytesMax, { ledger: this.ledger, messages, retimes: this.retimes + 1 });
+    return new MessageBatch(this.#bytesMax, this.compression, {
+      ledger: this.ledger,
+      messages,
+      retimes: this.retimes + 1,
+    });
   }
 
   async lines(): Promise<readonly Buffer[]> {

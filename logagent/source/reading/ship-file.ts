@@ -118,6 +118,8 @@ async function deliverLines(file: TailedFile, shipping: Shipping, work: ChunkToS
   const { fields } = textsOf(file, shipping);
   const origin = {
     ip: shipping.context.deps.ip,
+    host: shipping.host,
+    fileId: file.record.id,
     path: file.record.path,
     readAt: new Date(readAtMs).toISOString(),
     fields,
@@ -192,7 +194,7 @@ async function deliver(
   { chunk, read, shipment }: ChunkToShip,
 ): Promise<void> {
   const { clock, sink } = shipping.context.deps;
-  const { headers } = shipping.context.entry;
+  const { headers, compression } = shipping.context.entry;
   const { topic } = textsOf(file, shipping);
   const { cursor } = file;
   const tailEnd = spans.to - spans.base;
@@ -204,7 +206,7 @@ async function deliver(
   shipment.deliveringSinceMs = nowMs;
   try {
     await sink.deliver(
-      { topic, file: cursor.ledger, spans, readAtMs: read.readAtMs, headers },
+      { topic, file: cursor.ledger, spans, readAtMs: read.readAtMs, headers, compression },
       { signal: shipment.abort.signal },
     );
   } catch (error) {

@@ -1,3 +1,4 @@
+import { hostname } from "node:os";
 import { RateLimit } from "../../rules/rate-limit.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { FileEncodings } from "./file-encodings.ts";
@@ -7,6 +8,8 @@ import { TopicTurns } from "./topic-turns.ts";
 /** The state that the files of one entry share while their lines are shipped. */
 export class Shipping {
   readonly context: SourceContext;
+  /** The name of this server when the task began. */
+  readonly host: string = hostname();
   /** Turns bytes into records, using the encoding of each file. */
   readonly encodings: FileEncodings;
   readonly topicTurns: TopicTurns;

@@ -20,7 +20,7 @@ suite("parseAgentConfig()", () => {
     assert.equal(config.store.key, "/logagent/%s/collect_config");
     assert.equal(config.sink.type, "kafka");
     assert.deepEqual(config.sink.brokers, ["127.0.0.1:9092"]);
-    assert.equal(config.sink.compression, "zstd");
+    assert.equal(config.sink.compression, "gzip");
     assert.equal(config.sink.createTopics, false);
     assert.equal(config.dataDir, "/var/lib/logagent");
     assert.deepEqual(config.allow, ["/var/log/**"]);

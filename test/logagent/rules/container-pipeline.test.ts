@@ -42,9 +42,15 @@ suite("LinePipeline, for the logs of containers", () => {
       values(ship(entryOf({ container: "auto", format: "json", fields }), log, { flush: FINAL_FLUSH })).map(
         (text) => JSON.parse(text),
       );
-    const { ip, path, readAt } = ORIGIN;
-    const place = { ip, path, offset: 0 };
-    const foreign = { time: readAt, ip, path, offset: log.length - 2, line: "b" };
+    const { ip, host, path, readAt } = ORIGIN;
+    const place = { ip, host, path, offset: 0, pos: "f1:0" };
+    const foreign = {
+      ...place,
+      time: readAt,
+      offset: log.length - 2,
+      pos: `f1:${log.length - 2}`,
+      line: "b",
+    };
     assert.deepEqual(lines({ env: "x" }), [
       { time: TIME, ...place, stream: "stderr", line: "a", env: "x" },
       { ...foreign, env: "x" },

@@ -3,6 +3,7 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import type { Entry } from "../../../conf/collect-config.ts";
 import { FINAL_FLUSH } from "../../../logagent/framing/types.ts";
+import type { ShippedRecord } from "./pipeline-bed.ts";
 import { type Reading, ship, smallEntry, utf8, values } from "./pipeline-bed.ts";
 
 const piece = fc.constantFrom(
@@ -116,11 +117,11 @@ suite("LinePipeline, for any file and entry", () => {
       if (record === undefined || (rules.multiline !== undefined && (record.part ?? "1") !== "1")) return;
       const again = ship({ ...rules, longLines: "cut" }, bytes, { from: record.offset, flush: FINAL_FLUSH });
       // Only the numbers of parts begin anew.
-      const bare = whole.records.slice(whole.records.indexOf(record)).map(({ part: _, ...rest }) => rest);
-      assert.deepEqual(
-        again.records.map(({ part: _, ...rest }) => rest),
-        bare,
-      );
+      const bare = ({ part: _, value, ...rest }: ShippedRecord) => ({
+        ...rest,
+        value: value.replace(/,"part":"[\d/]+"\}$/, "}"),
+      });
+      assert.deepEqual(again.records.map(bare), whole.records.slice(whole.records.indexOf(record)).map(bare));
     });
     fc.assert(property, { numRuns: 1500 });
   });

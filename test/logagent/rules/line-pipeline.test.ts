@@ -39,7 +39,7 @@ suite("LinePipeline.run()", () => {
         { ...head, offset: 0, line: "one", env: "prod" },
         { ...head, offset: 4, line: 'tw"o', env: "prod" },
         { ...head, offset: 9, line: "\ufffd", env: "prod" },
-      ],
+      ].map((record) => ({ ...record, pos: `f1:${record.offset}`, host: ORIGIN.host })),
     );
   });
 

@@ -3,7 +3,13 @@ import { type Entry, entrySchema } from "../../../conf/collect-config.ts";
 import { type Flush, type LinePosition, NO_FLUSH, type PartMark } from "../../../logagent/framing/types.ts";
 import { LinePipeline } from "../../../logagent/rules/line-pipeline.ts";
 
-export const ORIGIN = { ip: "10.0.0.7", path: "/var/log/a.log", readAt: "2030-01-02T03:04:05.000Z" };
+export const ORIGIN = {
+  host: "web-1",
+  fileId: "f1",
+  ip: "10.0.0.7",
+  path: "/var/log/a.log",
+  readAt: "2030-01-02T03:04:05.000Z",
+};
 
 export interface ShippedRecord {
   readonly value: string;

@@ -83,7 +83,11 @@ const HASHING = { file: "store/membership/member-id.ts", module: "node:crypto" }
 const IMPURE_PACKAGES =
   /^(?:node:|pino(?:$|[-/])|lmdb(?:$|\/)|@grpc\/|kafkajs$|@platformatic\/kafka$|p-queue$|tail$)/;
 const IMPURE_CALLS: readonly { readonly what: string; readonly pattern: RegExp }[] = [
-  { what: "Date", pattern: /(?<![.\w$])Date\s*(?:\.|\()|\bnew\s+Date\b/g },
+  // Calendar arithmetic on a given time reads no clock.
+  {
+    what: "Date",
+    pattern: /(?<![.\w$]|new\s+)Date\s*(?:\.(?!UTC|parse)|\()|\bnew\s+Date\b(?!\s*\(\s*[^\s)])/g,
+  },
   { what: "Math.random", pattern: /\bMath\s*\.\s*random\b/g },
   { what: "crypto", pattern: /(?<![.\w$])crypto\s*\./g },
   {

@@ -19,7 +19,12 @@ export function compress(bytes: Buffer, compression: Exclude<Compression, "none"
     case "gzip":
       return gzip(bytes, { level: LEVEL, chunkSize });
     case "zstd":
-      return zstdCompress(bytes, { chunkSize, params: { [zlib.constants.ZSTD_c_compressionLevel]: LEVEL } });
+      // Without the unpacked length in the frame, older clients stop at the batch, and others unpack it several times.
+      return zstdCompress(bytes, {
+        chunkSize,
+        pledgedSrcSize: bytes.length,
+        params: { [zlib.constants.ZSTD_c_compressionLevel]: LEVEL },
+      });
     default:
       return compression satisfies never;
   }

@@ -1,3 +1,4 @@
+import { partHeader } from "../../../framing/part-header.ts";
 import { STREAM_NAMES } from "../../../framing/runtime-stamps.ts";
 import type { PartMark } from "../../../framing/types.ts";
 import type { ShippedFile } from "../../port.ts";
@@ -95,11 +96,6 @@ export class HeaderTemplate {
 
 function partFields(mark: PartMark): readonly Buffer[] {
   return [field("part"), field(partHeader(mark))];
-}
-
-/** The value of the header `part`: `2` for the second of a line or a group that goes on, `3/3` for the last of three. */
-export function partHeader({ part, isLast }: PartMark): string {
-  return isLast ? `${part}/${part}` : String(part);
 }
 
 /** All headers of a part, where the others are off. */

@@ -1,0 +1,121 @@
+import { z } from "zod";
+import { patternProblem } from "../base/linear-pattern.ts";
+import { compileGroups } from "../base/named-groups.ts";
+import { patternField } from "./pattern-field.ts";
+
+/** The named groups that a `timePattern` may have. */
+const TIME_GROUPS = ["time", "year", "month", "day", "hour", "minute", "second", "fraction", "ampm", "zone"];
+const TIME_GROUPS_NEEDED = ["month", "day", "hour", "minute"];
+const OWN_NAMES = ["time", "ip", "path", "offset", "stream", "line", "pos", "host", "lineTime", "part"];
+const ECS_NAMES = [
+  "@timestamp",
+  "message",
+  "ecs.version",
+  "host.name",
+  "agent.type",
+  "agent.name",
+  "log.file.path",
+  "log.offset",
+  "event.id",
+  "event.created",
+  "labels",
+  "stream",
+  "logagent.part",
+];
+
+const timePatternField = patternField.superRefine((text, context) => {
+  if (patternProblem(text) !== undefined) return;
+  const { names } = compileGroups(text);
+  const isEnough = names.includes("time") || TIME_GROUPS_NEEDED.every((name) => names.includes(name));
+  const refuse = (message: string) => context.addIssue({ code: "custom", message });
+  if (!names.every((name) => TIME_GROUPS.includes(name)))
+    refuse(`only groups with these names: ${TIME_GROUPS.join(", ")}`);
+  else if (!isEnough)
+    refuse(
+      `a regular expression with a group (?P<time>…), or with the groups ${TIME_GROUPS_NEEDED.join(", ")}`,
+    );
+});
+
+/** The fields of an entry that say what a reader finds in a record. */
+export const recordFields = {
+  /** The names in a JSON record. Absent: the agent's own. */
+  schema: z.enum(["logagent", "ecs", "otel"]).optional(),
+  /** A line that is a JSON object stands under this name, and not as a text. */
+  jsonField: z
+    .string()
+    .regex(/^[\w@-]{1,64}$/, "a name of 1 to 64 characters of a-z A-Z 0-9 _ - @")
+    .optional(),
+  /** False: a JSON record does not get the time that stands in its line. */
+  lineTime: z.boolean().optional(),
+  /** The field with the time, in lines that are JSON objects. */
+  timeField: z.string().trim().min(1).max(256).optional(),
+  /** Finds the time in a line. */
+  timePattern: timePatternField.optional(),
+  /** Of times without a zone. Absent: the server's. */
+  timeZone: z
+    .string()
+    .trim()
+    .refine(isTimeZone, 'a zone such as "UTC", "Europe/Berlin" or "+08:00"')
+    .optional(),
+  /** `replace`: bytes that are no UTF-8 become U+FFFD in raw records too. */
+  invalidUtf8: z.enum(["keep", "replace"]).optional(),
+  /** Absent: `sink.compression` of the agent. */
+  compression: z.enum(["none", "gzip", "zstd"]).optional(),
+};
+
+type Shape = z.output<z.ZodObject<typeof recordFields>> & {
+  readonly format: "raw" | "json";
+  readonly fields: Readonly<Record<string, string>>;
+};
+
+/** `schema` and `jsonField` need no `"format": "json"` beside them. */
+export function isJson({
+  format,
+  schema,
+  jsonField,
+}: Pick<Shape, "format" | "schema" | "jsonField">): boolean {
+  return format === "json" || schema !== undefined || jsonField !== undefined;
+}
+
+/** Refuses fields that would do nothing, and names that would stand twice in a record. */
+export function checkRecordFields(entry: Shape, context: z.RefinementCtx): void {
+  const refuse = (path: string[], message: string) => context.addIssue({ code: "custom", path, message });
+  const { schema = "logagent", jsonField } = entry;
+  const statics = Object.keys(entry.fields);
+  const ofTime = (["timeField", "timePattern", "timeZone"] as const).filter(
+    (name) => entry[name] !== undefined,
+  );
+  const needJson = [
+    ...(statics.length > 0 ? ["fields"] : []),
+    ...(entry.lineTime === true ? ["lineTime"] : []),
+    ...ofTime,
+  ];
+  if (!isJson(entry)) for (const name of needJson) refuse([name], 'none without "format": "json"');
+  else if (entry.lineTime === false) for (const name of ofTime) refuse([name], 'none with "lineTime": false');
+
+  const dotted = statics.filter((name) => name.includes("."));
+  const taken = { logagent: [...OWN_NAMES, ...statics], ecs: [...ECS_NAMES, ...dotted], otel: [] }[schema];
+  if (jsonField !== undefined && taken.some((name) => overlaps(name, jsonField)))
+    refuse(["jsonField"], "a name that the record does not have yet");
+  if (schema !== "ecs") return;
+  for (const name of dotted.filter((one) => one !== "host.name")) {
+    const other = [...ECS_NAMES, ...dotted.filter((one) => one !== name)].find((one) => overlaps(one, name));
+    if (other !== undefined) refuse(["fields", name], `a name that does not meet the record's ${other}`);
+  }
+}
+
+/** Is one field the other, or within it? */
+function overlaps(a: string, b: string): boolean {
+  return `${a}.`.startsWith(`${b}.`) || `${b}.`.startsWith(`${a}.`);
+}
+
+/** Abbreviations are refused: CST is in America, China and Cuba. */
+function isTimeZone(timeZone: string): boolean {
+  if (/^(?!utc|gmt)[a-z]{3}$/i.test(timeZone)) return false;
+  try {
+    new Intl.DateTimeFormat("en", { timeZone });
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,50 @@
+import { asBuffer } from "../../base/as-buffer.ts";
+import type { Entry } from "../../conf/collect-config.ts";
+import { isJson } from "../../conf/record-fields.ts";
+import { partHeader } from "../framing/part-header.ts";
+import type { PartMark } from "../framing/types.ts";
+import { JsonLine } from "./json-line.ts";
+import { ecsSchema } from "./schemas/ecs-schema.ts";
+import { otelSchema } from "./schemas/otel-schema.ts";
+import { ownSchema } from "./schemas/own-schema.ts";
+import type { RecordOrigin, RecordStamp } from "./schemas/schema.ts";
+import { LineTimes } from "./time/line-times.ts";
+
+const SCHEMAS = { logagent: ownSchema, ecs: ecsSchema, otel: otelSchema };
+/** A deeper line stays a text. Elasticsearch maps 20 levels, and protobuf's parsers end at about 30 of these. */
+export const OBJECT_DEPTH_MAX = 18;
+
+/** Where a record stands in its file. */
+interface RecordPlace {
+  readonly offset: number;
+  readonly mark: PartMark | undefined;
+  readonly stamp: RecordStamp | undefined;
+}
+
+/** Makes the JSON of a record. Bytes that are no UTF-8 become U+FFFD. */
+export type JsonEnvelope = (record: Uint8Array, place: RecordPlace) => string;
+
+/** The envelope of an entry's records, for each origin. Undefined: they are raw. */
+export function jsonEnvelopes(entry: Entry): ((origin: RecordOrigin) => JsonEnvelope) | undefined {
+  if (!isJson(entry)) return undefined;
+  const { schema = "logagent", jsonField: name } = entry;
+  const times = entry.lineTime === false ? undefined : new LineTimes(entry);
+  return (origin) => {
+    const write = SCHEMAS[schema](origin);
+    const readAtMs = Date.parse(origin.readAt);
+    return (record, { offset, mark, stamp }) => {
+      const text = asBuffer(record).toString();
+      const line = mark === undefined && (name ?? times) !== undefined ? JsonLine.parse(text) : undefined;
+      return write({
+        text,
+        object: name !== undefined && line?.isReadable(OBJECT_DEPTH_MAX) ? { name, line } : undefined,
+        offset,
+        pos: `${origin.fileId}:${offset}`,
+        part: mark && partHeader(mark),
+        // A time in the middle of a line is not the line's.
+        lineTime: (mark?.part ?? 1) === 1 ? times?.of(text, line, readAtMs) : undefined,
+        stamp,
+      });
+    };
+  };
+}

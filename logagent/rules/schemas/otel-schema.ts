@@ -1,0 +1,59 @@
+import { valueAt } from "../json-line.ts";
+import { fromRfc3339, toUnixNano } from "../time/instant.ts";
+import type { Schema } from "./schema.ts";
+
+/** OpenTelemetry's `LogsData` with one log record, in the JSON encoding of OTLP. Integers of 64 bits are strings there. */
+export const otelSchema: Schema = ({ ip, host, path, readAt, fields }) => {
+  const resource = texts({ "host.name": host, "logagent.ip": ip, ...fields });
+  const observed = toUnixNano(fromRfc3339(readAt) ?? { seconds: 0, fraction: "" });
+  const head = `{"resourceLogs":[{"resource":{"attributes":[${resource}]},"scopeLogs":[{"scope":{"name":"logagent"},"logRecords":[{`;
+  const file = texts({ "log.file.path": path, "log.file.name": path.slice(path.lastIndexOf("/") + 1) });
+  return ({ text, object, offset, pos, part, lineTime, stamp }) => {
+    const time = lineTime ?? (stamp && fromRfc3339(stamp.time));
+    const times = `${time === undefined ? "" : `"timeUnixNano":"${toUnixNano(time)}",`}"observedTimeUnixNano":"${observed}"`;
+    const attributes = [
+      file,
+      keyValue("log.file.record_offset", `{"intValue":"${offset}"}`),
+      keyValue("log.record.uid", stringValue(pos)),
+    ];
+    if (stamp !== undefined) attributes.push(keyValue("log.iostream", stringValue(stamp.stream)));
+    if (part !== undefined) attributes.push(keyValue("logagent.part", stringValue(part)));
+    if (object !== undefined)
+      attributes.push(keyValue(object.name, anyValue(object.line.value, object.line.spelled)));
+    return `${head}${times},"body":${stringValue(text)},"attributes":[${attributes.join()}]}]}]}]}`;
+  };
+};
+
+function texts(fields: Readonly<Record<string, string>>): string {
+  return Object.entries(fields)
+    .map(([key, text]) => keyValue(key, stringValue(text)))
+    .join();
+}
+
+function keyValue(key: string, value: string): string {
+  return `{"key":${JSON.stringify(key)},"value":${value}}`;
+}
+
+function stringValue(text: string): string {
+  return `{"stringValue":${JSON.stringify(text)}}`;
+}
+
+/** `spelled` is the same value with its numbers as texts. */
+function anyValue(value: unknown, spelled: unknown): string {
+  if (typeof value === "string") return stringValue(value);
+  if (typeof value === "boolean") return `{"boolValue":${value}}`;
+  if (typeof value === "number") return numberValue(String(spelled));
+  if (typeof value !== "object" || value === null) return "{}";
+  const values = Object.entries(value).map(([key, inner]) => {
+    const encoded = anyValue(inner, valueAt(spelled, key));
+    return Array.isArray(value) ? encoded : keyValue(key, encoded);
+  });
+  return `{"${Array.isArray(value) ? "arrayValue" : "kvlistValue"}":{"values":[${values.join()}]}}`;
+}
+
+/** An integer that 64 bits can't hold stays a text, with all its digits. */
+function numberValue(digits: string): string {
+  if (!/^-?\d+$/.test(digits)) return `{"doubleValue":${digits}}`;
+  const integer = BigInt(digits);
+  return BigInt.asIntN(64, integer) === integer ? `{"intValue":"${integer}"}` : stringValue(digits);
+}

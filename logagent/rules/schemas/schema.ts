@@ -1,0 +1,50 @@
+import type { JsonLine } from "../json-line.ts";
+import type { Instant } from "../time/instant.ts";
+
+/** Where records come from. */
+export interface RecordOrigin {
+  readonly ip: string;
+  /** The name of the server. */
+  readonly host: string;
+  readonly path: string;
+  /** The part of `pos` before the colon. */
+  readonly fileId: string;
+  /** When they were read, ISO 8601 in UTC. */
+  readonly readAt: string;
+  /** Static fields of a JSON record. */
+  readonly fields: Readonly<Record<string, string>>;
+}
+
+/** What the runtime of a container says of a record. */
+export interface RecordStamp {
+  /** RFC 3339. */
+  readonly time: string;
+  readonly stream: string;
+}
+
+/** All that is known of one record. */
+export interface RecordFacts {
+  readonly text: string;
+  /** The line as an object, and the entry's name for it. */
+  readonly object: { readonly name: string; readonly line: JsonLine } | undefined;
+  readonly offset: number;
+  /** As the headers of these names have them. They need no escapes. */
+  readonly pos: string;
+  readonly part: string | undefined;
+  readonly lineTime: Instant | undefined;
+  readonly stamp: RecordStamp | undefined;
+}
+
+/** Writes records as JSON on one line. What all records of an origin share is encoded once. */
+export type Schema = (origin: RecordOrigin) => (record: RecordFacts) => string;
+
+/** `,"name":value` for each field, to stand behind other fields. */
+export function members(fields: object): string {
+  const text = JSON.stringify(fields).slice(1, -1);
+  return text && `,${text}`;
+}
+
+/** The line is copied, so all its digits stay. In valid JSON a line break is only a blank. */
+export function objectMember({ name, line }: NonNullable<RecordFacts["object"]>): string {
+  return `,"${name}":${line.text.replaceAll(/[\r\n]/g, " ")}`;
+}

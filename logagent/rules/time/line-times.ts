@@ -1,0 +1,137 @@
+import type { GroupPattern } from "../../../base/named-groups.ts";
+import { compileGroups } from "../../../base/named-groups.ts";
+import type { Entry } from "../../../conf/collect-config.ts";
+import type { JsonLine } from "../json-line.ts";
+import type { Instant } from "./instant.ts";
+import { fromEpoch, instantOf } from "./instant.ts";
+import type { TimeParts } from "./spellings.ts";
+import { findTime } from "./spellings.ts";
+import { offsetMsOf, Zone } from "./zones.ts";
+
+/** A time further back in a line is more likely what the line is about. */
+const SEARCHED_CHARACTERS = 160;
+/** A pattern looks at no more of a line: finding groups is slow. */
+const MATCHED_CHARACTERS = 4_096;
+/** A time without a year may be this far ahead of the agent's clock. Otherwise it is from the year before. */
+const AHEAD_MAX_MS = 7 * 86_400_000;
+/** Far enough to reach a 29 February. */
+const YEARS_BACK_MAX = 4;
+const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
+/** Where common loggers put the time. The first one that holds a time counts. */
+const USUAL_FIELDS = [
+  "@timestamp",
+  "timestamp",
+  "time",
+  "ts",
+  "@t",
+  "t",
+  "t.$date",
+  "datetime",
+  "date",
+  "asctime",
+  "timeMillis",
+  "instant.epochSecond",
+  "time_iso8601",
+  "time_local",
+  "Timestamp",
+  "Time",
+];
+
+/** Finds the time that a line says of itself. */
+export class LineTimes {
+  readonly #field: string | undefined;
+  readonly #pattern: GroupPattern | undefined;
+  readonly #zone: Zone;
+  /** The lines of a busy log share their second. */
+  #last: { readonly parts: TimeParts; readonly readAtMs: number; readonly seconds: number } | undefined;
+
+  constructor({ timeField, timePattern, timeZone }: Pick<Entry, "timeField" | "timePattern" | "timeZone">) {
+    this.#field = timeField;
+    this.#pattern = timePattern === undefined ? undefined : compileGroups(timePattern);
+    this.#zone = new Zone(timeZone);
+  }
+
+  /** `json` is the line, if it is a JSON object. `readAtMs` supplies a missing year. */
+  of(text: string, json: JsonLine | undefined, readAtMs: number): Instant | undefined {
+    if (this.#field !== undefined) return this.#inValue(json?.textAt(this.#field), readAtMs);
+    if (this.#pattern !== undefined) return this.#inValue(text, readAtMs);
+    if (json === undefined) return this.#inText(text, readAtMs);
+    for (const name of USUAL_FIELDS) {
+      const instant = this.#inValue(json.textAt(name), readAtMs);
+      if (instant !== undefined) return instant;
+    }
+    return undefined;
+  }
+
+  #inValue(value: string | undefined, readAtMs: number): Instant | undefined {
+    if (value === undefined) return undefined;
+    const groups =
+      this.#pattern === undefined
+        ? { time: value }
+        : Object.fromEntries(this.#pattern.groupsIn(value.slice(0, MATCHED_CHARACTERS)) ?? []);
+    return groups.time
+      ? (fromEpoch(groups.time) ?? this.#inText(groups.time, readAtMs))
+      : this.#resolve(groups as TimeParts, readAtMs);
+  }
+
+  #inText(text: string, readAtMs: number): Instant | undefined {
+    const parts = findTime(text, SEARCHED_CHARACTERS);
+    return parts && this.#resolve(parts, readAtMs);
+  }
+
+  #resolve(parts: TimeParts, readAtMs: number): Instant | undefined {
+    if (this.#last?.readAtMs !== readAtMs || !isSameSecond(this.#last.parts, parts))
+      this.#last = { parts, readAtMs, seconds: this.#withYear(parts, readAtMs) / 1000 };
+    return /\D/.test(parts.fraction ?? "") ? undefined : instantOf(this.#last.seconds, parts.fraction);
+  }
+
+  #withYear(parts: TimeParts, readAtMs: number): number {
+    const { year } = parts;
+    if (year) return this.#utcMs(parts, Number(year.length === 2 ? `20${year}` : year), readAtMs);
+    const lastMs = readAtMs + AHEAD_MAX_MS;
+    for (let back = 0; back <= YEARS_BACK_MAX; back++) {
+      const utcMs = this.#utcMs(parts, new Date(lastMs).getUTCFullYear() - back, readAtMs);
+      if (utcMs <= lastMs) return utcMs;
+    }
+    return Number.NaN;
+  }
+
+  /** NaN: there is no such time. */
+  #utcMs(parts: TimeParts, year: number, readAtMs: number): number {
+    const localMs = localMsOf(parts, year);
+    const offsetMs = parts.zone ? offsetMsOf(parts.zone) : undefined;
+    return offsetMs === undefined && !Number.isNaN(localMs)
+      ? this.#zone.toUtcMs(localMs, { readAtMs })
+      : localMs - (offsetMs ?? 0);
+  }
+}
+
+function isSameSecond(a: TimeParts, b: TimeParts): boolean {
+  const isSameClock =
+    a.second === b.second && a.minute === b.minute && a.hour === b.hour && a.ampm === b.ampm;
+  return isSameClock && a.day === b.day && a.month === b.month && a.year === b.year && a.zone === b.zone;
+}
+
+/** The parts read as UTC. NaN: there is no such time. A leap second counts as the second before it. */
+function localMsOf(parts: TimeParts, year: number): number {
+  const month = (Number(parts.month) || MONTHS.indexOf(parts.month?.slice(0, 3).toLowerCase() ?? "") + 1) - 1;
+  const [day, shownHour, minute, second] = [
+    Number(parts.day),
+    Number(parts.hour),
+    Number(parts.minute),
+    Number(parts.second ?? 0),
+  ];
+  const hour =
+    parts.ampm && shownHour <= 12 ? (shownHour % 12) + (/^p/i.test(parts.ampm) ? 12 : 0) : shownHour;
+  const localMs = Date.UTC(year, month, day, hour, minute, Math.min(second, 59));
+  const isDate =
+    year >= 1970 &&
+    year <= 9999 &&
+    month >= 0 &&
+    month < 12 &&
+    day >= 1 &&
+    localMs < Date.UTC(year, month + 1);
+  return isDate && hour < 24 && minute < 60 && second <= 60 && Math.min(hour, minute, second) >= 0
+    ? localMs
+    : Number.NaN;
+}
