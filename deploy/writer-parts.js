@@ -1,7 +1,7 @@
-// What the programs of `npm run writers` need: libraries by the package manager of their language, pinned by a file beside the
-// program, and kept in the cache of test parts. Each writer has a part of its own: nobody fetches what he does not run.
+// What the programs of `npm run writers` and `npm run readers` need: libraries by the package manager of their language, pinned by
+// a file beside the program, and kept in the cache of test parts. Each has a part of its own: nobody fetches what he does not run.
 import { existsSync } from "node:fs";
-import { cp, rm } from "node:fs/promises";
+import { cp, readdir, rm } from "node:fs/promises";
 import path from "node:path";
 import process from "node:process";
 import { librariesIn, unpackPackages } from "./debian-packages.js";
@@ -11,7 +11,7 @@ import { runWithProgress } from "./progress.js";
 /**
  * The packages of `package-lock.json`.
  *
- * @param {string} recipe the writer's folder
+ * @param {string} recipe the program's folder
  * @returns {Promise<string>} the folder that holds node_modules
  */
 export function ensureNodePackages(recipe) {
@@ -39,7 +39,7 @@ export function ensurePythonPackages(recipe) {
 }
 
 /**
- * The class `Write`, and the jars of `pom.xml`, if there is one.
+ * The classes of the folder's Java files, and the jars of `pom.xml`. Either may be absent.
  *
  * @param {string} recipe
  * @returns {Promise<string>} the class path
@@ -60,14 +60,15 @@ export async function ensureJavaProgram(recipe) {
         `-DoutputDirectory=${target}`,
       ]);
     }
-    const source = path.join(recipe, "Write.java");
+    const sources = (await readdir(recipe)).filter((file) => file.endsWith(".java"));
+    if (sources.length === 0) return;
     await runWithProgress(title, "javac", [
       "-proc:none",
       "-cp",
       path.join(target, "*"),
       "-d",
       target,
-      source,
+      ...sources.map((file) => path.join(recipe, file)),
     ]);
   });
   return [folder, path.join(folder, "*")].join(path.delimiter);
@@ -125,7 +126,7 @@ export async function ensureDebianPrograms(recipe) {
 }
 
 /**
- * The part of a writer, made by these programs unless it is there.
+ * The part of a writer or a reader, made by these programs unless it is there.
  *
  * @param {string[]} programs
  * @param {string} recipe
@@ -133,13 +134,13 @@ export async function ensureDebianPrograms(recipe) {
  * @throws {PartError}
  */
 async function ensureWith(programs, recipe, make) {
-  const writer = path.basename(recipe);
-  const name = `writer-${writer}`;
+  const owner = path.basename(recipe);
+  const name = `${path.basename(path.dirname(recipe)) === "writers" ? "writer" : "reader"}-${owner}`;
   const made = await findPart(name, recipe);
   if (made !== undefined) return made;
   const missing = programs.filter((program) => !onPath(program));
   if (missing.length > 0) throw new PartError(`${missing.join(" and ")} cannot be found on the PATH`);
   return ensurePart(name, recipe, (target) =>
-    make(`${writer}: fetching what it needs with ${programs.join(" and ")}`, target),
+    make(`${owner}: fetching what it needs with ${programs.join(" and ")}`, target),
   );
 }

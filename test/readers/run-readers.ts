@@ -1,0 +1,5 @@
+// `npm run readers`: all readers, one after the other, on one broker. They fetch too much for `npm test`.
+import "./all-clients.ts";
+import "./tables.ts";
+import "./schemas.ts";
+import "./released.ts";
