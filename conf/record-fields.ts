@@ -28,8 +28,8 @@ const timePatternField = patternField.superRefine((text, context) => {
   const { names } = compileGroups(text);
   const isEnough = names.includes("time") || TIME_GROUPS_NEEDED.every((name) => names.includes(name));
   const refuse = (message: string) => context.addIssue({ code: "custom", message });
-  if (!names.every((name) => TIME_GROUPS.includes(name)))
-    refuse(`only groups with these names: ${TIME_GROUPS.join(", ")}`);
+  const unknown = names.find((name) => !TIME_GROUPS.includes(name));
+  if (unknown !== undefined) refuse(`no group ${unknown}, only ${TIME_GROUPS.join(", ")}`);
   else if (!isEnough)
     refuse(
       `a regular expression with a group (?P<time>…), or with the groups ${TIME_GROUPS_NEEDED.join(", ")}`,
@@ -48,7 +48,13 @@ export const recordFields = {
   /** False: a JSON record does not get the time that stands in its line. */
   lineTime: z.boolean().optional(),
   /** The field with the time, in lines that are JSON objects. */
-  timeField: z.string().trim().min(1).max(256).optional(),
+  timeField: z
+    .string()
+    .trim()
+    .min(1)
+    .max(256)
+    .refine((name) => !/^\$?\./.test(name), 'a name such as "ts" or "meta.time", with nothing in front')
+    .optional(),
   /** Finds the time in a line. */
   timePattern: timePatternField.optional(),
   /** Of times without a zone. Absent: the server's. */
@@ -80,7 +86,7 @@ export function isJson({
 /** Refuses fields that would do nothing, and names that would stand twice in a record. */
 export function checkRecordFields(entry: Shape, context: z.RefinementCtx): void {
   const refuse = (path: string[], message: string) => context.addIssue({ code: "custom", path, message });
-  const { schema = "logagent", jsonField } = entry;
+
   const statics = Object.keys(entry.fields);
   const ofTime = (["timeField", "timePattern", "timeZone"] as const).filter(
     (name) => entry[name] !== undefined,
@@ -93,6 +99,14 @@ export function checkRecordFields(entry: Shape, context: z.RefinementCtx): void 
   if (!isJson(entry)) for (const name of needJson) refuse([name], 'none without "format": "json"');
   else if (entry.lineTime === false) for (const name of ofTime) refuse([name], 'none with "lineTime": false');
 
+  checkNames(entry, refuse);
+}
+
+function checkNames(
+  { schema = "logagent", jsonField, fields }: Shape,
+  refuse: (path: string[], message: string) => void,
+): void {
+  const statics = Object.keys(fields);
   const dotted = statics.filter((name) => name.includes("."));
   const taken = { logagent: [...OWN_NAMES, ...statics], ecs: [...ECS_NAMES, ...dotted], otel: [] }[schema];
   if (jsonField !== undefined && taken.some((name) => overlaps(name, jsonField)))
@@ -110,7 +124,7 @@ function overlaps(a: string, b: string): boolean {
 }
 
 /** Abbreviations are refused: CST is in America, China and Cuba. */
-function isTimeZone(timeZone: string): boolean {
+export function isTimeZone(timeZone: string): boolean {
   if (/^(?!utc|gmt)[a-z]{3}$/i.test(timeZone)) return false;
   try {
     new Intl.DateTimeFormat("en", { timeZone });

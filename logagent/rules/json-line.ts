@@ -1,4 +1,4 @@
-import { quoteNumbers } from "./quote-numbers.ts";
+import { countMembers, quoteNumbers } from "./json-scan.ts";
 
 /** A line that is a JSON object. */
 export class JsonLine {
@@ -38,10 +38,24 @@ export class JsonLine {
     return typeof found === "string" ? found : undefined;
   }
 
-  /** Has it at most so many levels, and only texts that UTF-8 can hold? Readers stop at a record that fails this. */
+  /** Has it at most so many levels, each name once, and only values that all readers can hold? Readers stop at other records. */
   isReadable(depthMax: number): boolean {
-    return isReadable(this.value, depthMax);
+    return readableMembers(this.value, depthMax) === countMembers(this.text);
   }
+}
+
+/** For a text that begins like an object and is none, such as a cut line: the first field of a name, at any depth. */
+export function fieldsOfCutJson(text: string): Pick<JsonLine, "textAt"> | undefined {
+  if (!/^\s*\{\s*"/.test(text)) return undefined;
+  return {
+    textAt: (name) => {
+      const label = `"${name.slice(name.lastIndexOf(".") + 1)}":`;
+      const at = text.indexOf(label);
+      const [, quoted, number] =
+        (at === -1 ? null : /^\s*(?:"([^"]*)"|([\d.e+]+)[\s,}])/.exec(text.slice(at + label.length))) ?? [];
+      return quoted ?? number;
+    },
+  };
 }
 
 /** Of the field with the whole name, before that of a field within another. */
@@ -53,12 +67,15 @@ export function valueAt(object: unknown, name: string): unknown {
   return valueAt((object as Readonly<Record<string, unknown>>)[name.slice(0, dot)], name.slice(dot + 1));
 }
 
-function isReadable(value: unknown, levelsLeft: number): boolean {
-  if (typeof value === "string") return value.isWellFormed();
-  if (typeof value === "number") return Number.isFinite(value);
-  if (typeof value !== "object" || value === null) return true;
-  return (
-    levelsLeft > 0 &&
-    Object.entries(value).every(([name, inner]) => name.isWellFormed() && isReadable(inner, levelsLeft - 1))
+/** Counts the members of all objects in a value. NaN: a part of it is not readable. */
+function readableMembers(value: unknown, levelsLeft: number): number {
+  if (typeof value === "string") return value.isWellFormed() ? 0 : Number.NaN;
+  if (typeof value === "number") return Number.isFinite(value) ? 0 : Number.NaN;
+  if (typeof value !== "object" || value === null) return 0;
+  if (levelsLeft === 0) return Number.NaN;
+  const names = Array.isArray(value) ? [] : Object.keys(value);
+  return [...names, ...Object.values(value)].reduce(
+    (sum, inner) => sum + readableMembers(inner, levelsLeft - 1),
+    names.length,
   );
 }

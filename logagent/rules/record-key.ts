@@ -4,7 +4,7 @@ import type { Entry } from "../../conf/collect-config.ts";
 import { fillIn, TEXT_KEY, type Variables } from "../../conf/variables-in-text.ts";
 import { partsOfPath } from "./file-texts.ts";
 import { valueAt } from "./json-line.ts";
-import { quoteNumbers } from "./quote-numbers.ts";
+import { quoteNumbers } from "./json-scan.ts";
 import type { RecordOrigin } from "./schemas/schema.ts";
 
 const FIELD_PREFIX = "field:";

@@ -1,7 +1,7 @@
 import { type RuntimeStamps, STREAM_NAMES } from "../framing/runtime-stamps.ts";
 import type { LineSpans, PartMark } from "../framing/types.ts";
 import { ByteArena } from "./byte-arena.ts";
-import type { JsonEnvelope } from "./json-records.ts";
+import type { JsonEnvelope } from "./json-envelope.ts";
 import type { RecordStamp } from "./schemas/schema.ts";
 
 /** Output ends when it has so many bytes; the rest of the chunk follows in the next. */

@@ -2,7 +2,7 @@ import { compilePattern, type LinearPattern } from "../../base/linear-pattern.ts
 import type { Entry } from "../../conf/collect-config.ts";
 import { UTF_8 } from "../../conf/encodings.ts";
 import type { LineSpans, PartMark } from "../framing/types.ts";
-import { jsonEnvelopes } from "./json-records.ts";
+import { jsonEnvelopes } from "./json-envelope.ts";
 import { keyOfAll, type RecordKeys } from "./record-key.ts";
 import { type RawRecords, RecordOutput } from "./record-output.ts";
 import { Redactor } from "./redact.ts";

@@ -1,6 +1,6 @@
 import { fromRfc3339, toRfc3339 } from "../time/instant.ts";
 import type { Schema } from "./schema.ts";
-import { members, objectMember } from "./schema.ts";
+import { members, objectMember, TWICE_CHARACTERS_MAX } from "./schema.ts";
 
 const ECS_VERSION = "8.11.0";
 
@@ -18,7 +18,9 @@ export const ecsSchema: Schema = ({ ip, host, path, readAt, fields }) => {
     ...Object.fromEntries(dotted),
   });
   const file = JSON.stringify({ path });
-  return ({ text, object, offset, pos, part, lineTime, stamp }) => {
+  return (record) => {
+    const { text, offset, pos, part, lineTime, stamp } = record;
+    const object = text.length <= TWICE_CHARACTERS_MAX ? record.object : undefined;
     const time = lineTime ?? (stamp && fromRfc3339(stamp.time));
     const message = object?.line.textAt("message") ?? object?.line.textAt("msg") ?? text;
     let json = `{"@timestamp":"${time === undefined ? readAt : toRfc3339(time)}","message":${JSON.stringify(message)}`;

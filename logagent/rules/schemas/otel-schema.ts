@@ -1,6 +1,7 @@
 import { valueAt } from "../json-line.ts";
 import { fromRfc3339, toUnixNano } from "../time/instant.ts";
 import type { Schema } from "./schema.ts";
+import { TWICE_CHARACTERS_MAX } from "./schema.ts";
 
 /** OpenTelemetry's `LogsData` with one log record, in the JSON encoding of OTLP. Integers of 64 bits are strings there. */
 export const otelSchema: Schema = ({ ip, host, path, readAt, fields }) => {
@@ -18,7 +19,7 @@ export const otelSchema: Schema = ({ ip, host, path, readAt, fields }) => {
     ];
     if (stamp !== undefined) attributes.push(keyValue("log.iostream", stringValue(stamp.stream)));
     if (part !== undefined) attributes.push(keyValue("logagent.part", stringValue(part)));
-    if (object !== undefined)
+    if (object !== undefined && text.length <= TWICE_CHARACTERS_MAX)
       attributes.push(keyValue(object.name, anyValue(object.line.value, object.line.spelled)));
     return `${head}${times},"body":${stringValue(text)},"attributes":[${attributes.join()}]}]}]}]}`;
   };

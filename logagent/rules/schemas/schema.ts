@@ -1,6 +1,9 @@
 import type { JsonLine } from "../json-line.ts";
 import type { Instant } from "../time/instant.ts";
 
+/** A longer line stands in its record only once. As text and as object it could outgrow the topic's limit. */
+export const TWICE_CHARACTERS_MAX = 64 * 1024;
+
 /** Where records come from. */
 export interface RecordOrigin {
   readonly ip: string;

@@ -1,7 +1,9 @@
 import type { GroupPattern } from "../../../base/named-groups.ts";
 import { compileGroups } from "../../../base/named-groups.ts";
 import type { Entry } from "../../../conf/collect-config.ts";
+import { isTimeZone } from "../../../conf/record-fields.ts";
 import type { JsonLine } from "../json-line.ts";
+import { fieldsOfCutJson } from "../json-line.ts";
 import type { Instant } from "./instant.ts";
 import { fromEpoch, instantOf } from "./instant.ts";
 import type { TimeParts } from "./spellings.ts";
@@ -12,10 +14,12 @@ import { offsetMsOf, Zone } from "./zones.ts";
 const SEARCHED_CHARACTERS = 160;
 /** A pattern looks at no more of a line: finding groups is slow. */
 const MATCHED_CHARACTERS = 4_096;
-/** A time without a year may be this far ahead of the agent's clock. Otherwise it is from the year before. */
+/** A line may be this far ahead of the agent's clock. A later time is from the year before, or is what the line is about. */
 const AHEAD_MAX_MS = 7 * 86_400_000;
 /** Far enough to reach a 29 February. */
 const YEARS_BACK_MAX = 4;
+/** Lines of one entry may name so many zones such as Europe/Berlin. */
+const ZONES_MAX = 64;
 const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 /** Where common loggers put the time. The first one that holds a time counts. */
 const USUAL_FIELDS = [
@@ -30,18 +34,26 @@ const USUAL_FIELDS = [
   "date",
   "asctime",
   "timeMillis",
-  "instant.epochSecond",
+  "__REALTIME_TIMESTAMP",
+  "TimeStamp",
   "time_iso8601",
   "time_local",
   "Timestamp",
   "Time",
 ];
 
+/** Seconds and nanoseconds in two fields, as log4j2 and Google's libraries write them. */
+const USUAL_PAIRS = [
+  ["instant.epochSecond", "instant.nanoOfSecond"],
+  ["timestamp.seconds", "timestamp.nanos"],
+] as const;
+
 /** Finds the time that a line says of itself. */
 export class LineTimes {
   readonly #field: string | undefined;
   readonly #pattern: GroupPattern | undefined;
   readonly #zone: Zone;
+  readonly #namedZones = new Map<string, Zone | undefined>();
   /** The lines of a busy log share their second. */
   #last: { readonly parts: TimeParts; readonly readAtMs: number; readonly seconds: number } | undefined;
 
@@ -53,14 +65,21 @@ export class LineTimes {
 
   /** `json` is the line, if it is a JSON object. `readAtMs` supplies a missing year. */
   of(text: string, json: JsonLine | undefined, readAtMs: number): Instant | undefined {
-    if (this.#field !== undefined) return this.#inValue(json?.textAt(this.#field), readAtMs);
+    const fields = json ?? fieldsOfCutJson(text.slice(0, MATCHED_CHARACTERS));
+    if (this.#field !== undefined) return this.#inValue(fields?.textAt(this.#field), readAtMs);
     if (this.#pattern !== undefined) return this.#inValue(text, readAtMs);
-    if (json === undefined) return this.#inText(text, readAtMs);
+    const found = fields === undefined ? this.#inText(text, readAtMs) : this.#inUsualFields(fields, readAtMs);
+    return found !== undefined && found.seconds * 1000 <= readAtMs + AHEAD_MAX_MS ? found : undefined;
+  }
+
+  #inUsualFields(fields: Pick<JsonLine, "textAt">, readAtMs: number): Instant | undefined {
     for (const name of USUAL_FIELDS) {
-      const instant = this.#inValue(json.textAt(name), readAtMs);
+      const instant = this.#inValue(fields.textAt(name), readAtMs);
       if (instant !== undefined) return instant;
     }
-    return undefined;
+    const [seconds, nanos = ""] =
+      USUAL_PAIRS.map((pair) => pair.map((name) => fields.textAt(name))).find(([first]) => first) ?? [];
+    return fromEpoch(`${seconds}.${nanos.padStart(9, "0")}`);
   }
 
   #inValue(value: string | undefined, readAtMs: number): Instant | undefined {
@@ -87,7 +106,12 @@ export class LineTimes {
 
   #withYear(parts: TimeParts, readAtMs: number): number {
     const { year } = parts;
-    if (year) return this.#utcMs(parts, Number(year.length === 2 ? `20${year}` : year), readAtMs);
+    if (year)
+      return this.#utcMs(
+        parts,
+        Number(year.length === 2 ? (year < "70" ? "20" : "19") + year : year),
+        readAtMs,
+      );
     const lastMs = readAtMs + AHEAD_MAX_MS;
     for (let back = 0; back <= YEARS_BACK_MAX; back++) {
       const utcMs = this.#utcMs(parts, new Date(lastMs).getUTCFullYear() - back, readAtMs);
@@ -100,9 +124,16 @@ export class LineTimes {
   #utcMs(parts: TimeParts, year: number, readAtMs: number): number {
     const localMs = localMsOf(parts, year);
     const offsetMs = parts.zone ? offsetMsOf(parts.zone) : undefined;
-    return offsetMs === undefined && !Number.isNaN(localMs)
-      ? this.#zone.toUtcMs(localMs, { readAtMs })
-      : localMs - (offsetMs ?? 0);
+    if (offsetMs !== undefined || Number.isNaN(localMs)) return localMs - (offsetMs ?? 0);
+    return this.#zoneOf(parts.zone?.trim() ?? "")?.toUtcMs(localMs, { readAtMs }) ?? Number.NaN;
+  }
+
+  /** Undefined: the line names a place that is not known. */
+  #zoneOf(name: string): Zone | undefined {
+    if (!name.includes("/")) return this.#zone;
+    if (!this.#namedZones.has(name) && this.#namedZones.size < ZONES_MAX)
+      this.#namedZones.set(name, isTimeZone(name) ? new Zone(name) : undefined);
+    return this.#namedZones.get(name);
   }
 }
 
@@ -122,7 +153,7 @@ function localMsOf(parts: TimeParts, year: number): number {
     Number(parts.second ?? 0),
   ];
   const hour =
-    parts.ampm && shownHour <= 12 ? (shownHour % 12) + (/^p/i.test(parts.ampm) ? 12 : 0) : shownHour;
+    parts.ampm && shownHour <= 12 ? (shownHour % 12) + (/^[p下]/i.test(parts.ampm) ? 12 : 0) : shownHour;
   const localMs = Date.UTC(year, month, day, hour, minute, Math.min(second, 59));
   const isDate =
     year >= 1970 &&

@@ -5,27 +5,44 @@ export type TimeParts = {
     | undefined;
 };
 
-/** An offset of two digits behind a blank may be any number. PostgreSQL writes it so, before a bracket. */
-const ZONE = String.raw`[Zz]\b| ?(?:UTC|GMT)?[+-]\d\d:?\d\d\b|(?: ?(?:UTC|GMT))?[+-]\d\d\b| [+-]\d\d(?= \[|$)| ?[A-Z]{3,4}\b`;
+/** What goes on with a letter or a hyphen is a host's name or a process id. */
+const END = String.raw`(?![\w-]|\.\w)`;
+const ZONE = [
+  String.raw` ?(?:UTC|GMT)?[+-]\d\d?:?(?:00|30|45)`,
+  String.raw` ?(?:UTC|GMT)[+-]\d\d?`,
+  // PostgreSQL and `date` write hours alone. Behind a blank, -12 may be any number.
+  String.raw`[+-]\d\d| \+[01]\d| -0\d| -1\d(?= \[)`,
+  String.raw` (?:Africa|America|Asia|Atlantic|Australia|Europe|Indian|Pacific)/[\w/-]+`,
+  String.raw`z| ?Z| utc| \(UTC\)| ?[A-Z]{3,4}`,
+].join("|");
 const CLOCK = new RegExp(
-  String.raw`(?<!\d)(\d\d?):(\d\d):(\d\d)(?!\d)(?:[.,](\d+)|:(\d{3})\b)?(?:\s?([AaPp][Mm])\b)?(${ZONE})?(?: (\d{4})\b)?`,
+  [
+    String.raw`(?<!\d)(?<hour>\d\d?):(?<minute>\d\d):(?<second>\d\d)(?!\d)(?:[.,](?<fraction>\d+)|:(?<millis>\d{3})\b)?`,
+    String.raw`(?:\s?(?<ampm>[AaPp]\.?[Mm]\.?|[上下]午)${END})?`,
+    `(?:(?<zone>${ZONE})${END})?`,
+    String.raw`(?: (?<lateYear>\d{4})\b(?<lateZone> [+-]\d{4}\b)?)?`,
+  ].join(""),
   "g",
 );
+/** A clock this early is the line's own. If it has no clear date, a later date is not the line's. */
+const OWN_CLOCK_BEFORE = 13;
 const MONTH = "(?<month>jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]{0,6}";
 /** The longest date, with what separates it from the clock. */
 const DATE_CHARACTERS_MAX = 24;
-const CLOCK_CHARACTERS_MAX = 48;
+const CLOCK_CHARACTERS_MAX = 64;
 
 /** What may stand right before the clock. `03/04/2026` is not among them: it is in March or in April. */
 const DATES = [
   // ISO 8601, log4j, Python, Go, nginx's error log
   String.raw`(?<!\d)(?<year>\d{4})[-/.](?<month>\d\d?)[-/.](?<day>\d\d?)(?:[T_:-]|\s{1,2}| - )`,
   // Apache's access log, Tomcat, PHP, Redis, RFC 2822
-  String.raw`\b(?<day>\d\d?)[-/ ]${MONTH}[-/ ](?<year>\d{4})[: ]`,
+  String.raw`\b(?<day>\d\d?)[-/ ]${MONTH}[-/ ](?<year>\d{4}|(?<=\d\d[-/ ]\w{3}[-/ ])\d\d)(?:::?| )`,
+  // Boost, network devices
+  String.raw`\b(?<year>\d{4})[- ]${MONTH}(?:-| {1,2})(?<day>\d\d?) `,
   // ctime and Apache's error log, with the year behind the clock
   String.raw`\b(?<weekday>mon|tue|wed|thu|fri|sat|sun) ${MONTH} {1,2}(?<day>\d\d?) `,
   // syslog, java.util.logging
-  String.raw`\b${MONTH} {1,2}(?<day>\d\d?),?(?: (?<year>\d{4}),?)? `,
+  String.raw`(?:\b|(?<=\dm))${MONTH} {1,2}(?<day>\d\d?),?(?: (?<year>\d{4}),?)? `,
   String.raw`\b(?<day>\d\d?)\.(?<month>\d\d?)\.(?<year>\d{4}),? `,
   // klog and glog
   String.raw`^[IWEF](?<year>\d{4})?(?<month>\d\d)(?<day>\d\d) `,
@@ -44,21 +61,27 @@ export function findTime(line: string, searched: number): TimeParts | undefined 
   for (let clock = CLOCK.exec(text); clock !== null && clock.index < searched; clock = CLOCK.exec(text)) {
     const before = text.slice(Math.max(0, clock.index - DATE_CHARACTERS_MAX), clock.index);
     const date = dateAtEndOf(before);
-    if (date === undefined) continue;
-    const year = date.weekday === undefined ? date.year : clock[8];
-    return {
-      year,
-      month: date.month,
-      day: date.day,
-      hour: clock[1],
-      minute: clock[2],
-      second: clock[3],
-      fraction: clock[4] ?? clock[5],
-      ampm: clock[6],
-      zone: clock[7],
-    };
+    if (date !== undefined) return partsOf(date, clock.groups ?? {});
+    // An IPv6 address goes on with a colon.
+    if (clock.index < OWN_CLOCK_BEFORE && text[CLOCK.lastIndex] !== ":" && !before.endsWith(":")) break;
   }
   return undefined;
+}
+
+function partsOf(date: Readonly<Record<string, string>>, clock: Readonly<Record<string, string>>): TimeParts {
+  const {
+    hour,
+    minute,
+    second,
+    millis,
+    fraction = millis,
+    ampm,
+    lateYear,
+    lateZone,
+    zone = lateZone,
+  } = clock;
+  const year = date.weekday === undefined ? date.year : lateYear;
+  return { year, month: date.month, day: date.day, hour, minute, second, fraction, ampm, zone };
 }
 
 function dateAtEndOf(before: string): (typeof lastDate)["date"] {

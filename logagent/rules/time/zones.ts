@@ -4,7 +4,7 @@ const DAY_MS = 86_400_000;
 const STEP_MS = 15 * MINUTE_MS;
 /** Offsets are kept for so many steps. Asking for one is slow. */
 const KEPT_MAX = 1_024;
-const OFFSET = /^(?:UTC|GMT)?([+-])(0?\d|1[0-4])(?::?([0-5]\d))?$/;
+const OFFSET = /^(?:UTC|GMT)?([+-])([01]?\d|2[0-3])(?::?([0-5]\d))?$/;
 
 /** Hours ahead of UTC. Names with several common meanings (CST, IST, BST) are left to the entry's zone. */
 const NAMED = new Map(
@@ -18,7 +18,9 @@ const NAMED = new Map(
     CEST: 2,
     EET: 2,
     EEST: 3,
+    SAST: 2,
     MSK: 3,
+    WIB: 7,
     HKT: 8,
     SGT: 8,
     JST: 9,
@@ -39,7 +41,7 @@ const NAMED = new Map(
 
 /** How far a zone in a line is ahead of UTC. Undefined: the text names no zone. */
 export function offsetMsOf(zone: string): number | undefined {
-  const text = zone.trim().toUpperCase();
+  const text = zone.replaceAll(/[ ()]/g, "").toUpperCase();
   const [, sign, hours = NAMED.get(text), minutes = 0] = OFFSET.exec(text) ?? [];
   return hours === undefined
     ? undefined

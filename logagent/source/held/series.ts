@@ -7,8 +7,8 @@ import type { TailedFile } from "./tailed-file.ts";
 
 /** A date, with the time or the counter behind it. */
 const DATE = /(?:19|20)\d\d[._:-]?[01]\d[._:-]?[0-3]\d(?:[\d._:T-]*\d)?/;
-/** As `%a` or `%A` of strftime gives it. */
-const WEEKDAY = /(?<![a-z])(?:mon|tue|wed|thu|fri|sat|sun)(?:[a-z]{0,3}day)?(?![a-z])/i;
+/** As `%a` or `%A` of strftime gives it, at the end of the name: `ceph-mon.1.log` has none. */
+const WEEKDAY = /(?<![a-z])(?:mon|tue|wed|thu|fri|sat|sun)(?:[a-z]{0,3}day)?(?=(?:\.[a-z]+)?$)/i;
 /** The last number of a name, with what separates it. */
 const LAST_NUMBER = /[._-]?(\d+)(?=\D*$)/;
 /** A counter behind the extension. */
@@ -133,6 +133,12 @@ export class Series {
     if (member === undefined) return;
     this.#members.delete(file);
     this.#opened.delete(member);
+    // The next file still waits for the one that this file has waited for.
+    const { before, next } = member;
+    if (member.isWaiting && before !== undefined && before !== next && next?.before === member) {
+      next.before = before;
+      before.next = next;
+    }
     member.before = undefined;
     member.next = undefined;
   }

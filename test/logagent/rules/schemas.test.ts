@@ -42,6 +42,7 @@ suite("JSON records", () => {
     const lines = [
       "",
       "[1]",
+      '{"a":1,"a":2}',
       '{"a":1},"ip":{"b":2}',
       '{"a":',
       '{"a":"\\ud800"}',
@@ -52,6 +53,14 @@ suite("JSON records", () => {
       recordsOf({ jsonField: "data" }, ...lines).map(({ line }) => line),
       lines,
     );
+  });
+
+  test("keep the exact time of a container's runtime, unless the entry says how to find another", () => {
+    const timeWith = (rules: object) =>
+      recordsOf({ schema: "ecs", container: "cri", ...rules }, `${TIME} stdout F 2026-01-01 00:00:00 a`)[0][
+        "@timestamp"
+      ];
+    assert.deepEqual([timeWith({}), timeWith({ timeZone: "UTC" })], [TIME, "2026-01-01T00:00:00.000Z"]);
   });
 
   test("have the names of ECS", () => {

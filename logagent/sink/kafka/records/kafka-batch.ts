@@ -6,11 +6,11 @@ import type { TimedBatch } from "../timestamps.ts";
 import { READ_AT_HEADER } from "../timestamps.ts";
 import { type Compression, sealBatchHeader } from "./batch-header.ts";
 import { compress, decompress } from "./compress.ts";
+import type { RecordFields } from "./decoded-records.ts";
+import { readRecords, withHeader, writeRecords } from "./decoded-records.ts";
 import { HeaderTemplate, PART_HEADER_BYTES_MAX, STAMP_HEADERS_BYTES_MAX } from "./header-template.ts";
 import { RECORD_OVERHEAD_BYTES_MAX, RecordBatchEncoder } from "./record-batch.ts";
 import type { RecordBuffers } from "./record-buffers.ts";
-import type { RecordFields } from "./record-fields.ts";
-import { readRecords, withHeader, writeRecords } from "./record-fields.ts";
 
 /** Records that are complete. */
 interface PreparedRecords {

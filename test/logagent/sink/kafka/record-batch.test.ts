@@ -4,6 +4,7 @@ import { describe, it } from "node:test";
 import { createRecordsBatch, jsCRC32C } from "@platformatic/kafka";
 import fc from "fast-check";
 import { NO_PRODUCER, sealBatchHeader } from "../../../../logagent/sink/kafka/records/batch-header.ts";
+import { readRecords, writeRecords } from "../../../../logagent/sink/kafka/records/decoded-records.ts";
 import { HeaderTemplate } from "../../../../logagent/sink/kafka/records/header-template.ts";
 import { HeaderTemplates, newKafkaBatch } from "../../../../logagent/sink/kafka/records/kafka-batch.ts";
 import {
@@ -11,7 +12,6 @@ import {
   RecordBatchEncoder,
 } from "../../../../logagent/sink/kafka/records/record-batch.ts";
 import { RecordBuffers } from "../../../../logagent/sink/kafka/records/record-buffers.ts";
-import { readRecords, writeRecords } from "../../../../logagent/sink/kafka/records/record-fields.ts";
 import { halvesOf } from "../../../../logagent/sink/mend.ts";
 import type { Delivery } from "../../../../logagent/sink/port.ts";
 import { RecordedFile, spansOf } from "../recorded-file.ts";

@@ -12,7 +12,7 @@ import { LineTimes } from "./time/line-times.ts";
 
 const SCHEMAS = { logagent: ownSchema, ecs: ecsSchema, otel: otelSchema };
 /** A deeper line stays a text. Elasticsearch maps 20 levels, and protobuf's parsers end at about 30 of these. */
-export const OBJECT_DEPTH_MAX = 18;
+const OBJECT_DEPTH_MAX = 18;
 
 /** Where a record stands in its file. */
 interface RecordPlace {
@@ -29,20 +29,26 @@ export function jsonEnvelopes(entry: Entry): ((origin: RecordOrigin) => JsonEnve
   if (!isJson(entry)) return undefined;
   const { schema = "logagent", jsonField: name } = entry;
   const times = entry.lineTime === false ? undefined : new LineTimes(entry);
+  // A container often has another zone than its server, and its runtime knows the exact time.
+  const trustsRuntime = [entry.timeField, entry.timePattern, entry.timeZone].every(
+    (rule) => rule === undefined,
+  );
   return (origin) => {
     const write = SCHEMAS[schema](origin);
     const readAtMs = Date.parse(origin.readAt);
     return (record, { offset, mark, stamp }) => {
       const text = asBuffer(record).toString();
-      const line = mark === undefined && (name ?? times) !== undefined ? JsonLine.parse(text) : undefined;
+      // A time in the middle of a line is not the line's.
+      const findsTime =
+        times !== undefined && (mark?.part ?? 1) === 1 && !(stamp !== undefined && trustsRuntime);
+      const line = mark === undefined && (name !== undefined || findsTime) ? JsonLine.parse(text) : undefined;
       return write({
         text,
         object: name !== undefined && line?.isReadable(OBJECT_DEPTH_MAX) ? { name, line } : undefined,
         offset,
         pos: `${origin.fileId}:${offset}`,
         part: mark && partHeader(mark),
-        // A time in the middle of a line is not the line's.
-        lineTime: (mark?.part ?? 1) === 1 ? times?.of(text, line, readAtMs) : undefined,
+        lineTime: findsTime ? times.of(text, line, readAtMs) : undefined,
         stamp,
       });
     };

@@ -1,5 +1,6 @@
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
+const COLON = 0x3a;
 const MINUS = 0x2d;
 const DIGIT_0 = 0x30;
 const DIGIT_9 = 0x39;
@@ -24,6 +25,14 @@ export function quoteNumbers(json: string): string {
     }
   }
   return quoted + json.slice(copiedTo);
+}
+
+/** Counts the members of all objects in a valid JSON text. A name that stands twice counts twice. */
+export function countMembers(json: string): number {
+  let count = 0;
+  for (let at = 0; at < json.length; at = json.charCodeAt(at) === QUOTE ? stringEnd(json, at) : at + 1)
+    if (json.charCodeAt(at) === COLON) count += 1;
+  return count;
 }
 
 function numberEnd(json: string, start: number): number {
