@@ -28,7 +28,8 @@ def rotate_docker(live):
 
 def rotate_kubelet(live):
     """pkg/kubelet/logs: the live file gets its time, and all but the newest of these are compressed."""
-    time.sleep(1 - time.time() % 1)
+    # The clock of strftime lags by a tick. Right at the second, a name would come twice, and overwrite a generation.
+    time.sleep(1.05 - time.time() % 1)
     rotated = sorted(name for name in os.listdir(logs) if name.startswith(os.path.basename(live) + "."))
     for name in rotated[: max(0, len(rotated) - keep)]:
         os.remove(os.path.join(logs, name))
