@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { appendFileSync, ftruncateSync, openSync, renameSync, utimesSync, writeFileSync } from "node:fs";
+import { hostname } from "node:os";
 import { suite, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { entrySchema } from "../../conf/collect-config.ts";
@@ -193,9 +194,11 @@ suite("TailSource with rules", () => {
     const records = bed.sink.arrived.map(({ value }) => JSON.parse(value.toString()) as unknown);
     const time = new Date(1_800_000_000_000).toISOString();
     const path = bed.path("a.log");
+    const [file] = running.source.files;
+    const shared = { time, ip: "10.0.0.1", path, env: "prod", host: hostname() };
     assert.deepEqual(records, [
-      { time, ip: "10.0.0.1", path, offset: 0, line: "pin=*** é", env: "prod" },
-      { time, ip: "10.0.0.1", path, offset: 26, line: "ok", env: "prod" },
+      { ...shared, offset: 0, line: "pin=*** é", pos: `${file?.record.id}:0` },
+      { ...shared, offset: 26, line: "ok", pos: `${file?.record.id}:26` },
     ]);
     assert.deepEqual(
       bed.sink.arrived.map(({ offset }) => offset),
