@@ -60,6 +60,8 @@ export class FileDestination implements Destination {
       if (!(await open.file.isAtItsPath()) || (await open.file.size()) < endBytes) throw changed();
       open.syncedBytes = endBytes;
     } catch (error) {
+      // The batch may be let go before its next attempt, so no part of it stays. If this fails too, the next opening cuts it off.
+      if (errorCode(error) !== CHANGED) await cutTornLine(open.file, open.syncedBytes).catch(() => undefined);
       // After a failed sync the state of the pages is unknown: the file is opened afresh, and the batch, which is still
       // here, is written again at the same place.
       await this.#letGo(target.topic, open);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync } from "node:fs";
+import { mkdirSync, readFileSync } from "node:fs";
 import { mkdtemp, readFile, rename, rm, truncate, writeFile } from "node:fs/promises";
 import os from "node:os";
 import { join } from "node:path";
@@ -11,6 +11,7 @@ import { nodeDisk } from "../../../base/node-disk.ts";
 import { BatchedSink } from "../../../logagent/sink/batched-sink.ts";
 import { FileDestination } from "../../../logagent/sink/file-destination.ts";
 import { LineBatch } from "../../../logagent/sink/line-batch.ts";
+import { temporaryFolder } from "../../support/process.ts";
 import { type ContractBed, sinkContract } from "./contract.ts";
 import { RecordedFile, testDeps } from "./recorded-file.ts";
 
@@ -237,4 +238,23 @@ describe("FileDestination", () => {
     await sink.flush({ signal: AbortSignal.timeout(10_000) });
     assert.equal(await readFile(join(bed.folder, "..%2F..%2Fa%20b%2F%2A.log"), "utf8"), "x\n");
   });
+});
+
+it("a write that fails halfway leaves nothing of its batch in the file", async () => {
+  const folder = temporaryFolder("half-write");
+  const open: typeof nodeDisk.open = async (...args) => {
+    const file = await nodeDisk.open(...args);
+    const write = file.write.bind(file);
+    file.write = async () => {
+      await write([Buffer.from("one\ntw")], 0);
+      throw new CodedError("ENOSPC", "no space left on device");
+    };
+    return file;
+  };
+  const destination = new FileDestination({ folder, disk: { ...nodeDisk, open } });
+  const batch = destination.newBatch(await destination.describe("t"));
+  batch.append(new RecordedFile("f").next("t", ["one", "two"]), { first: 0, lineOverheadBytes: 1 });
+  await assert.rejects(destination.send({ topic: "t", partition: 0 }, batch), { code: "ENOSPC" });
+  await destination.close();
+  assert.equal(readFileSync(join(folder, "t.log"), "utf8"), "");
 });
