@@ -70,12 +70,16 @@ export async function readNamedTlsFiles(
 }
 
 /** Node reads them once in the life of a process. */
+let authorities: Buffer | undefined;
+
 function defaultAuthorities(): Buffer {
+  if (authorities !== undefined) return authorities;
   // A `ca` replaces what Node trusts by default: its bundled authorities, and those of NODE_EXTRA_CA_CERTS.
   const all = [...getCACertificates("default"), ...getCACertificates("system")];
   // Most are there several times, with lines of different lengths. Each connection would parse each copy.
   const distinct = new Map(all.map((pem) => [pem.replaceAll("\n", ""), pem]));
-  return Buffer.from([...distinct.values()].join("\n"));
+  authorities = Buffer.from([...distinct.values()].join("\n"));
+  return authorities;
 }
 
 /** Throws an Error whose message is a clause about the file. */

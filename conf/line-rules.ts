@@ -6,8 +6,8 @@ import { variablesIn } from "./variables-in-text.ts";
 
 /** Patterns, redactions or static fields of one entry. */
 const RULES_MAX = 32;
-/** What a JSON record holds besides an entry's static fields. */
-const ENVELOPE_FIELDS = ["time", "ip", "path", "offset", "line"];
+/** The names of a JSON record that no static field may have. */
+export const ENVELOPE_FIELDS = ["time", "ip", "path", "offset", "line"];
 const FIELD_KEY = /^field:[^\0]{1,256}$/;
 const KEY_CHARACTERS_MAX = 1024;
 const DAY_MS = 86_400_000;

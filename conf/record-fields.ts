@@ -1,12 +1,13 @@
 import { z } from "zod";
 import { patternProblem } from "../base/linear-pattern.ts";
 import { compileGroups } from "../base/named-groups.ts";
+import { ENVELOPE_FIELDS } from "./line-rules.ts";
 import { patternField } from "./pattern-field.ts";
 
 /** The named groups that a `timePattern` may have. */
 const TIME_GROUPS = ["time", "year", "month", "day", "hour", "minute", "second", "fraction", "ampm", "zone"];
 const TIME_GROUPS_NEEDED = ["month", "day", "hour", "minute"];
-const OWN_NAMES = ["time", "ip", "path", "offset", "stream", "line", "pos", "host", "lineTime", "part"];
+const OWN_NAMES = [...ENVELOPE_FIELDS, "stream", "pos", "host", "lineTime", "part"];
 const ECS_NAMES = [
   "@timestamp",
   "message",

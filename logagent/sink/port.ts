@@ -1,3 +1,4 @@
+import type { Entry } from "../../conf/collect-config.ts";
 import type { LineSpans } from "../framing/types.ts";
 
 /**
@@ -39,7 +40,7 @@ export interface Delivery {
   /** Headers `ip`, `path`, `pos` on each record. */
   readonly headers: boolean;
   /** Absent: that of the sink. */
-  readonly compression?: "none" | "gzip" | "zstd" | undefined;
+  readonly compression?: Entry["compression"];
 }
 
 /** A file as a sink sees it. Ranges are reported for each delivery whole or in parts, in any order across partitions. */

@@ -9,8 +9,8 @@ import type { DeliveryError, ProducerIdentity, ProducerStamp } from "./destinati
  */
 export const SENT_MAX = 5;
 
-const SOON: BackoffLimits = { baseMs: 100, maxMs: 5_000 };
-const SLOW: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
+const AGAIN_BACKOFF: BackoffLimits = { baseMs: 100, maxMs: 5_000 };
+const WAIT_BACKOFF: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
 const EPOCH_MAX = 0x7fff;
 /** Sequence numbers begin again at 0 behind the largest 32-bit integer. */
 const SEQUENCES = 2 ** 31;
@@ -239,7 +239,7 @@ export class SendWindow<B> {
   }
 
   #backOff(error: DeliveryError, now: Now): void {
-    const limits = error.remedy === "wait" ? SLOW : SOON;
+    const limits = error.remedy === "wait" ? WAIT_BACKOFF : AGAIN_BACKOFF;
     this.#notBeforeMs = now.nowMs + backoffMs(this.#failures++, limits, now.random);
   }
 

@@ -1,6 +1,6 @@
-import { fromRfc3339, toRfc3339 } from "../time/instant.ts";
+import { toRfc3339 } from "../time/instant.ts";
 import type { Schema } from "./schema.ts";
-import { members, objectMember, TWICE_CHARACTERS_MAX } from "./schema.ts";
+import { eventTime, members, objectBesideText, objectMember } from "./schema.ts";
 
 const ECS_VERSION = "8.11.0";
 
@@ -19,9 +19,9 @@ export const ecsSchema: Schema = ({ ip, host, path, readAt, fields }) => {
   });
   const file = JSON.stringify({ path });
   return (record) => {
-    const { text, offset, pos, part, lineTime, stamp } = record;
-    const object = text.length <= TWICE_CHARACTERS_MAX ? record.object : undefined;
-    const time = lineTime ?? (stamp && fromRfc3339(stamp.time));
+    const { text, offset, pos, part, stamp } = record;
+    const object = objectBesideText(record);
+    const time = eventTime(record);
     const message = object?.line.textAt("message") ?? object?.line.textAt("msg") ?? text;
     let json = `{"@timestamp":"${time === undefined ? readAt : toRfc3339(time)}","message":${JSON.stringify(message)}`;
     if (object !== undefined) json += objectMember(object);

@@ -1,7 +1,7 @@
 import { valueAt } from "../json-line.ts";
 import { fromRfc3339, toUnixNano } from "../time/instant.ts";
 import type { Schema } from "./schema.ts";
-import { TWICE_CHARACTERS_MAX } from "./schema.ts";
+import { eventTime, objectBesideText } from "./schema.ts";
 
 /** OpenTelemetry's `LogsData` with one log record, in the JSON encoding of OTLP. Integers of 64 bits are strings there. */
 export const otelSchema: Schema = ({ ip, host, path, readAt, fields }) => {
@@ -9,8 +9,10 @@ export const otelSchema: Schema = ({ ip, host, path, readAt, fields }) => {
   const observed = toUnixNano(fromRfc3339(readAt) ?? { seconds: 0, fraction: "" });
   const head = `{"resourceLogs":[{"resource":{"attributes":[${resource}]},"scopeLogs":[{"scope":{"name":"logagent"},"logRecords":[{`;
   const file = texts({ "log.file.path": path, "log.file.name": path.slice(path.lastIndexOf("/") + 1) });
-  return ({ text, object, offset, pos, part, lineTime, stamp }) => {
-    const time = lineTime ?? (stamp && fromRfc3339(stamp.time));
+  return (record) => {
+    const { text, offset, pos, part, stamp } = record;
+    const object = objectBesideText(record);
+    const time = eventTime(record);
     const times = `${time === undefined ? "" : `"timeUnixNano":"${toUnixNano(time)}",`}"observedTimeUnixNano":"${observed}"`;
     const attributes = [
       file,
@@ -19,7 +21,7 @@ export const otelSchema: Schema = ({ ip, host, path, readAt, fields }) => {
     ];
     if (stamp !== undefined) attributes.push(keyValue("log.iostream", stringValue(stamp.stream)));
     if (part !== undefined) attributes.push(keyValue("logagent.part", stringValue(part)));
-    if (object !== undefined && text.length <= TWICE_CHARACTERS_MAX)
+    if (object !== undefined)
       attributes.push(keyValue(object.name, anyValue(object.line.value, object.line.spelled)));
     return `${head}${times},"body":${stringValue(text)},"attributes":[${attributes.join()}]}]}]}]}`;
   };

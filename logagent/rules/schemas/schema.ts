@@ -1,8 +1,9 @@
 import type { JsonLine } from "../json-line.ts";
 import type { Instant } from "../time/instant.ts";
+import { fromRfc3339 } from "../time/instant.ts";
 
 /** A longer line stands in its record only once. As text and as object it could outgrow the topic's limit. */
-export const TWICE_CHARACTERS_MAX = 64 * 1024;
+const TWICE_CHARACTERS_MAX = 64 * 1024;
 
 /** Where records come from. */
 export interface RecordOrigin {
@@ -50,4 +51,14 @@ export function members(fields: object): string {
 /** The line is copied, so all its digits stay. In valid JSON a line break is only a blank. */
 export function objectMember({ name, line }: NonNullable<RecordFacts["object"]>): string {
   return `,"${name}":${line.text.replaceAll(/[\r\n]/g, " ")}`;
+}
+
+/** The line's own time, or else that of its container's runtime. */
+export function eventTime({ lineTime, stamp }: RecordFacts): Instant | undefined {
+  return lineTime ?? (stamp && fromRfc3339(stamp.time));
+}
+
+/** For a schema that keeps the text too. */
+export function objectBesideText({ text, object }: RecordFacts): RecordFacts["object"] {
+  return text.length <= TWICE_CHARACTERS_MAX ? object : undefined;
 }
