@@ -5,7 +5,7 @@ import kafkajs, { type Admin } from "kafkajs";
 import type { KafkaPart } from "../../deploy/parts.js";
 import { CLUSTER_ID_DEFAULT, type Settings, startKafkaNode, writeProperties } from "./kafka-node.ts";
 import type { KafkaWires } from "./kafka-wires.ts";
-import { type RunningProcess, temporaryFolder } from "./process.ts";
+import { freePort, type RunningProcess, temporaryFolder } from "./process.ts";
 import { TcpProxy } from "./tcp-proxy.ts";
 
 const HEAP_MIB = 320;
@@ -15,8 +15,6 @@ export interface ClusterParts {
   readonly part: KafkaPart;
   readonly wires: KafkaWires;
   readonly settings: Settings;
-  /** It never gives a port twice. */
-  readonly newPort: () => Promise<number>;
 }
 
 type Ports = Readonly<Record<"client" | "peer" | "peerDoor" | "direct", number>>;
@@ -49,15 +47,15 @@ export class ClusterBroker implements AsyncDisposable {
 
   /** Prepares its links and its disk. The process starts with restart(). */
   static async open(id: number, cluster: ClusterParts): Promise<ClusterBroker> {
-    const { newPort, wires } = cluster;
+    const { wires } = cluster;
     const ports = {
-      client: await newPort(),
-      peer: await newPort(),
-      peerDoor: await newPort(),
-      direct: await newPort(),
+      client: await freePort(),
+      peer: await freePort(),
+      peerDoor: await freePort(),
+      direct: await freePort(),
     };
     await wires.open({ nodeId: id, port: ports.peerDoor, targetPort: ports.peer });
-    const advertised = await TcpProxy.start(`http://127.0.0.1:${ports.client}`, { port: await newPort() });
+    const advertised = await TcpProxy.start(`http://127.0.0.1:${ports.client}`, { port: await freePort() });
     const bootstrap = await TcpProxy.start(advertised.endpoint);
     const broker = new ClusterBroker({
       id,
@@ -131,7 +129,7 @@ export class ClusterBroker implements AsyncDisposable {
   async replace(): Promise<void> {
     await this.kill();
     await this.#advertised[Symbol.asyncDispose]();
-    const port = await this.#cluster.newPort();
+    const port = await freePort();
     this.#advertised = await TcpProxy.start(`http://127.0.0.1:${this.#ports.client}`, { port });
     this.#bootstrap.target = this.#advertised.endpoint;
     this.#emptyDisk();

@@ -45,8 +45,8 @@ export async function startKafkaCluster(
   const part = await ensureKafka();
   await using stack = new AsyncDisposableStack();
   const wires = stack.use(new KafkaWires());
-  const newPort = distinctPorts();
-  const door = { nodeId: CONTROLLER_ID, port: await newPort(), targetPort: await newPort() };
+
+  const door = { nodeId: CONTROLLER_ID, port: await freePort(), targetPort: await freePort() };
   await wires.open(door);
   const settings = {
     ...SETTINGS,
@@ -67,7 +67,7 @@ export async function startKafkaCluster(
   });
   stack.defer(async () => void (await controller.kill()));
   const open = async (id: number): Promise<ClusterBroker> =>
-    stack.use(await ClusterBroker.open(id, { part, wires, settings, newPort }));
+    stack.use(await ClusterBroker.open(id, { part, wires, settings }));
   const brokers = [await open(1), await open(2), await open(3)] as const;
   await Promise.all(brokers.map((broker) => broker.restart()));
   const direct = brokers.map(({ directAddress }) => directAddress);
@@ -79,15 +79,6 @@ export async function startKafkaCluster(
     createTopic: (name, topic = {}) => createTopic(direct, name, topic),
     settled: () => settled(brokers),
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
-  };
-}
-
-function distinctPorts(): () => Promise<number> {
-  const taken = new Set<number>();
-  return async () => {
-    const port = await freePort(taken);
-    taken.add(port);
-    return port;
   };
 }
 

@@ -33,7 +33,7 @@ export async function startOldestKafka(): Promise<OldestKafka> {
     clientPort: String(zooKeeperPort),
     "admin.enableServer": "false",
   });
-  const address = `127.0.0.1:${await freePort(new Set([zooKeeperPort]))}`;
+  const address = `127.0.0.1:${await freePort()}`;
   await start("kafka.Kafka", /\[KafkaServer id=1\] started/, {
     "broker.id": "1",
     listeners: `PLAINTEXT://${address}`,
