@@ -84,6 +84,11 @@ const ADVICE: readonly Row[] = [
     "mend the token file, or the endpoint under sink.sasl: it goes on by itself",
   ],
   [
+    /refuses lines for good.*cuts off a request/,
+    "error",
+    "raise socket.request.max.bytes, or lower maxLineBytes; the refused lines are in dataDir/dead-letters",
+  ],
+  [
     /cuts off a request/,
     "warning",
     "nothing, while smaller requests pass; or raise socket.request.max.bytes",

@@ -66,7 +66,8 @@ suite("adviceFor()", () => {
         /pathPattern/,
       "Cannot connect to Kafka broker k:9092: connect ECONNREFUSED 10.0.0.2:9092": /brokers run/,
       "Topic t does not exist on k:9092 and sink.createTopics is false: create it": /create the topic/,
-      "Cannot write to topic t: TOPIC_AUTHORIZATION_FAILED": /grant it the topic/,
+      "Topic t refuses lines for good: broker k:9092 cuts off a request of 3000 bytes": /dead-letters/,
+"Cannot write to topic t: TOPIC_AUTHORIZATION_FAILED": /grant it the topic/,
       "Cannot write /out/t.log: ENOSPC: no space left on device, write": /free space/,
     };
     for (const [problem, next] of Object.entries(cases)) assert.match(adviceFor(problem).next, next, problem);
