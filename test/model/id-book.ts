@@ -22,6 +22,7 @@ export class IdBook {
   /** By id: its first delivery. */
   readonly #beginnings = new Map<string, Buffer>();
   readonly #ended = new Set<string>();
+  readonly #traceless = new Set<string>();
 
   minted(id: string, content: Content): void {
     this.#ids.set(id, { inode: content.inode, mintedFor: content, sent: [], contents: undefined });
@@ -102,8 +103,16 @@ export class IdBook {
     return undefined;
   }
 
+  /** An agent begins with these ids. An id that it does not know, and under which nothing was sent, has left no trace. */
+  remembered(known: ReadonlySet<string>): void {
+    for (const [id, { contents }] of this.#ids)
+      if (!known.has(id) && contents === undefined) this.#traceless.add(id);
+  }
+
   hasOwnId(content: Content): boolean {
-    return this.#ids.values().some(({ mintedFor }) => mintedFor === content);
+    return this.#ids
+      .entries()
+      .some(([id, { mintedFor }]) => mintedFor === content && !this.#traceless.has(id));
   }
 
   /** Under how many ids was the first line of this content sent? */

@@ -198,6 +198,7 @@ export class Lives {
     if (this.#wasDiskFull) ids.endOthers(records.filter(tells).map(({ id }) => id));
     this.#wasDiskFull = this.#isDiskFull;
     this.#facts.knownIds = new Set(records.map(({ id }) => id));
+    ids.remembered(this.#facts.knownIds);
     for (const record of records) {
       const { id, ino, birthtimeNs, seen, furthest } = record;
       ids.forget(id, furthest?.to ?? 0);

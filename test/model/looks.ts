@@ -16,6 +16,8 @@ export class Looks implements FsWatcher {
   readonly #fds = new Map<number, Inode>();
   /** Open since before the last poll. */
   #heldFds = new Set<number>();
+  /** Shipped, rotated and closed files that this poll has found larger, but has not opened yet; with what was seen before. */
+  readonly #grownClosed = new Map<Content, number>();
   #amid: { calls: number; act: () => void } | undefined;
 
   constructor(facts: Facts, options: { readonly letGo: (content: Content) => void }) {
@@ -39,6 +41,7 @@ export class Looks implements FsWatcher {
   /** What is open now is held. */
   polled(): void {
     this.#heldFds = new Set(this.#fds.keys());
+    this.#grownClosed.clear();
   }
 
   beforeCall(): void {
@@ -47,6 +50,8 @@ export class Looks implements FsWatcher {
     if (amid === undefined || --amid.calls >= 0) return;
     this.#amid = undefined;
     amid.act();
+    // `shred -u` also makes such a file larger and deletes it. A size alone can't tell that from a late line.
+    for (const [content, seen] of this.#grownClosed) if (content.inode.paths.size === 0) content.seen = seen;
   }
 
   looked(stats: BigIntStats | Stats, path: string | undefined): void {
@@ -61,6 +66,8 @@ export class Looks implements FsWatcher {
     // A file that has no id yet is being opened, and a name alone binds to nothing.
     const isKnown =
       path === undefined ? ids.isMintedFor(content, knownIds) : content.seen > 0 && !isInPassing;
+    if (content.isLate && inode.agentFds === 0 && content.settled.prefix >= content.seen)
+      this.#grownClosed.set(content, content.seen);
     if (isKnown) content.seen = Math.max(content.seen, Number(stats.size) > content.size ? 0 : content.size);
     show(stats, inode);
   }
@@ -70,6 +77,7 @@ export class Looks implements FsWatcher {
     if (inode === undefined) return;
     this.#fds.set(fd, inode);
     inode.agentFds += 1;
+    this.#grownClosed.delete(inode.content);
   }
 
   closes(fd: number): void {

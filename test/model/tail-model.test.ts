@@ -35,7 +35,10 @@ suite(`the tail path against a model of every byte that ever was in a file, from
   });
 
   test("keeps its laws in sequences that once broke them", async () => {
-    for (const seed of [2399, 45459, 47394, 48976, 51124, 51982, 52619, 58307, 59608])
+    for (const seed of [
+      2399, 45459, 47394, 48976, 51124, 51982, 52619, 57595, 58307, 58970, 59437, 59608, 61821, 71067, 72557,
+      77464,
+    ])
       assert.equal((await runPlan(planOf(seed))).violation, undefined, `seed ${seed}`);
   });
 

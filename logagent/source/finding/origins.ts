@@ -9,26 +9,21 @@ import {
 } from "../../../base/generation-name.ts";
 import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
 import { isDone, NO_BYTES } from "../../checkpoint/record.ts";
-import { endedNs, mayBeGrowing, mayBeMadeOf, mayBeMadeOfGone } from "../compressed/packed-times.ts";
+import { endedNs, mayBeGrowing, mayBeMadeOfGone } from "../compressed/packed-times.ts";
 import { bytesAt } from "../compressed/packing.ts";
 import { whyUnreadable } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
-import type { FileStamp } from "../disk/file-stamp.ts";
-import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
 import type { OpenedFile } from "../disk/open-file.ts";
 import { openAgain, peek, presentPath } from "../disk/open-file.ts";
 import { mayRenumber } from "../disk/renumbering.ts";
 import { statOf } from "../disk/stat-of.ts";
-import { copiedAtMs, mayBeCopyByTime } from "../identity/cut.ts";
 import type { Digest } from "../identity/digest.ts";
-import { beginsWith, digestOfFile, digestOfPacked, holdsRecord, packedHead } from "../identity/digest.ts";
-import { hashOf, holdsShipped } from "../identity/file-hash.ts";
-import { writtenSize } from "../identity/written-end.ts";
+import { beginsWith, digestOfFile, digestOfPacked, packedHead } from "../identity/digest.ts";
+import { FINGERPRINT_BYTES, hashOf, holdsShipped } from "../identity/file-hash.ts";
 import { ageOf, compareAges } from "../lanes/age.ts";
 import type { NamedFile, Place } from "../lanes/sighting.ts";
-
-/** Logs of one program begin alike. A record that knows fewer bytes counts only for files that are named after its path. */
-export const KNOWN_BYTES_MIN = 64;
+import type { Copy } from "./made-of.ts";
+import { isMadeOf, isMadeOfGone, KNOWN_BYTES_MIN } from "./made-of.ts";
 
 /** What an unknown file was made of. */
 export type Origin =
@@ -60,6 +55,8 @@ interface Question extends NamedFile {
   readonly mayBeNew: boolean;
   /** The file at `lane` has a record, so this may be a backup of it. */
   readonly isLiveKnown?: boolean;
+  /** A generation with this birth came before the file. So the file is no copy of a still older one. */
+  readonly bornAfterNs?: bigint;
 }
 
 /**
@@ -141,18 +138,32 @@ export class Origins {
   }
 
   async #ofPacked({ fd, stats }: OpenedFile, question: Question): Promise<Origin> {
-    const { path, lane, mayBeNew } = question;
+    const { path, lane, mayBeNew, bornAfterNs = 0n } = question;
     const { head, isIntact } = await packedHead(fd, this.#options);
     const isGrowing = mayBeGrowing(stats, this.#context.deps.clock.wallMs());
     const beginsAlike = (other: number) => bytesAt(other, 0, head.byteLength).equals(head);
     const isBesideSource = this.#testSource(question, beginsAlike);
-    if (isBesideSource && isGrowing && this.orphansAt(lane).length === 0) return BEING_MADE;
+    // A large file is not unpacked while it grows, unless the file beside it got its name later.
+    const isCostly = isGrowing && (!isIntact || head.byteLength >= FINGERPRINT_BYTES);
+    const wasThereFirst = (source: number) => fstatSync(source, { bigint: true }).ctimeNs <= stats.ctimeNs;
+    if (
+      isBesideSource &&
+      isCostly &&
+      this.orphansAt(lane).length === 0 &&
+      this.#testSource(question, wasThereFirst)
+    )
+      return BEING_MADE;
     const alike = isIntact ? this.#beginningLike(head, lane) : (this.#byPath.get(lane) ?? []);
     // This search has just found a plain copy, which was compressed and deleted since.
     if (!isBesideSource && alike.some((record) => this.#explained.get(record) === uncompressedPath(path)))
       return CHANGING;
+    const isTooOld = (record: CheckpointRecord) =>
+      record.path === lane &&
+      record.cutBy === undefined &&
+      record.birthtimeNs < bornAfterNs &&
+      this.#isOrphan(record);
     const candidates = alike.filter(
-      (record) => !this.#explained.has(record) && (mayBeNew || this.#isOrphan(record)),
+      (record) => !this.#explained.has(record) && !isTooOld(record) && (mayBeNew || this.#isOrphan(record)),
     );
     const mustCompare =
       !isIntact || isBesideSource || candidates.length > 0 || this.#testLive(question, beginsAlike);
@@ -204,8 +215,9 @@ export class Origins {
       try {
         return isMadeOf(packed, fd) || (holdsShipped(fd, record) ? false : undefined);
       } catch (error) {
-        // A compressor deletes its input. So an unreadable file that still has a name is another one.
-        if (errorCode(error) === undefined || fstatSync(fd).nlink === 0) throw error;
+        // A compressor deletes its input. So an unreadable file is another one if it has a name, or if its record differs.
+        if (errorCode(error) === undefined || (fstatSync(fd).nlink === 0 && isMadeOfGone(packed, record)))
+          throw error;
         return false;
       }
     };
@@ -255,29 +267,4 @@ function isOtherGeneration(place: Whereabouts, packedPath: string): boolean {
     plain.mark !== packed.mark &&
     statOf(path ?? "") !== undefined
   );
-}
-
-interface Copy {
-  readonly stats: FileStamp;
-  readonly digest: Digest | undefined;
-}
-
-/** Was a compressed file made of this open one? A program may have gone on writing after the file was deleted. */
-function isMadeOf({ stats, digest }: Copy, fd: number): boolean {
-  const original = fstatSync(fd, { bigint: true });
-  if (digest === undefined) return mayBeMadeOf(stats, original, { hasGrown: false });
-  const hasGrown = digest.size < writtenSize(fd, Number(original.size));
-  if (hasGrown && (original.nlink > 0n || digest.size < KNOWN_BYTES_MIN)) return false;
-  return mayBeMadeOf(stats, original, { hasGrown }) && beginsWith(fd, digest);
-}
-
-function isMadeOfGone({ stats, digest }: Copy, record: CheckpointRecord): boolean {
-  const isCut = record.cutBy !== undefined;
-  const isInTime = isCut
-    ? mayBeCopyByTime(stats, record)
-    : mayBeMadeOfGone(stats, record, { hasMore: (digest?.size ?? 0) > record.seen });
-  // Little can be compared of a short content, or of a shorter copy. Then the copy has to be younger than the record.
-  const mayBeShorter = isCut && copiedAtMs(stats) >= (record.foundAtMs ?? 0) - KERNEL_TICK_MS;
-  if (isCut && !mayBeShorter && record.fingerprint.length < KNOWN_BYTES_MIN) return false;
-  return isInTime && (digest === undefined || holdsRecord(digest, record, { mayBeShorter }));
 }

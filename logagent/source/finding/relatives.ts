@@ -9,7 +9,7 @@ import { peek } from "../disk/open-file.ts";
 import { statOf } from "../disk/stat-of.ts";
 import { COPY_WAIT_MS, isWrittenAgain, repeatsLiveFile } from "../identity/cut.ts";
 import { holdsFurthest, holdsShipped } from "../identity/file-hash.ts";
-import { ageOf, compareAges } from "../lanes/age.ts";
+import { byAge, wasRotatedBefore } from "../lanes/age.ts";
 import type { Verdict } from "../lanes/evidence.ts";
 import { judgeSuspects } from "../lanes/evidence.ts";
 import { isBornSince, lastAtPathMs } from "../lanes/gap.ts";
@@ -70,7 +70,9 @@ export class Relatives {
         (isInGap(file) ||
           this.#mayBeOfBlank(file, lane) ||
           context.deps.checkpoints.find(file.stats).some(isUnjudged));
-      const origin: Origin = isTruncated ? CHANGING : await this.#originOf(file, facts, mayBeNew);
+      const origin: Origin = isTruncated
+        ? CHANGING
+        : await this.#originOf(file, facts, { mayBeNew, older: found });
       if (origin.kind === "copy") known.push(file);
       if (mayBeNew && (origin.kind === "new" || origin.kind === "unreadable"))
         found.push({ ...file, origin });
@@ -178,14 +180,24 @@ export class Relatives {
     return { known, unknown: unknown.sort(byAge) };
   }
 
-  async #originOf(file: Found, { path: lane, live }: PathFacts, mayBeNew: boolean): Promise<Origin> {
+  async #originOf(
+    file: Found,
+    { path: lane, live }: PathFacts,
+    { mayBeNew, older }: { readonly mayBeNew: boolean; readonly older: readonly Found[] },
+  ): Promise<Origin> {
     const orphans = this.#origins.orphansAt(lane);
     const isPacked = isCompressedName(file.path);
     const mustRead = isPacked
       ? mayBeNew || orphans.length > 0
       : orphans.some((record) => this.#origins.mayHavePlainCopy(record));
     const origin = mustRead
-      ? await this.#origins.of({ ...file, lane, mayBeNew, isLiveKnown: live?.record !== undefined })
+      ? await this.#origins.of({
+          ...file,
+          lane,
+          mayBeNew,
+          isLiveKnown: live?.record !== undefined,
+          bornAfterNs: older.findLast((other) => wasRotatedBefore(other, file))?.stats.birthtimeNs ?? 0n,
+        })
       : NEW;
     if (origin.kind !== "new" || isPacked || live?.record === undefined) return origin;
     const { look, context } = this.#parts;
@@ -276,13 +288,4 @@ export class Relatives {
       verdict?.kind === "generation" && stats.birthtimeNs === 0n && isCompressedName(relative.path);
     this.#parts.look.relatives.push(isUntraceable ? { ...relative, verdict: NO_BIRTH } : relative);
   }
-}
-
-function byAge(a: NamedFile, b: NamedFile): number {
-  const age = (file: NamedFile) =>
-    ageOf({
-      place: { ...file, kind: isCompressedName(file.path) ? "compressed" : "moved" },
-      record: undefined,
-    });
-  return compareAges(age(a), age(b));
 }

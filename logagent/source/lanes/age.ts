@@ -1,8 +1,8 @@
-import { compareMarks, isDate, namesBefore } from "../../../base/generation-name.ts";
+import { compareMarks, isCompressedName, isDate, namesBefore } from "../../../base/generation-name.ts";
 import { endedNs } from "../compressed/packed-times.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { wasAtPath } from "./gap.ts";
-import type { Sighting } from "./sighting.ts";
+import type { NamedFile, Sighting } from "./sighting.ts";
 
 /** Times that went through a floating-point number differ by this much at most. */
 const ROUNDING_MS = 0.001;
@@ -65,4 +65,24 @@ function withoutCounter(mark: string): string {
 
 function markOf(path: string): string {
   return namesBefore(path).at(-1)?.mark ?? "";
+}
+
+/** For sorting rotated files that have no record. */
+export function byAge(a: NamedFile, b: NamedFile): number {
+  const age = (file: NamedFile) =>
+    ageOf({
+      place: { ...file, kind: isCompressedName(file.path) ? "compressed" : "moved" },
+      record: undefined,
+    });
+  return compareAges(age(a), age(b));
+}
+
+/** Do the names, the last writes and the last renames all say that a plain file is older than another file? */
+export function wasRotatedBefore(plain: NamedFile, { path, stats }: NamedFile): boolean {
+  return (
+    !isCompressedName(plain.path) &&
+    compareMarks(markOf(plain.path), markOf(path)) < 0 &&
+    plain.stats.mtimeNs <= stats.mtimeNs &&
+    plain.stats.ctimeNs <= stats.ctimeNs
+  );
 }

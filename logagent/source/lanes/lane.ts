@@ -19,8 +19,14 @@ export class Lane {
 
   /** Gives a generation its place. The others keep their order, whatever a clock that has jumped says. */
   add(generation: Generation): void {
-    const isYounger = (other: Generation) =>
-      other.isLive || (other.hasTrueAge && compareAges(generation.age, other.age) < 0);
+    const compareTo = (other: Generation) => (other.hasTrueAge ? compareAges(generation.age, other.age) : 0);
+    // Without a birth the last writes are compared, and a late write makes an old file look young. The files behind that one tell.
+    const lastOlder =
+      generation.age.bornMs === 0
+        ? this.#generations.findLastIndex((other) => !other.isLive && compareTo(other) > 0)
+        : -1;
+    const isYounger = (other: Generation, at: number) =>
+      other.isLive || (at > lastOlder && compareTo(other) < 0);
     const next = generation.isLive ? -1 : this.#generations.findIndex(isYounger);
     this.#generations = this.#generations.toSpliced(
       next === -1 ? this.#generations.length : next,

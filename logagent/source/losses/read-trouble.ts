@@ -30,8 +30,9 @@ export function readWorked(file: TailedFile, { problems }: SourceContext): void 
   problems.clear(file.generation.lane);
 }
 
-/** Keeps the size that a scan saw of an unreadable file. The file's next look comes late, and it may be truncated before that. */
+/** A scan has seen the size of an open file. The file may be truncated before its next look, so that look comes now, or the size is kept. */
 export function passedBy(file: TailedFile, size: bigint): void {
-  if (file.failedReads > 0 && file.paddedTo === undefined)
-    file.doubtedSize = Math.max(file.doubtedSize, Number(size));
+  if (file.paddedTo !== undefined) return;
+  if (file.failedReads > 0) file.doubtedSize = Math.max(file.doubtedSize, Number(size));
+  else if (Number(size) > file.size) file.lookAt(0);
 }

@@ -35,7 +35,11 @@ export async function enterSightings(
   }
   const unopened = new Set<Lane>();
   const taken = new Set<string>();
-  for (const sighting of sightings.values()) {
+  // Compressed files have no true birth, so they find their places last.
+  const { plain = [], packed = [] } = Object.groupBy(sightings.values(), ({ place }) =>
+    place.kind === "compressed" ? "packed" : "plain",
+  );
+  for (const sighting of [...plain, ...packed]) {
     const generation = lanes.get(sighting.key) ?? lanes.enter(sighting, nowMs);
     if (generation.isHeld) continue;
     generation.startsAtEnd ||= startsAtEnd && sighting.isMatched;
