@@ -63,7 +63,10 @@ export class IdBook {
       content?.packedAt !== undefined &&
       (!isClockSteady || content.isCopy || (content.isLate && hasPackedTwin));
     // A file that has another identity, and also a name that is not its log's, is known by nothing.
-    const isUnknowable = content?.inode.formerIno !== undefined && content.isOdd;
+    // Without births, a file that was reported as gone and comes back looks like a new file with the same bytes.
+    const isUnknowable =
+      content?.isOdd === true &&
+      (content.inode.formerIno !== undefined || (content.inode.birthNs === 0n && content.missed));
     if (content !== undefined && facts.contents.length === 1 && !mayComeAgain && !isUnknowable)
       this.#requireSoleId(id, content);
     return holders;

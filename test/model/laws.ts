@@ -26,7 +26,12 @@ export function checkEnd(facts: Facts): void {
       [next, next.firstTwin].some(
         (one) => one?.inode === content.inode && one.number > content.number && one.isOdd,
       );
-    if (isCopied) for (const next of contents.filter(isAlike)) gone.addAll(next.settled);
+    const alike = isCopied ? contents.filter(isAlike) : [];
+    const isGrownCopy = (copy: Content) =>
+      copy.isCopy &&
+      alike.some(({ number }) => number < copy.number) &&
+      facts.copied.some((id) => facts.ids.mayBe(id, copy) && facts.ids.mayBe(id, content));
+    for (const next of [...alike, ...contents.filter(isGrownCopy)]) gone.addAll(next.settled);
     const seenGap = gone.firstGap(content.seen);
     hold("what was seen is settled, held or lost", seenGap === undefined, () => say(content, seenGap));
     if (content.isCut) {
@@ -64,8 +69,13 @@ export function checkEnd(facts: Facts): void {
       contents.some(
         (next) => next.inode === content.inode && next.unreadFrom !== undefined && next.size >= Number(to),
       );
+    // A twin may have been taken for the copy of a content. Its lost bytes are then reported under that content's id.
+    const isSizeOfTwin = ({ firstTwin }: Content) =>
+      firstTwin !== undefined &&
+      contents.some((twin) => twin.firstTwin === firstTwin && twin.missed && twin.size >= Number(to));
     const wasThere =
       to === "unknown" ||
+      (facts.copied.includes(loss.file) && about.some(isSizeOfTwin)) ||
       about.some(isSizeOfNext) ||
       about.some((content) => content.size >= to || content.isCutAmid);
     hold("what is lost was there", wasThere, () => `${JSON.stringify(loss)} ${about.join(", ")}`);

@@ -145,7 +145,10 @@ export class Lives {
       passOver(record, tail);
       // A copy that is shorter than what was sent of its original. The original's record answers for these bytes.
       const { content } = world.inodes.find(({ ino }) => ino === record.ino) ?? {};
-      if (content?.isCopy !== true && content?.firstTwin === undefined) return;
+      if (content === undefined) return;
+      // A rotated file went back to its path, was rewritten and was rotated again, all between two looks. A job that redacts it does the same.
+      const looksRedacted = content.isOdd && content.hasMoved;
+      if (!content.isCopy && content.firstTwin === undefined && !looksRedacted) return;
       content.noteSent(0, record.offset);
       content.noteSettled(0, record.offset);
     };
@@ -179,7 +182,10 @@ export class Lives {
     );
     hold("an id is minted for a file", inode !== undefined, () => `${path} ${ino}`);
     ids.minted(id, inode.content);
-    if (offset > 0) this.#skipped(inode.content, offset);
+    // The file may have been truncated since the agent looked for its end.
+    const measured = world.contents.findLast((one) => one.inode === inode && one.size >= offset);
+    if (offset > 0)
+      for (const content of [inode.content, measured ?? []].flat()) this.#skipped(content, offset);
     knownIds.add(id);
     history.push(`  ${id} is minted for ${inode.content}`);
   }

@@ -36,8 +36,8 @@ suite(`the tail path against a model of every byte that ever was in a file, from
 
   test("keeps its laws in sequences that once broke them", async () => {
     for (const seed of [
-      2399, 45459, 47394, 48976, 51124, 51982, 52619, 57595, 58307, 58970, 59437, 59608, 61821, 71067, 72557,
-      77464,
+      2399, 20376, 45459, 47394, 48976, 51124, 51982, 52619, 57595, 58307, 58970, 59437, 59608, 61821, 71067,
+      72557, 77464, 80762, 82160, 82333, 84819, 85408, 86142, 86799, 87215, 90962, 91302, 98022, 99707, 99757,
     ])
       assert.equal((await runPlan(planOf(seed))).violation, undefined, `seed ${seed}`);
   });

@@ -19,7 +19,7 @@ import { mayRenumber } from "../disk/renumbering.ts";
 import { statOf } from "../disk/stat-of.ts";
 import type { Digest } from "../identity/digest.ts";
 import { beginsWith, digestOfFile, digestOfPacked, packedHead } from "../identity/digest.ts";
-import { FINGERPRINT_BYTES, hashOf, holdsShipped } from "../identity/file-hash.ts";
+import { FINGERPRINT_BYTES, hashOf, holdsFurthest, holdsShipped } from "../identity/file-hash.ts";
 import { ageOf, compareAges } from "../lanes/age.ts";
 import type { NamedFile, Place } from "../lanes/sighting.ts";
 import type { Copy } from "./made-of.ts";
@@ -162,23 +162,28 @@ export class Origins {
       record.cutBy === undefined &&
       record.birthtimeNs < bornAfterNs &&
       this.#isOrphan(record);
-    const candidates = alike.filter(
-      (record) => !this.#explained.has(record) && !isTooOld(record) && (mayBeNew || this.#isOrphan(record)),
-    );
+    const free = alike.filter((record) => !this.#explained.has(record) && !isTooOld(record));
+    const candidates = free.filter((record) => mayBeNew || this.#isOrphan(record));
     const mustCompare =
       !isIntact || isBesideSource || candidates.length > 0 || this.#testLive(question, beginsAlike);
-    const digest = mustCompare ? await digestOfPacked(fd, candidates, this.#options) : undefined;
+    const digest = mustCompare ? await digestOfPacked(fd, free, this.#options) : undefined;
     if (mustCompare && digest === undefined && isGrowing && whyUnreadable(fd) === "compressed, and damaged")
       return CHANGING;
     if (isBesideSource && this.#testSource(question, (source) => isMadeOf({ stats, digest }, source)))
       return BEING_MADE;
     // The compressor has deleted or shredded its input meanwhile.
     if (isBesideSource && !this.#testSource(question, beginsAlike)) return CHANGING;
-    for (const record of candidates) {
+    // The copy of a truncated file may have any size, so such a record must not take the file from one that fits exactly.
+    const hasCut = candidates.some(({ cutBy }) => cutBy !== undefined);
+    const exact = hasCut ? [...candidates, ...free].filter(({ seen }) => seen === digest?.size) : [];
+    for (const record of new Set([...exact, ...candidates])) {
       const place = this.#places.get(record);
       if (place === undefined || place.kind === "taken" || place.kind === "unknown") return CHANGING;
-      if (!isOtherGeneration(place, path) && this.#isCopyOf({ stats, digest }, record, place))
-        return { kind: "copy", record, digest, isOriginalGone: place.kind === "gone" };
+      if (isOtherGeneration(place, path) || !this.#isCopyOf({ stats, digest }, record, place)) continue;
+      // The open file was rewritten before it was compressed. Its next look gives that content a record.
+      if (place.kind === "open" && isMadeOf({ stats, digest }, place.fd) && !holdsFurthest(place.fd, record))
+        return CHANGING;
+      return { kind: "copy", record, digest, isOriginalGone: place.kind === "gone" };
     }
     if (digest !== undefined && this.#testLive(question, (live) => beginsWith(live, digest)))
       return BEING_MADE;
@@ -216,7 +221,10 @@ export class Origins {
         return isMadeOf(packed, fd) || (holdsShipped(fd, record) ? false : undefined);
       } catch (error) {
         // A compressor deletes its input. So an unreadable file is another one if it has a name, or if its record differs.
-        if (errorCode(error) === undefined || (fstatSync(fd).nlink === 0 && isMadeOfGone(packed, record)))
+        if (
+          errorCode(error) === undefined ||
+          (fstatSync(fd).nlink === 0 && (record.fingerprint.length === 0 || isMadeOfGone(packed, record)))
+        )
           throw error;
         return false;
       }

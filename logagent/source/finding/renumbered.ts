@@ -209,7 +209,8 @@ function identityIfSame(
     // A copy that keeps its times has a last write from before its birth.
     const isWrittenAnew =
       record.birthtimeNs !== 0n &&
-      stats.birthtimeNs > record.birthtimeNs &&
+      stats.birthtimeNs !== 0n &&
+      stats.birthtimeNs !== record.birthtimeNs &&
       stats.mtimeNs >= stats.birthtimeNs;
     const isSame = isSameFile({
       holdsAll: size >= record.seen && holdsShipped(fd, record) && holdsFurthest(fd, record),

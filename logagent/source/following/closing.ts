@@ -21,7 +21,7 @@ export function closeFile(file: TailedFile, held: HeldFiles, stamp?: FileStamp):
   if (file.replacement !== undefined || file.isBehindCopies) file.generation.lastClose = undefined;
   takeReplacement(file, held);
   const { record } = file;
-  if (!file.isDeleted && statAt(record.path, file) !== undefined)
+  if (file.generation.isLive && !file.isDeleted && statAt(record.path, file) !== undefined)
     checkpoints.note(record, { kind: "seen", atMs: clock.wallMs() });
   held.release(file);
   if (!handOn(file, context)) closeSync(file.fd);

@@ -36,7 +36,9 @@ export function isShredded(file: TailedFile): boolean {
 export function wasAtRest(file: TailedFile): boolean {
   if (file.generation.isLive && hasEndedInPlace(file.recordOnDisk)) return true;
   return (
-    file.usage === "idle" || file.usage === "overwritten" || (file.usage === "at rest" && isRotated(file))
+    file.usage === "idle" ||
+    file.usage === "overwritten" ||
+    (file.usage === "at rest" && isRotated(file) && fstatSync(file.fd).nlink <= 1)
   );
 }
 
