@@ -13,6 +13,7 @@ import { endedNs, mayBeGrowing, mayBeMadeOfGone } from "../compressed/packed-tim
 import { bytesAt } from "../compressed/packing.ts";
 import { whyUnreadable } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
+import { msOf } from "../disk/kernel-tick.ts";
 import type { OpenedFile } from "../disk/open-file.ts";
 import { openAgain, peek, presentPath } from "../disk/open-file.ts";
 import { mayRenumber } from "../disk/renumbering.ts";
@@ -161,6 +162,7 @@ export class Origins {
       record.path === lane &&
       record.cutBy === undefined &&
       record.birthtimeNs < bornAfterNs &&
+      (record.writtenAtMs ?? record.seenAtMs) < msOf(bornAfterNs) &&
       this.#isOrphan(record);
     const free = alike.filter((record) => !this.#explained.has(record) && !isTooOld(record));
     const candidates = free.filter((record) => mayBeNew || this.#isOrphan(record));

@@ -112,7 +112,7 @@ export class HeldFiles {
     this.#files.delete(file.generation);
     this.#shippers.delete(file.record);
     this.series.remove(file);
-    this.looks.delete(file);
+    file.stopLooking();
     openFiles.delete(file);
     deletedFiles.forget(file);
   }

@@ -122,10 +122,10 @@ export class Series {
     const next = this.#nextOf(file);
     if (next?.before === undefined || file.size === 0 || file.record.birthtimeNs === 0n) return undefined;
     if (beganAtMs(next.before) > beganAtMs(next) || !hasEndedBefore(file, next)) return undefined;
+    // `app.log.1` may also be a copy. Then it was not written after `app.log`.
+    const countsOn = APPENDED_NUMBER.test(next.file.generation.lane) && next.file.mtimeMs > file.mtimeMs;
     // `worker-1.log` may only be quiet for a moment, so its truncation is still reported.
-    return comesRound(next) || file.usage === "idle" || APPENDED_NUMBER.test(next.file.generation.lane)
-      ? "ended in a ring"
-      : "ended";
+    return comesRound(next) || file.usage === "idle" || countsOn ? "ended in a ring" : "ended";
   }
 
   remove(file: TailedFile): void {

@@ -45,7 +45,7 @@ export class TailedFile extends SeenFile implements DescriptorHolder {
   failedReads = 0;
   /** Copies of its earlier contents come first. It is closed, and waits behind them in its lane. */
   isBehindCopies = false;
-  readonly #looks: LooksDue<TailedFile>;
+  #looks: LooksDue<TailedFile> | undefined;
   #givesWaySinceMs: number | undefined;
 
   constructor(parts: {
@@ -123,12 +123,18 @@ export class TailedFile extends SeenFile implements DescriptorHolder {
 
   set givesWaySinceMs(sinceMs: number | undefined) {
     this.#givesWaySinceMs = sinceMs;
-    this.#looks.setAlways(this, sinceMs !== undefined);
+    this.#looks?.setAlways(this, sinceMs !== undefined);
   }
 
   /** Sets the time of the next look; 0 is the next poll. */
   lookAt(dueMs: number): void {
-    this.#looks.set(this, dueMs);
+    this.#looks?.set(this, dueMs);
+  }
+
+  /** Its descriptor may soon be another file's. So nobody can ask for a look any more. */
+  stopLooking(): void {
+    this.#looks?.delete(this);
+    this.#looks = undefined;
   }
 
   /** Goes on with the content that has replaced the old one. */

@@ -81,6 +81,8 @@ export function byAge(a: NamedFile, b: NamedFile): number {
 export function wasRotatedBefore(plain: NamedFile, { path, stats }: NamedFile): boolean {
   return (
     !isCompressedName(plain.path) &&
+    plain.stats.size > 0n &&
+    namesBefore(plain.path).at(-1)?.form === namesBefore(path).at(-1)?.form &&
     compareMarks(markOf(plain.path), markOf(path)) < 0 &&
     plain.stats.mtimeNs <= stats.mtimeNs &&
     plain.stats.ctimeNs <= stats.ctimeNs

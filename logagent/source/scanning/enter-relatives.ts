@@ -77,7 +77,7 @@ function enterCopy(
   const { path, stats } = copy;
   for (const earlier of checkpoints.find(stats))
     if (earlier.isPacked === true || !isCompressedName(path)) drop(earlier, look, context);
-  if (record.cutBy !== undefined && (record.isResting !== true || record.mayComeRound === true))
+  if (record.cutBy !== undefined && record.isResting !== true)
     noteTruncation(record, { copy: path, bytes: digest?.size }, context);
   // The program went on writing after the copy was made. Then it has most likely written more than the agent saw.
   if (record.cutBy !== undefined && digest !== undefined && digest.size < record.seen)
