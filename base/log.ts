@@ -1,13 +1,12 @@
-import { isatty } from "node:tty";
+import { writeSync } from "node:fs";
 import { type Logger, pino } from "pino";
+import { LogOutput } from "./log-output.ts";
 import { readableLine } from "./readable-line.ts";
 
 export type { Logger } from "pino";
 
 export const LOG_LEVELS = ["trace", "debug", "info", "warn", "error", "fatal"] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
-
-const STDERR = 2;
 
 /**
  * The one pino root of a process, made in its `main`; everything else gets a child with fixed fields. It writes to stderr, so
@@ -16,11 +15,18 @@ const STDERR = 2;
  * risk, or a person is needed.
  */
 export function createLogger(options: { readonly name: string; readonly level: LogLevel }): Logger {
-  const stderr = pino.destination({ fd: STDERR, sync: true });
-  return pino(
+  // Node makes a pipe non-blocking when `process.stderr` is first used. So a reader that hangs does not stop the process.
+  const { fd, isTTY } = process.stderr;
+  const stderr = new LogOutput({
+    write: (bytes) => writeSync(fd, bytes),
+    onDropped: (lines) =>
+      log.warn({ lines }, "lines of this log were dropped, because stderr did not take them"),
+  });
+  const log: Logger = pino(
     { level: options.level, timestamp: pino.stdTimeFunctions.isoTime, base: null },
-    isatty(STDERR) ? terminalLines(stderr) : stderr,
+    isTTY ? terminalLines(stderr) : stderr,
   ).child({ daemon: options.name });
+  return log;
 }
 
 /** Colours as Node decides on them: NO_COLOR, FORCE_COLOR and TERM count. */
