@@ -22,3 +22,13 @@ export function errorCode(error: unknown): string | undefined {
 export function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
+
+/** Has the disk, or the user's quota on it, no room left? */
+export function isDiskFull(error: unknown): boolean {
+  return errorCode(error) === "ENOSPC" || errorCode(error) === "EDQUOT";
+}
+
+/** For `catch`, where a start goes on without what it could not write. */
+export function ignoreDiskFull(error: unknown): undefined {
+  if (!isDiskFull(error)) throw error;
+}

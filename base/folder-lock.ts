@@ -1,17 +1,23 @@
-import { readFileSync } from "node:fs";
+import { closeSync, openSync, readFileSync } from "node:fs";
 import { mkdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { connect, createServer, type Server } from "node:net";
 import { dirname, join } from "node:path";
-import { CodedError, errorCode } from "./errors.ts";
+import { setTimeout as sleep } from "node:timers/promises";
+import { CodedError, errorCode, ignoreDiskFull } from "./errors.ts";
+import { tryFlock } from "./flock.ts";
 
 /** Held while a process owns a data folder; the kernel frees it when the process dies, however it dies. */
 export interface FolderLock extends AsyncDisposable {
   readonly folder: string;
+  /** Why the lock does not hold against another container. Undefined: it does. */
+  readonly weakness: string | undefined;
   /** Idempotent. */
   release(): Promise<void>;
 }
 
 const OWNER_FILE = "owner.json";
+/** {@link isFolderLocked} holds the lock for a moment. So a taken lock is tried once more, after this time. */
+const SECOND_TRY_MS = 250;
 
 interface Owner {
   readonly pid: number;
@@ -21,38 +27,58 @@ interface Owner {
 }
 
 /**
- * Makes `folder` (0700) and takes it for this process. Two guards: an abstract unix socket named by the folder's device
- * and inode, which no crash leaves behind; and a file with pid, start time and boot id, for an owner in another network
- * namespace. Throws CodedError "ELOCKED" when another process holds it, naming its pid where that is known.
+ * Makes `folder` (0700) and takes it for this process, by flock(2) on the folder itself. That needs no room on the disk. Two more guards
+ * hold against older versions, and where there is no `flock`: an abstract unix socket, and a file that names the owner.
+ * Throws CodedError "ELOCKED" when another process holds it.
  */
 export async function lockFolder(folder: string): Promise<FolderLock> {
   await makeFolders(folder);
-  const { dev, ino } = await stat(folder, { bigint: true });
+  await using guards = new AsyncDisposableStack();
   const ownerPath = join(folder, OWNER_FILE);
-  const socket = await bindAbstract(socketName({ dev, ino }));
+  const socket = guards.use(await bindAbstract(socketName(await stat(folder, { bigint: true }))));
   const previous = await readOwner(ownerPath);
-  if (socket === undefined || (previous !== undefined && isAlive(previous))) {
-    socket?.close();
-    const who = previous === undefined ? "another process" : `process ${previous.pid}`;
-    throw new CodedError(
-      "ELOCKED",
-      `Cannot use data folder ${folder}: ${who} is using it, expected no other owner`,
-    );
-  }
-  await writeFile(ownerPath, JSON.stringify(ownerOf(process.pid)), { mode: 0o600 });
+  if (socket === undefined || (previous !== undefined && isAlive(previous)))
+    throw inUse(folder, { by: previous === undefined ? "another process" : `process ${previous.pid}` });
+
+  const fd = guards.adopt(openSync(folder, "r"), closeSync);
+  let lock = await tryFlock(fd, "exclusive");
+  if (lock.kind === "taken") lock = await sleep(SECOND_TRY_MS).then(() => tryFlock(fd, "exclusive"));
+  if (lock.kind === "taken") throw inUse(folder, { by: "a process in another container" });
+
+  await writeFile(ownerPath, JSON.stringify(ownerOf(process.pid)), { mode: 0o600 }).catch(ignoreDiskFull);
+  guards.defer(() => rm(ownerPath, { force: true }));
+  const held = guards.move();
   let released: Promise<void> | undefined;
   const release = () => {
-    released ??= releaseBoth(socket, ownerPath);
+    released ??= held.disposeAsync();
     return released;
   };
-  return { folder, release, [Symbol.asyncDispose]: release };
+  return {
+    folder,
+    weakness: lock.kind === "unavailable" ? lock.reason : undefined,
+    release,
+    [Symbol.asyncDispose]: release,
+  };
 }
 
-/** Does a process own the folder? Takes nothing, also not for a moment. Throws what `stat` throws. */
+/** Does a process own the folder? Throws what `stat` throws. */
 export async function isFolderLocked(folder: string): Promise<boolean> {
   if (await answers(socketName(await stat(folder, { bigint: true })))) return true;
   const owner = await readOwner(join(folder, OWNER_FILE));
-  return owner !== undefined && isAlive(owner);
+  if (owner !== undefined && isAlive(owner)) return true;
+  const fd = openSync(folder, "r");
+  try {
+    return (await tryFlock(fd, "shared")).kind === "taken";
+  } finally {
+    closeSync(fd);
+  }
+}
+
+function inUse(folder: string, { by }: { readonly by: string }): CodedError {
+  return new CodedError(
+    "ELOCKED",
+    `Cannot use data folder ${folder}: ${by} is using it, expected no other owner`,
+  );
 }
 
 function socketName({ dev, ino }: { readonly dev: bigint; readonly ino: bigint }): string {
@@ -87,15 +113,6 @@ async function isFolder(path: string): Promise<boolean> {
     return (await stat(path)).isDirectory();
   } catch {
     return false;
-  }
-}
-
-/** The file goes first: while the socket is held nobody else can have written it. */
-async function releaseBoth(socket: Server, ownerPath: string): Promise<void> {
-  try {
-    await rm(ownerPath, { force: true });
-  } finally {
-    await new Promise<void>((resolve) => socket.close(() => resolve()));
   }
 }
 

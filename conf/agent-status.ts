@@ -80,6 +80,8 @@ export const agentStatusSchema = z.object({
   version: z.string(),
   /** The agent's identity. */
   ip: z.string(),
+  /** The machine's address, if `ip: auto` goes by another identity. */
+  address: z.string().optional(),
   /** Absent: an agent older than this field. */
   instance: agentInstanceSchema.optional(),
   /** When the process started, ISO 8601 in UTC. */
@@ -118,6 +120,8 @@ export const agentStatusSchema = z.object({
   accepts: statusAcceptsSchema.optional(),
   /** Conditions of the whole agent worth a person's look, as stable words ("identity-conflict"). */
   flags: z.array(z.string()),
+  /** A sentence for some of the flags, by flag. */
+  details: z.record(z.string(), z.string()).optional(),
 });
 
 export type AgentInstance = z.output<typeof agentInstanceSchema>;

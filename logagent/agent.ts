@@ -1,37 +1,35 @@
 import { hostname, totalmem } from "node:os";
 import { join } from "node:path";
 import { systemClock as clock } from "../base/clock.ts";
-import { CodedError, errorCode, errorMessage } from "../base/errors.ts";
-import { type FolderLock, lockFolder } from "../base/folder-lock.ts";
+import { errorCode } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import { nodeDisk as disk } from "../base/node-disk.ts";
 import { systemRandom as random } from "../base/random.ts";
 import { packageVersion } from "../base/version.ts";
 import type { VersionedFile } from "../base/versioned-file.ts";
 import type { AgentConfig } from "../conf/agent-config.ts";
-import type { StoreClient } from "../store/client/client.ts";
-import { LeaseKeeper } from "../store/client/lease-keeper.ts";
 import { CheckpointStore } from "./checkpoint/checkpoint-store.ts";
-import { listRules, readCollectConfig } from "./config/entry-checks.ts";
-import { type LastGood, lastGoodFile } from "./config/last-good.ts";
-import { RemoteConfig } from "./config/remote-config.ts";
-import { resolveIdentity } from "./identity.ts";
+import { listRules } from "./config/entry-checks.ts";
+import { lastGoodFile } from "./config/last-good.ts";
+import { DataFolder } from "./data-folder.ts";
+import { FleetMember } from "./identity/fleet-member.ts";
+import { linuxMachine } from "./identity/linux-machine.ts";
 import { garbageCollector, keepHeapSmall } from "./memory/heap.ts";
 import { fullReadingBytes, memoryLimitBytes } from "./memory/limit-bytes.ts";
 import { MemoryLimit } from "./memory/memory-limit.ts";
 import { openSupervisor } from "./open-supervisor.ts";
+import { WrittenFiles } from "./own/written-files.ts";
 import type { BatchedSink } from "./sink/batched-sink.ts";
 import { openSink } from "./sink/open-sink.ts";
 import type { SinkObserver } from "./sink/options.ts";
 import { MountTable } from "./source/disk/mount-table.ts";
 import { CHUNK_POOL_BYTES, ChunkPool } from "./source/shared/chunk-pool.ts";
 import { ScanQueue } from "./source/shared/scan-queue.ts";
-import type { AgentView } from "./status/agent-view.ts";
+import type { AgentView, Condition } from "./status/agent-view.ts";
 import { buildStatus } from "./status/build-status.ts";
-import { startStatusServer } from "./status/http-server.ts";
+import { NO_CONFIG } from "./status/config-state.ts";
+import { HttpKeeper } from "./status/http-keeper.ts";
 import { type AgentMetrics, createMetrics } from "./status/metrics.ts";
-import { PreviousLease } from "./status/previous-lease.ts";
-import { StatusWriter } from "./status/status-writer.ts";
 import { openStoreClient } from "./store-client.ts";
 import type { Supervisor } from "./task/supervisor.ts";
 
@@ -42,24 +40,19 @@ export interface AgentSignals {
   readonly hurry: AbortSignal;
 }
 
-/** A status key that outlives a crashed agent by this long; renewed every third of it. */
-const LEASE_TTL_SECONDS = 30;
-/** The store has this long to take back the lease when the agent ends; otherwise it runs out by itself. */
-const REVOKE_MS = 2_000;
-
 /**
  * Runs an agent until `stop` is aborted, and resolves when everything is written and closed. Throws, before anything is
- * read, CodedError: "EDATADIR", "ELOCKED", "EVERSION" or "EUNREADABLE" for the data folder, "EIDENTITY", "ELISTEN", "EBADCONFIG",
+ * read, CodedError: "EDATADIR", "ELOCKED", "EVERSION" or "EUNREADABLE" for the data folder, "EBADCONFIG",
  * "ENOSTDOUT", "EMEMORY"; and DeliveryError as soon as standard output, where it is the sink, has no reader any more.
  */
 export async function runAgent(config: AgentConfig, log: Logger, signals: AgentSignals): Promise<void> {
   await using resources = new AsyncDisposableStack();
-  resources.use(await takeDataFolder(config.dataDir));
-  const lastGood = lastGoodFile(disk, join(config.dataDir, "last-good.json"));
-  await refuseNewer(lastGood);
-  const { endpoints } = config.store;
-  const ip = await resolveIdentity({ ip: config.ip, endpoints, dataDir: config.dataDir, disk, log });
-  const client = resources.use(openStoreClient(config.store, (state) => remote.connectionChanged(state)));
+  const folder = resources.use(await DataFolder.take(config.dataDir));
+  await refuseNewer(lastGoodFile(disk, join(config.dataDir, "last-good.json")));
+  const store = resources.use(
+    openStoreClient(config.store, (state) => member.session?.connectionChanged(state)),
+  );
+  const own = WrittenFiles.open(config, { isAgent: true });
   const scans = new ScanQueue(new MountTable({ clock, allowsNetwork: config.networkMounts }));
   const checkpoints = resources.use(
     await CheckpointStore.open({
@@ -76,27 +69,79 @@ export async function runAgent(config: AgentConfig, log: Logger, signals: AgentS
     openAgentSink(config, log, {
       onError: (event) => metrics.countSinkError(event),
       onGone: (error) => sinkGone.abort(error),
+      onOpenFile: (topic) => own.noteTopics([topic]),
     }),
   );
   const chunks = new ChunkPool(Math.min(CHUNK_POOL_BYTES, config.memory.maxInFlightBytes));
   const memory = resources.use(limitMemory(config, { chunks, sink, log }));
-  const supervisor = openSupervisor(config, { ip, sink, checkpoints, chunks, scans, log });
-  const remote = newRemoteConfig(config, {
-    ip,
-    client,
-    lastGood,
+  const supervisor = openSupervisor(config, { sink, checkpoints, chunks, scans, own, log });
+  const member: FleetMember = await FleetMember.open({
+    config,
+    store,
+    machine: linuxMachine,
     supervisor,
+    checkpoints,
+    buildStatus: () => buildStatus(view),
+    disk,
+    clock,
+    random,
     log,
-    onChange: () => writer.changed(),
   });
-  const view: AgentView = {
+  const conditions = (): readonly Condition[] =>
+    [member, folder, http].flatMap((part) => part?.conditions ?? []);
+  const view = viewOf(config, { member, supervisor, sink, checkpoints, memory, conditions });
+  const metrics: AgentMetrics = createMetrics(view);
+  const http =
+    config.http === "off"
+      ? undefined
+      : resources.use(await HttpKeeper.open({ address: config.http, view, metrics, clock, log }));
+  log.info(
+    { ip: config.ip, version: view.version, sink: config.sink.type, endpoints: config.store.endpoints },
+    "agent started",
+  );
+
+  const failed = new AbortController();
+  const signal = AbortSignal.any([signals.stop, sinkGone.signal, failed.signal]);
+  const loops = [member.run(signal), folder.guard(signal), http?.retry(signal)];
+  try {
+    await Promise.all(loops);
+    sinkGone.signal.throwIfAborted();
+  } finally {
+    failed.abort(new Error("the agent stops"));
+    const hurry = AbortSignal.any([signals.hurry, sinkGone.signal]);
+    await drain(supervisor, { drainMs: config.shutdown.drainMs, hurry, log });
+    await Promise.allSettled(loops);
+    await member.close(signals.hurry);
+  }
+  log.info({ ip: view.ip }, "agent stopped");
+}
+
+function viewOf(
+  config: AgentConfig,
+  parts: {
+    readonly member: FleetMember;
+    readonly supervisor: Supervisor;
+    readonly sink: BatchedSink;
+    readonly checkpoints: CheckpointStore;
+    readonly memory: MemoryLimit | undefined;
+    readonly conditions: AgentView["conditions"];
+  },
+): AgentView {
+  const { member, supervisor, sink, checkpoints, memory, conditions } = parts;
+  const ip = () => member.session?.ip ?? (config.ip === "auto" ? "" : config.ip);
+  return {
     version: packageVersion(),
-    ip,
+    get ip() {
+      return ip();
+    },
+    get address() {
+      return member.otherAddress;
+    },
     instance: { id: random.uint64().toString(16).padStart(16, "0"), host: hostname(), pid: process.pid },
     startedAtMs: clock.wallMs(),
     nowMs: () => clock.wallMs(),
-    config: () => remote.state,
-    listRules: () => listRules(config, { ip }),
+    config: () => member.session?.config.state ?? NO_CONFIG,
+    listRules: () => listRules(config, { ip: ip() }),
     tasks: () => supervisor.tasks.map((task) => task.status),
     topic: (name) => sink.topic(name),
     checkpointFailure: () => checkpoints.failure,
@@ -104,49 +149,9 @@ export async function runAgent(config: AgentConfig, log: Logger, signals: AgentS
     newestLosses: () => checkpoints.newestLosses,
     inFlight: () => sink,
     memory: () => memory?.state,
-    hasIdentityConflict: () => writer.hasConflict,
+    hasIdentityConflict: () => member.session?.status.hasConflict === true,
+    conditions,
   };
-  const metrics: AgentMetrics = createMetrics(view);
-  if (config.http !== "off") {
-    const server = resources.use(await startStatusServer({ address: config.http, view, metrics, log }));
-    log.info({ address: server.address }, "http is served");
-  }
-  const lease = LeaseKeeper.start({
-    client,
-    ttlSeconds: LEASE_TTL_SECONDS,
-    onState: () => writer.changed(),
-    onTrouble: (reason) => log.debug({ reason }, "lease not renewed, trying again"),
-  });
-  const writer = newStatusWriter(config, { ip, client, lease, view, log });
-  log.info({ ip, version: view.version, sink: config.sink.type, endpoints }, "agent started");
-
-  const writing = new AbortController();
-  const written = writer.run(writing.signal);
-  const ending = new AbortController();
-  const following = remote.run(AbortSignal.any([signals.stop, ending.signal]));
-  try {
-    // Each of them ends only when it is told to, or by a bug, which ends the agent.
-    const gone = aborted(sinkGone.signal).then(() => sinkGone.signal.throwIfAborted());
-    await Promise.race([Promise.all([following, aborted(signals.stop)]), written, gone]);
-  } finally {
-    ending.abort(new Error("the agent stops"));
-    const hurry = AbortSignal.any([signals.hurry, sinkGone.signal]);
-    await drain(supervisor, { drainMs: config.shutdown.drainMs, hurry, log });
-    writing.abort(new Error("the agent stops"));
-    await lease.close({ signal: AbortSignal.any([AbortSignal.timeout(REVOKE_MS), signals.hurry]) });
-    await written;
-  }
-  log.info({ ip }, "agent stopped");
-}
-
-async function takeDataFolder(folder: string): Promise<FolderLock> {
-  try {
-    return await lockFolder(folder);
-  } catch (error) {
-    if (error instanceof CodedError) throw error;
-    const reason = `${errorMessage(error)}, expected a folder that this user may write`;
-    throw new CodedError("EDATADIR", `Cannot use data folder ${folder}: ${reason}`, { cause: error });
-  }
 }
 
 /** What a newer agent wrote is not overwritten; damage shows later, when the file is needed. */
@@ -193,64 +198,6 @@ function limitMemory(
   };
   const collect = garbageCollector();
   return MemoryLimit.start({ limitBytes, fullBytes, onBudget, rssBytes, collect, clock, logger });
-}
-
-function newRemoteConfig(
-  config: AgentConfig,
-  parts: {
-    readonly ip: string;
-    readonly client: StoreClient;
-    readonly lastGood: VersionedFile<LastGood>;
-    readonly supervisor: Supervisor;
-    readonly log: Logger;
-    readonly onChange: () => void;
-  },
-): RemoteConfig {
-  const { ip, client, lastGood, supervisor, log, onChange } = parts;
-  let isReady = false;
-  return new RemoteConfig({
-    source: client,
-    key: config.store.key.replace("%s", ip),
-    parse: (value, isLastGood) => readCollectConfig(value, config, { ip, isLastGood }),
-    lastGood,
-    apply: (entries, revision) => {
-      supervisor.apply(entries);
-      if (!isReady) log.info({ ip, revision, entries: entries.length }, "agent is ready");
-      isReady = true;
-    },
-    onChange,
-    clock,
-    random,
-    log,
-  });
-}
-
-function newStatusWriter(
-  config: AgentConfig,
-  parts: {
-    readonly ip: string;
-    readonly client: StoreClient;
-    readonly lease: LeaseKeeper;
-    readonly view: AgentView;
-    readonly log: Logger;
-  },
-): StatusWriter {
-  const { ip, client, lease, view, log } = parts;
-  return new StatusWriter({
-    client,
-    lease,
-    previousLease: new PreviousLease({ disk, path: join(config.dataDir, "status-lease.json"), log }),
-    key: config.store.statusKey.replace("%s", ip),
-    build: () => buildStatus(view),
-    clock,
-    random,
-    log,
-  });
-}
-
-function aborted(signal: AbortSignal): Promise<void> {
-  if (signal.aborted) return Promise.resolve();
-  return new Promise((resolve) => signal.addEventListener("abort", () => resolve(), { once: true }));
 }
 
 async function drain(

@@ -3,6 +3,7 @@ import type { Logger } from "../base/log.ts";
 import type { AgentConfig } from "../conf/agent-config.ts";
 import type { CheckpointStore } from "./checkpoint/checkpoint-store.ts";
 import { openFilesLimit } from "./open-files-limit.ts";
+import type { WrittenFiles } from "./own/written-files.ts";
 import type { Sink } from "./sink/port.ts";
 import { compileAllowList } from "./source/disk/allow-list.ts";
 import { followPaths } from "./source/follow-paths.ts";
@@ -20,11 +21,11 @@ import { startTailTask } from "./task/tail-task.ts";
 export function openSupervisor(
   config: AgentConfig,
   parts: {
-    readonly ip: string;
     readonly sink: Sink;
     readonly checkpoints: CheckpointStore;
     readonly chunks: ChunkPool;
     readonly scans: ScanQueue;
+    readonly own: WrittenFiles;
     readonly log: Logger;
   },
 ): Supervisor {
@@ -39,8 +40,11 @@ export function openSupervisor(
   const deps = { ...rest, claims, openFiles, deletedFiles, leftFiles, allow, clock, logger };
   const pulse = new Pulse(deps);
   return new Supervisor({
-    startTask: (entry) => startTailTask(entry, deps, pulse),
-    setOrder: (entries) => void followPaths(entries, deps),
+    startTask: (entry, sender) => startTailTask(entry, { ...deps, ...sender }, pulse),
+    setOrder: (entries) => {
+      parts.own.noteEntries(entries);
+      void followPaths(entries, deps);
+    },
     onClose: () => leftFiles.close(),
     onClosed: () => leftFiles.sayAbandoned(),
     drainMs: config.shutdown.drainMs,

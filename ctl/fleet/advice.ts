@@ -33,11 +33,39 @@ const ADVICE: readonly Row[] = [
   [/^Cannot read its status/, "critical", "use a logctl as new as the agent"],
   [/^revision \d+ refused/, "critical", "correct the config and put it again: logctl put checks it first"],
   [
-    /^identity-conflict$|has the same identity/,
+    /^identity-(conflict|shared)$|has the same identity/,
     "error",
     "set ip: in the config of one of them, and restart it",
   ],
-  [/^store-older-than-config$/, "error", "put its config again: the store has lost it, or is another one"],
+  [
+    /^store-older-than-config$/,
+    "error",
+    "put its config again, or put [] to stop its tasks: the store has lost it, or is another one",
+  ],
+  [/^address-changed$/, "warning", "put its config under the new address, then delete the old key"],
+  [
+    /^address-shared$/,
+    "note",
+    "nothing on a single machine; in a fleet, give each machine a config and delete this one",
+  ],
+  [/^own-config-unused$/, "warning", "delete one of the two configs"],
+  [/^address-missing$/, "warning", "look at its network, or set ip: in its config"],
+  [
+    /^another-machine$/,
+    "note",
+    "nothing if it is a clone; if it replaces that machine, move the config to it",
+  ],
+  [/^identity-not-written$/, "error", "free space on the disk of its dataDir, or let the agent write there"],
+  [
+    /^folder-lock-weak$/,
+    "warning",
+    "install flock (util-linux or BusyBox), and keep dataDir on a local disk with room",
+  ],
+  [
+    /^http-not-served$/,
+    "warning",
+    "free that address, or change http: in its config; lines are shipped meanwhile",
+  ],
   [
     /^config-from-disk$/,
     "warning",
@@ -125,6 +153,11 @@ const ADVICE: readonly Row[] = [
   [/^topic-waiting:/, "error", "see what its tasks say: the topic takes nothing"],
 
   // Files.
+  [
+    /its lines would go round in a loop/,
+    "warning",
+    "narrow the pattern, or leave the file out by excludePaths",
+  ],
   [
     /, its lines wait: /,
     "error",

@@ -38,7 +38,9 @@ export function statusFindings(status: AgentStatus): Finding[] {
   return worstFirst([
     ...(failed === undefined ? [] : [finding(refusal(failed))]),
     ...warnings.map((warning) => finding(SLIP, `revision ${applied}: ${warning}`)),
-    ...status.flags.filter((flag) => !isToldByTasks(flag, status)).map((flag) => finding(flag)),
+    ...status.flags
+      .filter((flag) => !isToldByTasks(flag, status))
+      .map((flag) => finding(flag, status.details?.[flag])),
     ...worstFirst((status.losses ?? []).map((loss) => lossFinding(loss, status))).slice(0, 1),
     ...taskFindings(status),
     ...missingFiles(status),

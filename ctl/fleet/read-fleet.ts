@@ -24,7 +24,10 @@ export async function readFleet(source: FleetSource): Promise<readonly AgentRepo
 /** The agent of that identity with its tasks, and those that claim to be it; none: there is no key of it. */
 export async function readAgent(source: FleetSource, id: string): Promise<readonly AgentReport[]> {
   const kvs = await readFolder(source, `${source.prefix}/${id}/`);
-  const reports = fleetReport(source.prefix, kvs, source.nowMs);
+  const own = fleetReport(source.prefix, kvs, source.nowMs);
+  // The machine with this address may go by another identity.
+  const isAlive = own.some(({ status }) => status !== undefined);
+  const reports = (isAlive ? own : await readFleet(source)).filter((report) => report.id === id);
   const key = configKeyOf(source.prefix, id);
   const newest = kvs.find((kv) => kv.key.toString("utf8") === key);
   const lists = reports.map((report) => runningEntries(source, { key, newest, report }));

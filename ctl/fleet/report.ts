@@ -71,9 +71,37 @@ export function fleetReport(prefix: string, kvs: readonly KeyValue[], nowMs: num
     if (found.kind === "rival") folder.rivals.push(kv);
     else folder[found.kind] = kv;
   }
-  return [...folders]
-    .sort(([a], [b]) => (a < b ? -1 : 1))
-    .flatMap(([id, folder]) => identityReports(id, folder, nowMs));
+  const reports = [...folders].flatMap(([id, folder]) => identityReports(id, folder, nowMs));
+  return withNewAddresses(reports).sort((a, b) => Number(a.id > b.id) - Number(a.id < b.id));
+}
+
+/** A machine that goes by another identity than its address is also shown under that address. */
+function withNewAddresses(reports: readonly AgentReport[]): AgentReport[] {
+  const byId = Map.groupBy(reports, ({ id }) => id);
+  for (const { status } of reports) {
+    const flag = status?.flags.find((one) => one === "address-changed" || one === "own-config-unused");
+    if (flag === undefined || status?.address === undefined) continue;
+    const id = status.address;
+    const [known, ...duplicates] = byId.get(id) ?? [];
+    const there: AgentReport = known ?? {
+      id,
+      state: "alive",
+      configRevision: undefined,
+      configState: "none",
+      status: undefined,
+      ageMs: undefined,
+      problems: [],
+      findings: [],
+    };
+    const found = finding(flag, status.details?.[flag]);
+    // Nobody runs the config of this address, and starting an agent would not help.
+    const findings =
+      there.state === "absent"
+        ? [{ ...found, severity: "critical" as const }]
+        : worstFirst([...there.findings, found]);
+    byId.set(id, [{ ...there, problems: [...there.problems, found.problem], findings }, ...duplicates]);
+  }
+  return [...byId.values()].flat();
 }
 
 /** The status in a key, or why there is none in it. */
@@ -107,7 +135,9 @@ function identityReports(id: string, folder: Folder, nowMs: number): AgentReport
   const own = agentReport(id, { config, status, state: status === undefined ? "absent" : "alive" }, nowMs);
   const shared = duplicates.map(({ status: other }) => sharedIdentity(other));
   const problems = [...shared, ...own.problems];
-  const findings = worstFirst([...shared.map((problem) => finding(problem)), ...own.findings]);
+  // The rival keys say more than the holder's own flag, and are newer.
+  const others = own.findings.filter(({ problem }) => problem !== own.status?.details?.["identity-shared"]);
+  const findings = worstFirst([...shared.map((problem) => finding(problem)), ...others]);
   return [{ ...own, problems, findings }, ...duplicates];
 }
 
@@ -152,7 +182,8 @@ function agentReport(
 function configStateOf(revision: number | undefined, status: AgentStatus): ConfigOutcome {
   if (revision === undefined) return "none";
   if (status.config.failed?.revision === revision) return "refused";
-  return status.config.applied >= revision ? "applied" : "waiting";
+  // A higher revision is one of another history.
+  return status.config.applied === revision ? "applied" : "waiting";
 }
 
 function problemsOf(status: AgentStatus): string[] {

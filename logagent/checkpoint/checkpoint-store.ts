@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import type { Clock } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
+import { ignoreDiskFull } from "../../base/errors.ts";
 import { systemLater } from "../../base/later.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
@@ -17,7 +18,7 @@ import type { Loss, LossRecord } from "./loss.ts";
 import { LossJournal } from "./loss-journal.ts";
 import { CURRENT_FILE, readNewest } from "./read-newest.ts";
 import type { BytesHash, CheckpointRecord, FileIdentity } from "./record.ts";
-import { changeFolder, cutBack, doubt, passOver, reach, see, unsee } from "./record-changes.ts";
+import { changeFolder, cutBack, doubt, passOver, reach, renameRecord, see, unsee } from "./record-changes.ts";
 import { RecordIndex } from "./record-index.ts";
 import type { LifeEvent } from "./record-life.ts";
 import { applyEvent } from "./record-life.ts";
@@ -35,7 +36,7 @@ export interface CheckpointStoreOptions {
 
 /**
  * How far each file is shipped, in memory and on disk. Records are changed in place by the task that holds the file, which
- * then calls `touch()`; writes are gathered. A write that fails stops nothing: it is logged, shown by `healthy`, and tried again.
+ * then calls `touch()`; writes are gathered. A write that fails stops nothing: it is logged, shown by `failure`, and tried again.
  */
 export class CheckpointStore implements AsyncDisposable {
   /** True when checkpoints were there and none could be used: every file counts as never read, also for `from: end`. */
@@ -78,7 +79,7 @@ export class CheckpointStore implements AsyncDisposable {
    * of a newer version, and "EUNREADABLE" when they cannot be read at all.
    */
   static async open(options: CheckpointStoreOptions): Promise<CheckpointStore> {
-    await options.disk.makeFolder(options.folder);
+    await options.disk.makeFolder(options.folder).catch(ignoreDiskFull);
     const { content, isLost } = await readNewest(options);
     const losses = await LossJournal.open(options, content);
     return new CheckpointStore(options, { content, isLost, losses });
@@ -87,11 +88,6 @@ export class CheckpointStore implements AsyncDisposable {
   /** Where they are; others may keep things beside them. */
   get folder(): string {
     return this.#options.folder;
-  }
-
-  /** False while the last write has failed. */
-  get healthy(): boolean {
-    return this.#writer.failure === undefined;
   }
 
   /** What the last write failed with, as a sentence. */
@@ -229,6 +225,12 @@ export class CheckpointStore implements AsyncDisposable {
     this.touch();
   }
 
+  /** Gives every record a new id. Offsets stay. No task may run meanwhile. */
+  renewIds(): void {
+    this.#records.rekey((record) => renameRecord(record, mintFileId(this.#options.random), this.#removed));
+    this.touch();
+  }
+
   /** Has an entry with this path been applied before? */
   wasApplied(entryPath: string): boolean {
     return this.lostEverything || this.#applied.has(entryPath);
@@ -254,7 +256,7 @@ export class CheckpointStore implements AsyncDisposable {
     this.#writer.touch();
   }
 
-  /** Resolves when everything changed so far is durable, or could not be written (see `healthy`). Never rejects. */
+  /** Resolves when everything changed so far is durable, or could not be written (see `failure`). Never rejects. */
   persisted(): Promise<void> {
     return this.#writer.persisted();
   }

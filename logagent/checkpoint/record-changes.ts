@@ -1,4 +1,6 @@
 import { dirname } from "node:path";
+import type { RemovedSums } from "./account.ts";
+import { addRemoved, newAccount } from "./account.ts";
 import type { BytesHash, CheckpointRecord } from "./record.ts";
 import { applyEvent } from "./record-life.ts";
 
@@ -59,4 +61,11 @@ export function doubt(record: CheckpointRecord, size: number): boolean {
   if (size <= Math.max(record.seen, record.doubted ?? 0)) return false;
   record.doubted = size;
   return true;
+}
+
+/** The content goes on under a new id, with a new account. Its loss records name the old id, so the old account goes to `removed`. */
+export function renameRecord(record: CheckpointRecord, id: string, removed: RemovedSums): void {
+  const account = newAccount(record.seen, record.offset);
+  addRemoved(removed, { ...record.account, seen: record.account.seen - account.seen });
+  Object.assign(record, { id, account });
 }

@@ -41,6 +41,15 @@ export class RecordIndex {
     this.setReplaced(Object.assign(record, identityOf(file)), false);
   }
 
+  /** Calls `rename` for each record, which changes its id. */
+  rekey(rename: (record: CheckpointRecord) => void): void {
+    for (const record of [...this.all()]) {
+      this.#byId.delete(record.id);
+      rename(record);
+      this.#byId.set(record.id, record);
+    }
+  }
+
   /** False: it was not there. */
   remove(record: CheckpointRecord): boolean {
     const wasThere = this.#byId.delete(record.id);

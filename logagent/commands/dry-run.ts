@@ -9,8 +9,9 @@ import { CheckpointStore } from "../checkpoint/checkpoint-store.ts";
 import { readOnlyDisk } from "../checkpoint/forgetful-disk.ts";
 import { readCollectConfig } from "../config/entry-checks.ts";
 import { lastGoodFile } from "../config/last-good.ts";
-import { identityFile } from "../identity.ts";
+import { identityFile } from "../identity/kept-identity.ts";
 import { openFilesLimit } from "../open-files-limit.ts";
+import { WrittenFiles } from "../own/written-files.ts";
 import type { TailDeps } from "../source/context/tail-deps.ts";
 import { compileAllowList } from "../source/disk/allow-list.ts";
 import { MountTable } from "../source/disk/mount-table.ts";
@@ -79,7 +80,11 @@ export async function readAgent(config: AgentConfig): Promise<AgentOnDisk | unde
     folder,
   });
   await followPaths(entries, deps);
-  return { entries, deps, [Symbol.asyncDispose]: () => deps.checkpoints.close() };
+  return {
+    entries,
+    deps: { ...deps, own: WrittenFiles.open(config, { isAgent: false }) },
+    [Symbol.asyncDispose]: () => deps.checkpoints.close(),
+  };
 }
 
 const NO_SINK: TailDeps["sink"] = {

@@ -1,27 +1,23 @@
-import { backoffMs } from "../../base/backoff.ts";
 import { type Clock, sleepUnlessAborted } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
-import { InvariantError } from "../../base/invariant.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import type { VersionedFile } from "../../base/versioned-file.ts";
 import type { Entry } from "../../conf/collect-config.ts";
 import type { CollectConfig } from "../../conf/parse-collect-config.ts";
-import type { GetResult } from "../../store/client/results.ts";
-import type { ConnectionState, WatchItem, WatchOptions } from "../../store/client/types.ts";
+import type { StoreClient } from "../../store/client/client.ts";
+import { ignoreRefusal } from "../../store/client/client-error.ts";
+import type { ConnectionState, WatchEvent } from "../../store/client/types.ts";
 import type { ConfigState } from "../status/config-state.ts";
+import { NO_CONFIG } from "../status/config-state.ts";
+import { KeyFollower } from "./key-follower.ts";
+import { markSeen, wasDeleted } from "./key-history.ts";
 import type { LastGood } from "./last-good.ts";
 import { LastGoodWriter } from "./last-good-writer.ts";
 import { StoreContact } from "./store-contact.ts";
 
-/** What it needs of the store's client. */
-export interface ConfigSource {
-  get(key: string, options: { readonly signal: AbortSignal }): Promise<GetResult>;
-  watch(options: WatchOptions): AsyncIterable<WatchItem>;
-}
-
 export interface RemoteConfigDeps {
-  readonly source: ConfigSource;
+  readonly source: Pick<StoreClient, "get" | "txn" | "watch">;
   /** Of the collect config, the identity filled in. */
   readonly key: string;
   /** Throws CodedError "EBADCONFIG" for a list with any mistake. */
@@ -37,27 +33,22 @@ export interface RemoteConfigDeps {
 }
 
 /** How long a start waits for the store before the config on disk is used. */
-const STORE_GRACE_MS = 2_000;
-const RETRY = { baseMs: 250, maxMs: 10_000 } as const;
-const EMPTY_LIST = Buffer.from("[]");
+export const STORE_GRACE_MS = 2_000;
 const NO_ENTRIES: CollectConfig = { entries: [], warnings: [] };
 
 /**
- * Follows the collect config: get at revision R, watch from R + 1; the client resumes broken watches, and a compacted one
- * starts over with a get. A deleted key is an empty list. A value that does not validate changes nothing but `state`.
+ * Whose config do I follow? The rule: **the list under my key in the store that answers now; if that store never had the key, the last
+ * good list.** A deleted key is an empty list. A value that does not validate changes nothing but `state`.
  */
 export class RemoteConfig {
   readonly #deps: RemoteConfigDeps;
-  #state: ConfigState = {
-    applied: undefined,
-    failed: undefined,
-    storeIsOlder: false,
-    saveFailure: undefined,
-  };
+  #state: ConfigState = NO_CONFIG;
   /** The last value that was looked at; undefined in it: no such key. */
   #seen: { readonly revision: number; readonly value: Uint8Array | undefined } | undefined;
   #storeAnswered = false;
-  #attempt = 0;
+  /** The newest one from the store. The disk may be behind. */
+  #lastGood: LastGood | undefined;
+  readonly #follower: KeyFollower;
   readonly #lastGoodWriter: LastGoodWriter;
   readonly #contact: StoreContact;
 
@@ -67,6 +58,25 @@ export class RemoteConfig {
     this.#contact = new StoreContact({ clock, log: logger, onChange });
     const onFailure = () => this.#change({ ...this.#state, saveFailure: this.#lastGoodWriter.failure });
     this.#lastGoodWriter = new LastGoodWriter({ file, onFailure, clock, logger });
+    this.#follower = new KeyFollower({
+      store: deps.source,
+      range: { key: deps.key },
+      read: (signal) => this.#read(signal),
+      onEvent: (event, signal) => this.#onEvent(event, signal),
+      onFailure: (reason) => this.#contact.failed(reason),
+      clock,
+      random: deps.random,
+    });
+  }
+
+  /** Is there a config under the key, or one that the store has lost? Undefined: the store has not said yet. */
+  get hasConfig(): boolean | undefined {
+    return this.#state.storeIsOlder || (this.#seen && this.#seen.value !== undefined);
+  }
+
+  /** Something suggests that the store is another one. */
+  startOver(): void {
+    this.#follower.startOver();
   }
 
   get state(): ConfigState {
@@ -81,7 +91,7 @@ export class RemoteConfig {
     if (state.kind === "connected") {
       log.info({ endpoint }, "connected to the store");
       // A store that is reached, and does not let the config be read, is no better than none.
-      if (this.#attempt === 0) this.#contact.answered();
+      if (!this.#follower.isFailing) this.#contact.answered();
     } else {
       // While all members are away it goes from one to the next, for as long as that takes.
       log.debug({ endpoint, reason: state.reason }, "connection to the store lost");
@@ -92,57 +102,36 @@ export class RemoteConfig {
   /** Works until the signal is aborted, then resolves (the last good config is on disk by then, if the disk takes it). */
   async run(signal: AbortSignal): Promise<void> {
     const fallback = this.#fallBackWhenStoreIsAway(signal);
-    while (!signal.aborted) {
-      try {
-        await this.#follow(signal);
-      } catch (error) {
-        if (signal.aborted) break;
-        if (error instanceof InvariantError) throw error;
-        await this.#waitToRetry(error, signal);
-      }
-    }
+    await this.#follower.run(signal);
     this.#contact.close();
     await fallback;
     await this.#lastGoodWriter.close();
   }
 
-  async #follow(signal: AbortSignal): Promise<void> {
-    const { source, key } = this.#deps;
+  async #read(signal: AbortSignal): Promise<number> {
+    const { source, key, log } = this.#deps;
     const { header, kv } = await source.get(key, { signal });
-    if (!this.#storeAnswered || this.#attempt > 0) {
-      this.#deps.log.info({ key, revision: header.revision }, "store answered");
-    }
+    if (!this.#storeAnswered || this.#follower.isFailing)
+      log.info({ key, revision: header.revision }, "store answered");
+    const isLost = kv === undefined && (await this.#isLostByStore(signal));
     this.#storeAnswered = true;
-    this.#attempt = 0;
     this.#contact.answered();
-    await this.#take(kv?.value, kv?.modRevision ?? header.revision);
-    for await (const item of source.watch({ key, startRevision: header.revision + 1, signal })) {
-      if (item.kind === "compacted") {
-        this.#deps.log.warn(
-          { compactRevision: item.compactRevision },
-          "config watch compacted, reading again",
-        );
-        return;
-      }
-      // Only the newest value counts: a burst of puts is one change.
-      const last = item.kind === "events" ? item.events.at(-1) : undefined;
-      if (last === undefined) continue;
-      await this.#take(last.type === "put" ? last.kv.value : undefined, last.kv.modRevision);
-    }
+    if (isLost) await this.#keepLastGood(header.revision);
+    else await this.#take(kv?.value, kv?.modRevision ?? header.revision);
+    if (kv !== undefined) await markSeen(source, key, { signal }).catch(ignoreRefusal);
+    return header.revision;
   }
 
-  async #waitToRetry(error: unknown, signal: AbortSignal): Promise<void> {
-    const { clock, random } = this.#deps;
-    const waitMs = backoffMs(this.#attempt, RETRY, random);
-    this.#contact.failed(errorMessage(error));
-    this.#attempt += 1;
-    await sleepUnlessAborted(clock, waitMs, { signal });
+  async #onEvent({ type, kv }: WatchEvent, signal: AbortSignal): Promise<void> {
+    const isNewKey = type === "put" && this.#seen?.value === undefined;
+    await this.#take(type === "put" ? kv.value : undefined, kv.modRevision);
+    if (isNewKey) await markSeen(this.#deps.source, this.#deps.key, { signal }).catch(ignoreRefusal);
   }
 
   /** `value` undefined: there is no such key at that revision. */
   async #take(value: Uint8Array | undefined, revision: number): Promise<void> {
     if (this.#isSeen(value, revision)) return;
-    if (value === undefined && (await this.#isOlderThanApplied(revision))) return;
+
     this.#seen = { value, revision };
     let config: CollectConfig;
     try {
@@ -152,8 +141,12 @@ export class RemoteConfig {
       return;
     }
     this.#apply(config, revision, "store");
-    const text = (value === undefined ? EMPTY_LIST : Buffer.from(value)).toString("utf8");
-    this.#lastGoodWriter.save({ key: this.#deps.key, revision, value: text });
+    this.#lastGood = {
+      key: this.#deps.key,
+      revision,
+      value: value === undefined ? "[]" : Buffer.from(value).toString("utf8"),
+    };
+    this.#lastGoodWriter.save(this.#lastGood);
   }
 
   /** A get after a broken watch mostly finds what is known; the revision of an absent key is the store's, and moves. */
@@ -163,20 +156,27 @@ export class RemoteConfig {
     return this.#seen.revision === revision && Buffer.compare(this.#seen.value, value) === 0;
   }
 
-  /** A store that lost its history is no reason to stop every task; the next put to it counts again. */
-  async #isOlderThanApplied(storeRevision: number): Promise<boolean> {
-    const appliedRevision = this.#state.applied?.revision ?? (await this.#readLastGood())?.revision ?? 0;
-    if (storeRevision >= appliedRevision) return false;
-    const message = "store has no config and is older than the applied one, the applied one stays";
-    this.#deps.log.error({ storeRevision, appliedRevision }, message);
-    if (!this.#state.storeIsOlder) this.#change({ ...this.#state, storeIsOlder: true });
+  /** For an absent key. In doubt the tasks go on: lines that nobody wants do less harm than lines that are missing. */
+  async #isLostByStore(signal: AbortSignal): Promise<boolean> {
+    const lastGood = this.#lastGood ?? (await this.#readLastGood());
+    if (lastGood === undefined || /^\s*\[\s*\]\s*$/.test(lastGood.value)) return false;
+    return !(await wasDeleted(this.#deps.source, lastGood, { signal }));
+  }
+
+  async #keepLastGood(storeRevision: number): Promise<void> {
+    this.#seen = undefined;
+    if (this.#state.storeIsOlder) return;
+    this.#deps.log.error(
+      { storeRevision },
+      "store has no config and is older than the applied one, the applied one stays",
+    );
+    this.#change({ ...this.#state, failed: undefined, storeIsOlder: true });
     await this.#applyLastGood();
-    return true;
   }
 
   async #refuse(revision: number, reason: string): Promise<void> {
     this.#deps.log.error({ revision, reason }, "config refused, the running one stays");
-    this.#change({ ...this.#state, failed: { revision, reason } });
+    this.#change({ ...this.#state, storeIsOlder: false, failed: { revision, reason } });
     await this.#applyLastGood();
   }
 

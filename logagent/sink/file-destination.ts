@@ -12,7 +12,8 @@ import {
   type TopicInfo,
 } from "./destination.ts";
 import { LineBatch, lineTopic, newLineBatch, newlineBytes } from "./line-batch.ts";
-import { topicFileName } from "./topic-file-name.ts";
+import type { SinkObserver } from "./options.ts";
+import { outputFileName } from "./topic-file-name.ts";
 
 /** What is written and synced at a time. */
 const BATCH_BYTES_MAX = 1024 * 1024;
@@ -38,9 +39,15 @@ export class FileDestination implements Destination {
   readonly #files = new Map<string, SharedPromise<OpenFile>>();
   /** Lengths of files that had to be opened again. */
   readonly #syncedBytes = new Map<string, number>();
+  readonly #onOpen: SinkObserver["onOpenFile"];
   #isClosed = false;
 
-  constructor(options: { readonly folder: string; readonly disk: SharedDisk }) {
+  constructor(options: {
+    readonly folder: string;
+    readonly disk: SharedDisk;
+    readonly onOpen?: SinkObserver["onOpenFile"];
+  }) {
+    this.#onOpen = options.onOpen;
     this.#folder = options.folder;
     this.#disk = options.disk;
   }
@@ -114,6 +121,7 @@ export class FileDestination implements Destination {
   async #open(topic: string): Promise<OpenFile> {
     try {
       await this.#disk.makeFolder(this.#folder);
+      this.#onOpen?.(topic);
       const file = await this.#disk.open(this.#path(topic), { create: true });
       try {
         const syncedBytes = await cutTornLine(file, this.#syncedBytes.get(topic));
@@ -130,7 +138,7 @@ export class FileDestination implements Destination {
   }
 
   #path(topic: string): string {
-    return join(this.#folder, `${topicFileName(topic)}.log`);
+    return join(this.#folder, outputFileName(topic));
   }
 
   #failure(verb: "open" | "write" | "look at", topic: string, cause: unknown): DeliveryError {

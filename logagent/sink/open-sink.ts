@@ -33,7 +33,7 @@ function newDestination(options: SinkOptions, deps: SinkDeps): Destination {
     case "kafkajs":
       return new KafkajsDestination(options, deps);
     case "file":
-      return new FileDestination({ folder: options.path, disk: nodeDisk });
+      return new FileDestination({ folder: options.path, disk: nodeDisk, onOpen: deps.observer?.onOpenFile });
     case "stdout":
       refuseClosedStandardOutput();
       return new StreamDestination(process.stdout, (error) => deps.observer?.onGone?.(error));

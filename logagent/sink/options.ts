@@ -39,6 +39,8 @@ export interface SinkObserver {
   onError(event: { readonly topic: string; readonly code: string }): void;
   /** The destination takes nothing more from this process, ever: its standard output has no reader any more. */
   onGone?(error: CodedError): void;
+  /** The file sink is about to open the file of a topic. */
+  readonly onOpenFile?: (topic: string) => void;
   /** A request with `batches` record batches, about `bytes` long, is being written to a broker. */
   onRequest?(event: { readonly bytes: number; readonly batches: number }): void;
 }

@@ -12,7 +12,7 @@ export function partitionFor(file: ShippedFile, key: Uint8Array | undefined, par
   if (key !== undefined) return (murmur2(key) & 0x7fffffff) % partitions;
   let hash = hashes.get(file);
   if (hash === undefined) {
-    hash = murmur2(Buffer.from(file.ip + file.path)) & 0x7fffffff;
+    hash = murmur2(Buffer.from((file.partitionBy ?? file.ip) + file.path)) & 0x7fffffff;
     hashes.set(file, hash);
   }
   return hash % partitions;

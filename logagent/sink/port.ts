@@ -49,6 +49,8 @@ export interface ShippedFile {
   readonly id: string;
   /** The identity of this agent: header `ip`. */
   readonly ip: string;
+  /** Stands in for `ip` in the choice of the partition. It stays the same when the machine gets another address. */
+  readonly partitionBy?: string | undefined;
   /** The path it was found at: header `path`, and with `ip` the choice of the partition. */
   readonly path: string;
   /** The path of the entry that ships it: it stands in a dead letter. */

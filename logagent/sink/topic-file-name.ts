@@ -5,3 +5,8 @@
 export function topicFileName(topic: string): string {
   return topic.replaceAll(/[^a-zA-Z0-9._-]/g, (char) => encodeURIComponent(char).replaceAll("*", "%2A"));
 }
+
+/** The file of the file sink that gets a topic's lines. */
+export function outputFileName(topic: string): string {
+  return `${topicFileName(topic)}.log`;
+}

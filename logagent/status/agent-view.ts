@@ -15,12 +15,29 @@ export interface InFlight {
   readonly limitBytes: number;
 }
 
+/** A flag of the status that needs a sentence beside it. */
+export interface Condition {
+  readonly flag:
+    | "address-changed"
+    | "address-missing"
+    | "address-shared"
+    | "another-machine"
+    | "folder-lock-weak"
+    | "http-not-served"
+    | "identity-not-written"
+    | "identity-shared"
+    | "own-config-unused";
+  readonly detail: string;
+}
+
 /** The agent as its status, its metrics and its probes see it: always as of now. */
 export interface AgentView {
   /** Of the logagent package. */
   readonly version: string;
-  /** The identity. */
+  /** The identity. Empty while the agent waits for an address. */
   readonly ip: string;
+  /** The machine's address, if `ip: auto` goes by another identity. */
+  readonly address?: string | undefined;
   readonly instance: AgentInstance;
   /** Wall clock. */
   readonly startedAtMs: number;
@@ -43,4 +60,5 @@ export interface AgentView {
   memory(): MemoryState | undefined;
   /** Another agent lives under the same identity. */
   hasIdentityConflict(): boolean;
+  conditions(): readonly Condition[];
 }

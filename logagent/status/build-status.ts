@@ -29,6 +29,7 @@ export function buildStatus(view: AgentView): AgentStatus {
   return {
     version: view.version,
     ip: view.ip,
+    ...(view.address !== undefined && { address: view.address }),
     instance: view.instance,
     startedAt: new Date(view.startedAtMs).toISOString(),
     asOf: new Date(view.nowMs()).toISOString(),
@@ -43,7 +44,14 @@ export function buildStatus(view: AgentView): AgentStatus {
     knownFields: [...ENTRY_FIELDS],
     accepts: shownRules(view.listRules()),
     flags: [...flagsOf(view, tasks)],
+    ...detailsOf(view),
   };
+}
+
+/** The sentences that belong to flags. */
+export function detailsOf(view: AgentView): Pick<AgentStatus, "details"> {
+  const details = view.conditions().map(({ flag, detail }) => [flag, clipped(detail)]);
+  return details.length === 0 ? {} : { details: Object.fromEntries(details) };
 }
 
 /** Numbers of the applied config's entries by their paths, from 1. */
@@ -147,7 +155,7 @@ export function problemsOf(task: TaskStatus, topic: TopicStatus): readonly strin
 /** Conditions of the whole agent worth a person's look, as stable words. */
 export function flagsOf(view: AgentView, tasks: readonly TaskStatus[]): readonly string[] {
   const { applied, storeIsOlder, saveFailure } = view.config();
-  const flags: string[] = [];
+  const flags: string[] = view.conditions().map(({ flag }) => flag);
   if (view.hasIdentityConflict()) flags.push("identity-conflict");
   if (applied?.origin === "disk") flags.push("config-from-disk");
   if (storeIsOlder) flags.push("store-older-than-config");

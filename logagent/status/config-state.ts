@@ -22,10 +22,17 @@ export interface ConfigState {
     | undefined;
   /** The newest value, when it does not validate; what is applied keeps running. */
   readonly failed: { readonly revision: number; readonly reason: string } | undefined;
-  /** The store has no config and a lower revision than the applied one: it lost its history, or is another store. */
+  /** The store has no config, and no proof that somebody deleted it: it lost its history, or is another store. */
   readonly storeIsOlder: boolean;
   /** Why the last good config on disk is behind the applied one; undefined: it is not, as far as is known. */
   readonly saveFailure: string | undefined;
   /** Absent: the store answers. What is applied runs meanwhile. */
   readonly storeAway?: StoreAway;
 }
+
+export const NO_CONFIG: ConfigState = {
+  applied: undefined,
+  failed: undefined,
+  storeIsOlder: false,
+  saveFailure: undefined,
+};

@@ -4,7 +4,7 @@ import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import { hostPortText, splitHostPort } from "../../base/host-port.ts";
 import type { Logger } from "../../base/log.ts";
 import type { AgentView } from "./agent-view.ts";
-import { entryNumbers, flagsOf, problemsOf } from "./build-status.ts";
+import { detailsOf, entryNumbers, flagsOf, problemsOf } from "./build-status.ts";
 import type { AgentMetrics } from "./metrics.ts";
 import { readinessNotes, unreadyReasons } from "./readiness.ts";
 
@@ -113,6 +113,7 @@ function tasksOf(view: AgentView) {
     instance: view.instance,
     config: { ...config, applied: applied && { ...applied, paths: undefined } },
     flags: flagsOf(view, tasks),
+    ...detailsOf(view),
     memory: view.memory(),
     tasks: tasks.map((task) => ({
       ...task,

@@ -6,6 +6,7 @@ const WAITING_SHOWN_MAX = 5;
 
 /** Why the agent is not ready, as sentences; none: it is. */
 export function unreadyReasons(view: AgentView): readonly string[] {
+  if (view.ip === "") return ["identity not known yet"];
   const reasons: string[] = [];
   const { applied, failed, saveFailure } = view.config();
   if (applied === undefined) {
@@ -36,6 +37,7 @@ export function readinessNotes(view: AgentView): readonly string[] {
   const shown = reasons.length < topics ? [...new Set(reasons)].slice(0, WAITING_SHOWN_MAX) : [];
   return [
     ...storeNotes(view),
+    ...view.conditions().map(({ detail }) => detail),
     ...shown.map((reason) => `${reasons.length} of ${topics} topics wait: ${reason}`),
   ];
 }

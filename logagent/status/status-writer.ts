@@ -1,10 +1,12 @@
-import { type Clock, sleepUnlessAborted } from "../../base/clock.ts";
+import type { Clock } from "../../base/clock.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { InvariantError } from "../../base/invariant.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
+import { Wakeable } from "../../base/wakeable.ts";
 import type { AgentStatus } from "../../conf/agent-status.ts";
 import type { StoreClient } from "../../store/client/client.ts";
+import { ignoreRefusal } from "../../store/client/client-error.ts";
 import type { LeaseKeeper } from "../../store/client/lease-keeper.ts";
 import { encodeStatus } from "./build-status.ts";
 import type { PreviousLease } from "./previous-lease.ts";
@@ -13,7 +15,7 @@ import { type ClaimResult, claimStatusKey } from "./status-key.ts";
 import { WriteBudget } from "./write-budget.ts";
 
 export interface StatusWriterDeps {
-  readonly client: Pick<StoreClient, "txn">;
+  readonly client: Pick<StoreClient, "txn" | "leaseRevoke">;
   readonly lease: Pick<LeaseKeeper, "held" | "id" | "reportLost">;
   readonly previousLease: Pick<PreviousLease, "read" | "write">;
   readonly key: string;
@@ -66,11 +68,12 @@ export class StatusWriter {
   readonly #deps: StatusWriterDeps;
   #written: Written | undefined;
   #conflict = false;
-  #isDirty = false;
+  /** The store may not have what was written. */
+  #isDoubted = false;
   #previous: bigint | undefined;
   /** What the next life of the agent reads as its previous lease. */
   #noted: bigint | undefined;
-  #wake = Promise.withResolvers<void>();
+  readonly #loop: Wakeable;
   #troubled = false;
   /** When the last change will have settled; undefined: its figures are written. */
   #settledAtMs: number | undefined;
@@ -79,6 +82,7 @@ export class StatusWriter {
 
   constructor(deps: StatusWriterDeps) {
     this.#deps = deps;
+    this.#loop = new Wakeable(deps.clock);
     this.#rival = new RivalKey({ client: deps.client, statusKey: deps.key, clock: deps.clock });
   }
 
@@ -89,8 +93,12 @@ export class StatusWriter {
 
   /** The config or the lease changed: looks at once. */
   changed(): void {
-    this.#isDirty = true;
-    this.#wake.resolve();
+    this.#loop.wake();
+  }
+
+  /** The store was reached anew. It may have been restored from a backup that has our lease and an old status. */
+  doubt(): void {
+    this.#isDoubted = true;
   }
 
   /** Works until the signal is aborted, then resolves. */
@@ -106,30 +114,31 @@ export class StatusWriter {
         this.#trouble(error);
         waitMs = RETRY_MS;
       }
-      await this.#pause(waitMs, signal);
+      await this.#loop.pause(waitMs, signal);
     }
   }
 
   /** False when another agent holds the key. */
   async #writeIfDue(signal: AbortSignal): Promise<boolean> {
     const { build, clock, random } = this.#deps;
-    this.#isDirty = false;
+
     const lease = await this.#deps.lease.held({ signal });
     const status = build();
     const { asOf: _, ...figures } = status;
     const next = {
       lease,
       config: JSON.stringify(status.config),
-      flags: JSON.stringify(status.flags),
+      flags: JSON.stringify([status.flags, status.details]),
       figures: JSON.stringify(figures),
     };
     const atMs = clock.monotonicMs();
-    const isNews = this.#takeFirstWait(next, atMs);
+    const isNews = this.#isNews(next, atMs);
     if (!isNews && !this.#areFiguresDue(next.figures, atMs)) return true;
     if (next.config !== this.#written?.config) this.#budget.fill();
     if (!(await this.#write(encodeStatus(status), lease, signal))) return false;
     if (isNews) this.#settledAtMs = atMs + SETTLE_MS;
     const figuresAtMs = atMs + FIGURES_MS * (1 + JITTER * random.next());
+    this.#isDoubted = false;
     this.#written = { ...next, atMs, figuresAtMs };
     return true;
   }
@@ -152,10 +161,10 @@ export class StatusWriter {
     return (this.#settledAtMs ?? Number.POSITIVE_INFINITY) - this.#deps.clock.monotonicMs();
   }
 
-  #takeFirstWait(next: Pick<Written, "lease" | "config" | "flags">, atMs: number): boolean {
+  #isNews(next: Pick<Written, "lease" | "config" | "flags">, atMs: number): boolean {
     const written = this.#written;
     if (written === undefined || next.lease !== written.lease || next.config !== written.config) return true;
-    return next.flags !== written.flags && atMs - written.atMs >= FLAGS_MS;
+    return (this.#isDoubted || next.flags !== written.flags) && atMs - written.atMs >= FLAGS_MS;
   }
 
   async #write(value: Buffer, lease: bigint, signal: AbortSignal): Promise<boolean> {
@@ -168,7 +177,24 @@ export class StatusWriter {
     this.#troubled = false;
     if (result.kind === "written") await this.#rival.remove({ signal });
     else await this.#rival.show(build, { lease, signal });
+    await this.#revokePrevious({ lease, signal });
     return result.kind === "written";
+  }
+
+  /**
+   * A crashed run may have left a rival key. And a clone's folder names the lease of an agent that lives: that agent has just lost its
+   * status key, and learns of it this way.
+   */
+  async #revokePrevious({
+    lease,
+    signal,
+  }: {
+    readonly lease: bigint;
+    readonly signal: AbortSignal;
+  }): Promise<void> {
+    if (this.#previous === undefined || this.#previous === lease) return;
+    await this.#deps.client.leaseRevoke(this.#previous, { signal }).catch(ignoreRefusal);
+    this.#previous = undefined;
   }
 
   #noteConflict(result: ClaimResult): void {
@@ -188,15 +214,5 @@ export class StatusWriter {
     if (errorCode(error) === "LeaseNotFound" && lease.id !== undefined) lease.reportLost(lease.id);
     if (!this.#troubled) log.warn({ reason: errorMessage(error) }, "status not written, trying again");
     this.#troubled = true;
-  }
-
-  async #pause(ms: number, signal: AbortSignal): Promise<void> {
-    if (this.#isDirty) return;
-    const over = new AbortController();
-    this.#wake = Promise.withResolvers<void>();
-    const ended = AbortSignal.any([signal, over.signal]);
-    const slept = sleepUnlessAborted(this.#deps.clock, ms, { signal: ended });
-    await Promise.race([slept, this.#wake.promise]);
-    over.abort();
   }
 }

@@ -3,11 +3,11 @@ import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Entry } from "../../conf/collect-config.ts";
 import { diffEntries, isSameEntry } from "./diff.ts";
-import type { TailTask } from "./types.ts";
+import type { Sender, TailTask } from "./types.ts";
 
 export interface SupervisorDeps {
   /** Starts at once; the task never fails for good. */
-  readonly startTask: (entry: Entry) => TailTask;
+  readonly startTask: (entry: Entry, sender: Sender) => TailTask;
   /** Called with the whole list before anything of it starts or stops. */
   readonly setOrder: (entries: readonly Entry[]) => void;
   /** Called before all tasks are stopped for good. */
@@ -26,6 +26,8 @@ interface Slot {
   desired: Entry | undefined;
   /** Runs, or is stopping. */
   task: TailTask | undefined;
+  /** Whom the task ships as. */
+  sender?: Sender;
   stopping: Promise<void> | undefined;
 }
 
@@ -38,6 +40,7 @@ export class Supervisor {
   readonly #slots = new Map<string, Slot>();
   /** Cuts every drain short. */
   readonly #hurry = new AbortController();
+  #sender: Sender | undefined;
   #isClosed = false;
 
   constructor(deps: SupervisorDeps) {
@@ -49,17 +52,25 @@ export class Supervisor {
     return [...this.#slots.values()].flatMap((slot) => (slot.task === undefined ? [] : [slot.task]));
   }
 
-  /** Starts what is new before it returns, and begins to stop what is gone. Does nothing once closed. */
-  apply(entries: readonly Entry[]): void {
+  /** Starts what is new before it returns, and begins to stop what is gone. Another `sender` replaces all tasks. Does nothing once closed. */
+  apply(entries: readonly Entry[], sender: Sender): void {
     if (this.#isClosed) return;
+    const isOtherSender = sender !== this.#sender;
+    this.#sender = sender;
     const desired = [...this.#slots.values()].flatMap((slot) => slot.desired ?? []);
     const diff = diffEntries(desired, entries);
     this.#deps.setOrder(entries);
     for (const entry of diff.stop) this.#want(entry.path, undefined);
     for (const { to } of diff.replace) this.#want(to.path, to);
     for (const entry of diff.start) this.#want(entry.path, entry);
+    if (isOtherSender) for (const [path, slot] of this.#slots) this.#advance(path, slot);
     const counts = { start: diff.start.length, replace: diff.replace.length, stop: diff.stop.length };
     this.#deps.log.info({ ...counts, entries: entries.length }, "tasks changed");
+  }
+
+  /** Begins to stop every task. The next `apply()` starts them again. */
+  stopAll(): void {
+    for (const path of [...this.#slots.keys()]) this.#want(path, undefined);
   }
 
   /** Resolves when no task is on its way out. */
@@ -77,7 +88,7 @@ export class Supervisor {
     const hurry = () => this.#hurry.abort(options.signal.reason);
     if (options.signal.aborted) hurry();
     options.signal.addEventListener("abort", hurry, { once: true });
-    for (const path of [...this.#slots.keys()]) this.#want(path, undefined);
+    this.stopAll();
     await this.settled();
     options.signal.removeEventListener("abort", hurry);
     this.#deps.onClosed();
@@ -94,11 +105,14 @@ export class Supervisor {
     if (slot.stopping !== undefined) return;
     const { task, desired } = slot;
     if (task === undefined) {
-      if (desired === undefined) this.#slots.delete(path);
-      else slot.task = this.#deps.startTask(desired);
+      if (desired === undefined || this.#sender === undefined) this.#slots.delete(path);
+      else {
+        slot.sender = this.#sender;
+        slot.task = this.#deps.startTask(desired, this.#sender);
+      }
       return;
     }
-    if (desired !== undefined && isSameEntry(task.entry, desired)) return;
+    if (desired !== undefined && slot.sender === this.#sender && isSameEntry(task.entry, desired)) return;
     slot.stopping = this.#stop(task).finally(() => {
       slot.stopping = undefined;
       slot.task = undefined;

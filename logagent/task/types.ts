@@ -2,6 +2,14 @@ import type { Entry } from "../../conf/collect-config.ts";
 
 export type { TailDeps } from "../source/context/tail-deps.ts";
 
+/** Whom a task ships as. */
+export interface Sender {
+  /** The agent's identity. */
+  readonly ip: string;
+  /** With a file's path, it chooses the partition. */
+  readonly partitionBy: string;
+}
+
 /** One running entry of the collect config. It never fails for good: trouble is shown in its status and retried. */
 export interface TailTask {
   readonly entry: Entry;

@@ -21,3 +21,8 @@ export class ClientError extends CodedError<ClientErrorCode> {
     this.retryable = options.retryable;
   }
 }
+
+/** For `catch`, where a "no" of the store will do: the revision is compacted, the key is forbidden, the lease is gone. */
+export function ignoreRefusal(error: unknown): undefined {
+  if (!(error instanceof ClientError) || error.retryable) throw error;
+}

@@ -54,6 +54,8 @@ export interface WatchOptions {
   readonly prevKv?: boolean;
   readonly filters?: readonly ("noput" | "nodelete")[];
   readonly progressNotify?: boolean;
+  /** False: the watch ends when a stream that was created breaks. The next stream may reach a store with another history. */
+  readonly resumes?: boolean;
   readonly signal: AbortSignal;
 }
 

@@ -30,7 +30,8 @@ export async function* watch(context: CallContext, wanted: WatchOptions): AsyncG
   const { connections, clock, limits, random } = context;
   const options = { ...wanted, signal: AbortSignal.any([wanted.signal, connections.closing]) };
   const cursor = new WatchCursor(options.startRevision);
-  for (let failures = 0; ; failures++) {
+  let mayGoOn = true;
+  for (let failures = 0; mayGoOn; failures++) {
     options.signal.throwIfAborted();
     let connection = connections.current();
     const openedAtMs = clock.monotonicMs();
@@ -40,6 +41,7 @@ export async function* watch(context: CallContext, wanted: WatchOptions): AsyncG
       connection = await connections.settled(connection, { timeoutMs: limits.dialTimeoutMs, signal });
       token = await context.auth?.get({ connection, signal, timeoutMs: limits.tryTimeoutMs });
       for await (const item of watchStream(context, { connection, token, cursor, options })) {
+        mayGoOn = options.resumes !== false;
         yield item;
         if (item.kind === "compacted") return;
       }

@@ -48,6 +48,13 @@ suite("adviceFor()", () => {
     }
   });
 
+  test("knows every flag that comes with a sentence", () => {
+    const source = readFileSync(path.resolve("logagent/status/agent-view.ts"), "utf8");
+    const flags = [...source.matchAll(/\| "([a-z-]+)"/g)].map(([, flag = ""]) => flag);
+    assert.ok(flags.length > 5);
+    for (const flag of flags) assert.notDeepEqual(adviceFor(flag), adviceFor("unknown"), flag);
+  });
+
   test("judges a flag as docs/operations/agents.md says", () => {
     const text = readFileSync(path.resolve("docs/operations/agents.md"), "utf8");
     const rows = [...text.matchAll(/^\| `([a-z0-9-]+(?::[TN])?)` \| (critical|error|warning|note) \|/gm)];
@@ -67,7 +74,7 @@ suite("adviceFor()", () => {
       "Cannot connect to Kafka broker k:9092: connect ECONNREFUSED 10.0.0.2:9092": /brokers run/,
       "Topic t does not exist on k:9092 and sink.createTopics is false: create it": /create the topic/,
       "Topic t refuses lines for good: broker k:9092 cuts off a request of 3000 bytes": /dead-letters/,
-"Cannot write to topic t: TOPIC_AUTHORIZATION_FAILED": /grant it the topic/,
+      "Cannot write to topic t: TOPIC_AUTHORIZATION_FAILED": /grant it the topic/,
       "Cannot write /out/t.log: ENOSPC: no space left on device, write": /free space/,
     };
     for (const [problem, next] of Object.entries(cases)) assert.match(adviceFor(problem).next, next, problem);

@@ -219,7 +219,7 @@ suite("CheckpointStore", () => {
     const store = await open({ disk: full });
     const record = store.mint(fields("/var/log/a"));
     await store.durable(record);
-    assert.ok(!store.healthy);
+    assert.notEqual(store.failure, undefined);
     assert.equal(store.failure, `Cannot write checkpoints ${current()}: ENOSPC: no space left`);
     assert.deepEqual(
       logged.map(({ level }) => level),
@@ -228,7 +228,7 @@ suite("CheckpointStore", () => {
     isFull = false;
     clock.advance(CHECKPOINT_RETRY_MS);
     await quiet(disk);
-    assert.ok(store.healthy);
+    assert.equal(store.failure, undefined);
     assert.equal(store.failure, undefined);
     assert.equal([...(await open()).records()].length, 1);
   });
@@ -239,7 +239,7 @@ suite("CheckpointStore", () => {
     rmSync(folder, { recursive: true });
     store.mint(fields("/var/log/a"));
     await store.persisted();
-    assert.ok(!store.healthy);
+    assert.notEqual(store.failure, undefined);
     clock.advance(CHECKPOINT_RETRY_MS);
     await quiet(disk);
     assert.equal(store.failure, undefined);

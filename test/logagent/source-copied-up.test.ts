@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import {
   appendFileSync,
   chmodSync,
@@ -13,6 +13,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
+import { inNamespace } from "../support/namespace.ts";
 import type { SourceBed } from "../support/source-bed.ts";
 import {
   kernelTick,
@@ -25,9 +26,6 @@ import {
   whileDown,
 } from "./peer-cases/tail-case.ts";
 
-/** Who may mount: root in a namespace of its own, whoever runs the tests. What is mounted there goes with the process. */
-const NAMESPACE = ["--user", "--map-root-user", "--mount"];
-const INSIDE = "LOGAGENT_TEST_MAY_MOUNT";
 const HOUR_MS = 3_600_000;
 
 /** The folder of the logs is one of a container's: files of the image below, what the container writes above. */
@@ -75,22 +73,6 @@ const BUILT = numbered("built", 1, 3);
 
 function build(image: string): void {
   writeFileSync(join(image, "app.log"), text(BUILT));
-}
-
-function outside(): void {
-  test("files of a container's image, in a namespace where a test may mount", (t) => {
-    const why = spawnSync("unshare", [...NAMESPACE, "true"], { encoding: "utf8" });
-    if (why.status !== 0) {
-      t.diagnostic(`NOT TRIED: this machine gives no namespace: ${why.error ?? why.stderr}`);
-      return;
-    }
-    const { NODE_TEST_CONTEXT: _, ...env } = process.env;
-    const inside = spawnSync("unshare", [...NAMESPACE, process.execPath, import.meta.filename], {
-      encoding: "utf8",
-      env: { ...env, [INSIDE]: "1" },
-    });
-    assert.equal(inside.status, 0, inside.stdout + inside.stderr);
-  });
 }
 
 function inside(): void {
@@ -232,5 +214,4 @@ function inside(): void {
   });
 }
 
-if (process.env[INSIDE] === undefined) outside();
-else inside();
+inNamespace(import.meta.filename, inside);

@@ -12,8 +12,8 @@ export interface SceneStore extends AsyncDisposable {
 }
 
 /** Our store, one member, as a process on a folder and ports of its own. */
-export async function startLogstore(): Promise<SceneStore> {
-  const endpoint = `http://127.0.0.1:${await freePort()}`;
+export async function startLogstore(host = "127.0.0.1"): Promise<SceneStore> {
+  const endpoint = `http://${host}:${await freePort()}`;
   const args = ["--data-dir", path.join(temporaryFolder("store"), "data"), "--listen-client-urls", endpoint];
   args.push("--advertise-client-urls", endpoint, "--listen-peer-urls", "http://127.0.0.1:0");
   const start = () => spawnBin("logstore", args, { readyLine: "ready to serve client requests" });

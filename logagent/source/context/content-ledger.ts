@@ -20,6 +20,7 @@ interface Pending {
 
 export interface ContentLedgerOptions {
   readonly ip: string;
+  readonly partitionBy?: string | undefined;
   readonly record: CheckpointRecord;
   readonly checkpoints: CheckpointStore;
   readonly totals: TailTotals;
@@ -50,6 +51,10 @@ export class ContentLedger implements ShippedFile {
     this.ip = options.ip;
     this.path = options.record.path;
     this.#acked = new AckedRanges(options.record.offset);
+  }
+
+  get partitionBy(): string | undefined {
+    return this.#options.partitionBy;
   }
 
   /** Dead letters include this value. */

@@ -23,6 +23,8 @@ export class SourceContext {
   readonly refusedLines: RefusedLines;
   readonly settling: Settling;
   readonly timing = new ScanTiming();
+  /** The matching paths that the agent writes itself, as of the last scan. */
+  ownPaths: ReadonlySet<string> = new Set();
 
   constructor(entry: Entry, deps: TailDeps) {
     this.entry = entry;
@@ -36,13 +38,13 @@ export class SourceContext {
 
   /** What may be opened. */
   get openLimits(): OpenLimits {
-    const { allow, scans } = this.deps;
-    return { allow, mounts: scans.mounts };
+    const { allow, own, scans } = this.deps;
+    return { allow, own, mounts: scans.mounts };
   }
 
-  /** Does the config give this path to another entry, or leave it out? */
+  /** Does the config give this path to another entry, or leave it out? The agent's own files are left out too. */
   isForeign(path: string): boolean {
-    return (this.deps.claims.ownerOf(path) ?? this.entry.path) !== this.entry.path;
+    return this.ownPaths.has(path) || (this.deps.claims.ownerOf(path) ?? this.entry.path) !== this.entry.path;
   }
 
   /** Is a content this task's? A new config may give it to another one at any time. */
@@ -52,9 +54,9 @@ export class SourceContext {
 
   /** The ledger for a content that is read from now on. */
   newLedger(record: CheckpointRecord): ContentLedger {
-    const { checkpoints, ip } = this.deps;
+    const { checkpoints, ip, partitionBy } = this.deps;
     const onRejected = (refused: RefusedRange) => this.refusedLines.add(record, refused);
-    return new ContentLedger({ record, ip, checkpoints, totals: this.totals, onRejected });
+    return new ContentLedger({ record, ip, partitionBy, checkpoints, totals: this.totals, onRejected });
   }
 
   /** The rest of a content can be read no more: what was seen of it from `from` on, and whatever nobody has seen. */

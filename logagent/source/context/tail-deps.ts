@@ -3,6 +3,7 @@ import type { Logger } from "../../../base/log.ts";
 import type { CheckpointStore } from "../../checkpoint/checkpoint-store.ts";
 import type { Sink } from "../../sink/port.ts";
 import type { AllowList } from "../disk/allow-list.ts";
+import type { OwnFiles } from "../disk/own-files.ts";
 import type { ChunkPool } from "../shared/chunk-pool.ts";
 import type { DeletedFiles } from "../shared/deleted-files.ts";
 import type { FileClaims } from "../shared/file-claims.ts";
@@ -14,6 +15,8 @@ import type { ScanQueue } from "../shared/scan-queue.ts";
 export interface TailDeps {
   /** The identity of this agent. */
   readonly ip: string;
+  /** See `ShippedFile`. */
+  readonly partitionBy?: string;
   readonly sink: Pick<Sink, "deliver" | "topic" | "flows" | "letGo">;
   /** `await CheckpointStore.open({ folder, disk, folders, clock, random, logger })`, closed after the last task has stopped. */
   readonly checkpoints: CheckpointStore;
@@ -31,6 +34,8 @@ export interface TailDeps {
   readonly scans: ScanQueue;
   /** `compileAllowList(config.allow)`. */
   readonly allow: AllowList;
+  /** Undefined: this process writes no files. */
+  readonly own?: OwnFiles;
   readonly clock: Clock;
   readonly logger: Logger;
 }

@@ -5,6 +5,8 @@ import type { FileIdentity } from "../../checkpoint/record.ts";
 import { lastingKeyOf } from "../../checkpoint/record.ts";
 import type { AllowList } from "./allow-list.ts";
 import type { MountTable } from "./mount-table.ts";
+import type { OwnFiles } from "./own-files.ts";
+import { ownFileProblem } from "./own-files.ts";
 
 /** The kernel adds this suffix to the path of an open file that was deleted. */
 const DELETED = / \(deleted\)$/;
@@ -27,6 +29,7 @@ export type OpenResult =
 export interface OpenLimits {
   readonly allow: AllowList;
   readonly mounts: MountTable;
+  readonly own?: OwnFiles | undefined;
 }
 
 /**
@@ -98,12 +101,14 @@ function describeKind(stats: BigIntStats): string {
   return "no regular file";
 }
 
-function inspect(fd: number, path: string, { allow, mounts }: OpenLimits): OpenResult {
+function inspect(fd: number, path: string, { allow, mounts, own }: OpenLimits): OpenResult {
   try {
     const stats = statOpenFile(fd);
     if (!stats.isFile()) return { kind: "refused", problem: wrongKind(path, stats) };
     const real = pathOf(fd).replace(DELETED, "");
     const via = real === path ? "" : ` (it leads to ${real})`;
+    const loop = ownFileProblem({ path, stats, real }, own);
+    if (loop !== undefined) return { kind: "refused", problem: loop };
     if (allow.allows(real)) {
       const refusal = mounts.refusal(real);
       if (refusal === undefined) return { kind: "open", fd, stats, path: real };

@@ -9,6 +9,7 @@ import { literalNameProblem } from "../disk/literal-name.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
 import { LEFT_OUT } from "../shared/file-claims.ts";
 import { Overlaps } from "./overlaps.ts";
+import { OwnMatches } from "./own-matches.ts";
 
 /** A file that matches, with every path that leads to it. */
 export interface Present {
@@ -29,6 +30,7 @@ export interface FoundByPattern {
 /** Finds the files of an entry by their names, and says what keeps it from finding more. */
 export class PatternFiles {
   readonly #context: SourceContext;
+  readonly #own: OwnMatches;
   readonly #globs: readonly Glob[];
   readonly #excluded: ExcludedPaths | undefined;
   /** A folder that comes or goes may bring files. */
@@ -36,6 +38,7 @@ export class PatternFiles {
 
   constructor(context: SourceContext) {
     this.#context = context;
+    this.#own = new OwnMatches(context);
     this.#globs = compileGlob(context.entry.path);
     this.#excluded = excludedPaths(context.entry);
     this.#hasWildFolders = this.#globs.some((glob) =>
@@ -55,6 +58,7 @@ export class PatternFiles {
     const { mounts } = deps.scans;
     const found = await findFiles(this.#globs, { ...options, mounts, excluded: this.#excluded });
     const present = await this.#lookAt(found.paths, options);
+    await this.#own.removeFrom(present, options);
     const misspelled = found.paths.length === 0 ? literalNameProblem(entry.path, mounts) : undefined;
     const slips = misspelled === undefined ? [] : [`Cannot find a file: ${misspelled}`];
     const sentences = [...found.problems, ...found.refusals, ...slips];

@@ -8,7 +8,8 @@ import type { LastGood } from "../../../logagent/config/last-good.ts";
 import { LAST_GOOD_RETRY_MS } from "../../../logagent/config/last-good-writer.ts";
 import { RemoteConfig } from "../../../logagent/config/remote-config.ts";
 import { STORE_AWAY_AFTER_MS } from "../../../logagent/config/store-contact.ts";
-import type { GetResult } from "../../../store/client/results.ts";
+import type { CallOptions, RangeOptions, Transaction } from "../../../store/client/operations.ts";
+import type { GetResult, TxnResult } from "../../../store/client/results.ts";
 import type { KeyValue, WatchItem, WatchOptions } from "../../../store/client/types.ts";
 import { recordedLog } from "../../support/recorded-log.ts";
 import { SettlingClock } from "../../support/settling-clock.ts";
@@ -32,7 +33,7 @@ function keyValue(value: string, modRevision: number): KeyValue {
 }
 
 const found = (value: string, revision: number): GetResult => ({
-  header: header(revision + 10),
+  header: header(revision),
   kv: keyValue(value, revision),
 });
 const absent = (revision: number): GetResult => ({ header: header(revision), kv: undefined });
@@ -62,7 +63,17 @@ class ScriptedStore {
   #items: WatchItem[] = [];
   #more = Promise.withResolvers<void>();
 
-  async get(_key: string, { signal }: { readonly signal: AbortSignal }): Promise<GetResult> {
+  /** What the key held at earlier revisions, and other keys. */
+  readonly past = new Map<number | string, GetResult>();
+
+  async txn({ success = [] }: Transaction): Promise<TxnResult> {
+    for (const operation of success)
+      if (operation.kind === "put") this.past.set(String(operation.key), found("", 1));
+    return { header: header(1), succeeded: true, responses: [] };
+  }
+
+  async get(key: string, { signal, revision }: CallOptions & RangeOptions): Promise<GetResult> {
+    if (key !== KEY || revision !== undefined) return this.past.get(revision ?? key) ?? absent(1);
     const next = this.gets.shift();
     if (next instanceof Error) throw next;
     return next ?? hang(signal);
@@ -75,6 +86,7 @@ class ScriptedStore {
 
   async *watch({ startRevision, signal }: WatchOptions): AsyncIterable<WatchItem> {
     this.watchedFrom.push(startRevision);
+    yield { kind: "created", revision: 1, header: header(1) };
     for (;;) {
       const item = this.#items.shift();
       if (item === undefined) {
@@ -158,10 +170,10 @@ async function withConfig(
 }
 
 suite("RemoteConfig", () => {
-  test("applies what it reads at R and watches from R + 1", () =>
+  test("watches from now on, and applies what it reads then", () =>
     withConfig({ gets: [found(GOOD, 5)] }, async ({ remote, store, applied, file }) => {
       assert.deepEqual(applied, [["/a"]]);
-      assert.deepEqual(store.watchedFrom, [16]);
+      assert.deepEqual(store.watchedFrom, [undefined]);
       assert.deepEqual(remote.state, {
         applied: { revision: 5, entries: 1, origin: "store", paths: ["/a"] },
         failed: undefined,
@@ -214,7 +226,7 @@ suite("RemoteConfig", () => {
           await clock.advance(0);
         }
         assert.deepEqual(applied, [["/a"], ["/b"]]);
-        assert.deepEqual(store.watchedFrom, [16, 16, 41]);
+        assert.deepEqual(store.watchedFrom, [undefined, undefined, undefined]);
       },
     ));
 
@@ -379,9 +391,26 @@ suite("RemoteConfig", () => {
     });
   }
 
-  test("takes an absent key for an empty list when the store is as new as the last good config", () =>
-    withConfig(
-      { gets: [absent(71)], lastGood: { key: KEY, revision: 70, value: GOOD } },
-      async ({ applied }) => assert.deepEqual(applied, [EMPTY]),
-    ));
+  test("ignores an event that is older than what it has read", () =>
+    withConfig({ gets: [found(GOOD, 5)] }, async ({ store, clock, applied }) => {
+      store.push(put(OTHER, 4));
+      await clock.advance(0);
+      assert.deepEqual(applied, [["/a"]]);
+    }));
+
+  for (const [what, then, runs] of [
+    ["had its last good config", found(GOOD, 70), EMPTY],
+    ["had another value at that revision", found(OTHER, 70), ["/a"]],
+    ["never had the key", absent(70), ["/a"]],
+  ] as const) {
+    test(`runs ${JSON.stringify(runs)} for an absent key in a newer store that ${what}`, () =>
+      withConfig(
+        { gets: [new Error("away"), absent(99)], lastGood: { key: KEY, revision: 70, value: GOOD } },
+        async ({ store, clock, applied }) => {
+          store.past.set(70, then);
+          await clock.advance(1_000);
+          assert.deepEqual(applied, [runs]);
+        },
+      ));
+  }
 });

@@ -53,6 +53,10 @@ class OneKeyStore {
     return { header, succeeded, responses: [{ kind: "range", header, kvs, more: false, count: kvs.length }] };
   }
 
+  async leaseRevoke(): Promise<never> {
+    throw new ClientError("LeaseNotFound", "no such lease", { detail: "", retryable: false });
+  }
+
   put(value: string, lease: bigint): void {
     this.#revision += 1;
     this.puts += 1;

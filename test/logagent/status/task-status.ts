@@ -57,6 +57,7 @@ export function agentView(fields: Partial<AgentView> = {}): AgentView {
     inFlight: () => ({ inFlightBytes: 0, heldBytes: 0, limitBytes: 64 }),
     memory: () => undefined,
     hasIdentityConflict: () => false,
+    conditions: () => [],
     ...fields,
   };
 }

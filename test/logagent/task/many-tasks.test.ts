@@ -13,6 +13,8 @@ import { startTailTask } from "../../../logagent/task/tail-task.ts";
 import { recordedLog } from "../../support/recorded-log.ts";
 import { SourceBed } from "../../support/source-bed.ts";
 
+const SENDER = { ip: "10.0.0.1", partitionBy: "10.0.0.1" };
+
 const { signal: NEVER } = new AbortController();
 const WAIT_MS = 60_000;
 const SEED = Number(process.env.MANY_TASKS_SEED ?? 1);
@@ -64,7 +66,7 @@ suite("tasks by the thousand", () => {
       entries.push(bed.entry({ path, topic: `t${i % 10}` }));
     }
     const supervisor = supervise(bed);
-    supervisor.apply(entries);
+    supervisor.apply(entries, SENDER);
     assert.equal(supervisor.tasks.length, 1_000);
     await until("each ships its line", () => bed.sink.arrived.length === 1_000);
     for (let i = 0; i < 1_000; i++) appendFileSync(bed.path(`${i}.log`), `second of ${i}\n`);
@@ -93,20 +95,20 @@ suite("tasks by the thousand", () => {
     writeFileSync(bed.path("stays"), "");
     const stays = bed.entry({ path: bed.path("stays"), topic: "stays" });
     const supervisor = supervise(bed);
-    supervisor.apply([stays]);
+    supervisor.apply([stays], SENDER);
     const untouched = supervisor.tasks[0];
     for (let change = 0; change < 300; change++) {
       const entries = names
         .filter(() => random.next() < 0.7)
         .map((name) => bed.entry({ path: bed.path(name), topic: `t${Math.floor(random.next() * 3)}` }));
       entries.splice(Math.floor(random.next() * entries.length), 0, stays);
-      supervisor.apply(entries);
+      supervisor.apply(entries, SENDER);
       for (const name of names) if (random.next() < 0.2) grow(name);
       appendFileSync(bed.path("stays"), `${change}\n`);
       // Now and then the tasks get somewhere between two changes.
       await pause(change % 5 === 0 ? 20 : 1);
     }
-    supervisor.apply([stays, ...names.map((name) => bed.entry({ path: bed.path(name) }))]);
+    supervisor.apply([stays, ...names.map((name) => bed.entry({ path: bed.path(name) }))], SENDER);
     const total = [...written.values()].reduce((sum, lines) => sum + lines, 300);
     await until("everything arrives", () => bed.sink.arrived.length >= total);
     await supervisor.settled();

@@ -8,6 +8,8 @@ import { recordedLog } from "../../support/recorded-log.ts";
 import { SettlingClock } from "../../support/settling-clock.ts";
 import { taskStatus } from "../status/task-status.ts";
 
+const SENDER = { ip: "10.0.0.1", partitionBy: "10.0.0.1" };
+
 const DRAIN_MS = 1_000;
 
 const entry = (path: string, topic = "t"): Entry => entrySchema.parse({ path, topic });
@@ -78,15 +80,15 @@ const at = (tasks: readonly FakeTask[], index: number): FakeTask => {
 suite("Supervisor", () => {
   test("apply() starts new tasks before it returns, and sets the order first", () => {
     const { supervisor, started, orders } = bed();
-    supervisor.apply([entry("/b"), entry("/a")]);
+    supervisor.apply([entry("/b"), entry("/a")], SENDER);
     assert.deepEqual(started(), ["/b t", "/a t"]);
     assert.deepEqual(orders, [["/b", "/a"]]);
   });
 
   test("apply() leaves unchanged tasks alone", () => {
     const { supervisor, tasks } = bed();
-    supervisor.apply([entry("/a"), entry("/b")]);
-    supervisor.apply([entry("/b"), entry("/a"), entry("/c")]);
+    supervisor.apply([entry("/a"), entry("/b")], SENDER);
+    supervisor.apply([entry("/b"), entry("/a"), entry("/c")], SENDER);
     assert.equal(tasks.length, 3);
     assert.deepEqual(
       tasks.map((task) => task.isStopping),
@@ -96,8 +98,8 @@ suite("Supervisor", () => {
 
   test("apply() starts new tasks while others still drain", async () => {
     const { supervisor, clock, tasks, started } = bed();
-    supervisor.apply([entry("/a")]);
-    supervisor.apply([entry("/b")]);
+    supervisor.apply([entry("/a")], SENDER);
+    supervisor.apply([entry("/b")], SENDER);
     await clock.advance(0);
     assert.deepEqual(started(), ["/a t", "/b t"]);
     assert.equal(at(tasks, 0).isStopping, true);
@@ -112,8 +114,8 @@ suite("Supervisor", () => {
 
   test("a replaced task stops before its successor starts", async () => {
     const { supervisor, clock, tasks, started } = bed();
-    supervisor.apply([entry("/a", "old")]);
-    supervisor.apply([entry("/a", "new")]);
+    supervisor.apply([entry("/a", "old")], SENDER);
+    supervisor.apply([entry("/a", "new")], SENDER);
     await clock.advance(0);
     assert.deepEqual(started(), ["/a old"]);
     at(tasks, 0).drained.resolve();
@@ -124,8 +126,8 @@ suite("Supervisor", () => {
 
   test("of configs that come during a drain, the last one counts", async () => {
     const { supervisor, clock, tasks, started } = bed();
-    supervisor.apply([entry("/a", "v1")]);
-    for (const topic of ["v2", "v3", "v4"]) supervisor.apply([entry("/a", topic)]);
+    supervisor.apply([entry("/a", "v1")], SENDER);
+    for (const topic of ["v2", "v3", "v4"]) supervisor.apply([entry("/a", topic)], SENDER);
     await clock.advance(0);
     at(tasks, 0).drained.resolve();
     await supervisor.settled();
@@ -134,9 +136,9 @@ suite("Supervisor", () => {
 
   test("an entry that comes back while it drains is started again", async () => {
     const { supervisor, tasks, started } = bed();
-    supervisor.apply([entry("/a")]);
-    supervisor.apply([]);
-    supervisor.apply([entry("/a")]);
+    supervisor.apply([entry("/a")], SENDER);
+    supervisor.apply([], SENDER);
+    supervisor.apply([entry("/a")], SENDER);
     at(tasks, 0).drained.resolve();
     await supervisor.settled();
     assert.deepEqual(started(), ["/a t", "/a t"]);
@@ -144,8 +146,8 @@ suite("Supervisor", () => {
 
   test("a drain that takes too long is cut short, with a WARN", async () => {
     const { supervisor, clock, tasks, started, lines } = bed();
-    supervisor.apply([entry("/a", "old")]);
-    supervisor.apply([entry("/a", "new")]);
+    supervisor.apply([entry("/a", "old")], SENDER);
+    supervisor.apply([entry("/a", "new")], SENDER);
     await clock.advance(DRAIN_MS - 1);
     assert.equal(at(tasks, 0).wasCut, false);
     await clock.advance(1);
@@ -156,13 +158,13 @@ suite("Supervisor", () => {
 
   test("close() waits for every drain until the signal, and starts nothing more", async () => {
     const { supervisor, clock, tasks, tasksAtClose } = bed();
-    supervisor.apply([entry("/a"), entry("/b")]);
+    supervisor.apply([entry("/a"), entry("/b")], SENDER);
     const limit = new AbortController();
     let isClosed = false;
     const closing = supervisor.close({ signal: limit.signal }).then(() => {
       isClosed = true;
     });
-    supervisor.apply([entry("/c")]);
+    supervisor.apply([entry("/c")], SENDER);
     at(tasks, 0).drained.resolve();
     await clock.advance(10 * DRAIN_MS);
     assert.equal(isClosed, false);
@@ -192,11 +194,17 @@ suite("Supervisor", () => {
         const { supervisor, clock, tasks, live } = bed();
         for (const one of steps) {
           if (one.kind === "config")
-            supervisor.apply(one.config.map(({ path, topic }) => entry(path, topic)));
+            supervisor.apply(
+              one.config.map(({ path, topic }) => entry(path, topic)),
+              SENDER,
+            );
           else if (one.kind === "drain") tasks[one.index]?.drained.resolve();
           else await clock.advance(one.ms);
         }
-        supervisor.apply(last.map(({ path, topic }) => entry(path, topic)));
+        supervisor.apply(
+          last.map(({ path, topic }) => entry(path, topic)),
+          SENDER,
+        );
         await clock.advance(3 * DRAIN_MS);
         await supervisor.settled();
         assert.deepEqual([...live].sort(), last.map(({ path, topic }) => [path, topic]).sort());

@@ -17,7 +17,15 @@ const CHANCE = ["fast-check", "base/random.ts"];
  * Thousands of random lives, and the whole product at work: the tests that take long. They come first, so that none is left
  * alone at the end while the other cores have nothing to do.
  */
-const LONG = ["test/sim/", "test/model/", "test/e2e/", "test/installed/", "test/compat/", "test/deploy/"];
+const LONG = [
+  "test/sim/",
+  "test/model/",
+  "test/fleet/",
+  "test/e2e/",
+  "test/installed/",
+  "test/compat/",
+  "test/deploy/",
+];
 
 /** The long ones first, then those that start programs, then the rest. */
 export function longestFirst(files: readonly string[], read: ReadFile): string[] {

@@ -20,8 +20,9 @@ const AGENT_STEPS: readonly (readonly string[])[] = [
   ["rules"],
   ["checkpoint"],
   ["source", "sink", "audit"],
-  ["task", "status", "memory"],
+  ["task", "status", "memory", "own"],
   ["config"],
+  ["identity"],
   ["commands", "."],
 ];
 
@@ -71,6 +72,8 @@ const PURE = [
   "logagent/rules/",
   "logagent/source/lanes/",
   "logagent/task/diff.ts",
+  "logagent/identity/choose-identity.ts",
+  "logagent/identity/machine.ts",
   "logagent/memory/reading.ts",
   "logagent/sink/send-window.ts",
   "logagent/sink/copy-bytes.ts",

@@ -1,0 +1,68 @@
+import { statSync } from "node:fs";
+import { systemClock as clock, sleepUnlessAborted } from "../base/clock.ts";
+import { CodedError, errorMessage, ignoreDiskFull } from "../base/errors.ts";
+import type { FolderLock } from "../base/folder-lock.ts";
+import { lockFolder } from "../base/folder-lock.ts";
+import type { Condition } from "./status/agent-view.ts";
+
+/** How often it is checked that the locked folder is still the one at the path. */
+const CHECK_MS = 5_000;
+
+/** Keeps the lock on the agent's data folder. The folder may be made late, on a full disk, or anew after somebody has removed it. */
+export class DataFolder implements AsyncDisposable {
+  readonly #path: string;
+  #held: { readonly lock: FolderLock; readonly ino: bigint | undefined } | undefined;
+
+  private constructor(path: string) {
+    this.#path = path;
+  }
+
+  /** Throws CodedError "ELOCKED" or "EDATADIR". */
+  static async take(path: string): Promise<DataFolder> {
+    const folder = new DataFolder(path);
+    try {
+      await folder.#lock().catch(ignoreDiskFull);
+    } catch (error) {
+      if (error instanceof CodedError) throw error;
+      const reason = `${errorMessage(error)}, expected a folder that this user may write`;
+      throw new CodedError("EDATADIR", `Cannot use data folder ${path}: ${reason}`, { cause: error });
+    }
+    return folder;
+  }
+
+  get conditions(): readonly Condition[] {
+    const reason = this.#held === undefined ? "it can't be made" : this.#held.lock.weakness;
+    return reason === undefined
+      ? []
+      : [{ flag: "folder-lock-weak", detail: `A second container could use ${this.#path} too: ${reason}` }];
+  }
+
+  /** Resolves when the signal is aborted. Rejects with CodedError "ELOCKED" if another agent has taken a new folder first. */
+  async guard(signal: AbortSignal): Promise<void> {
+    for (;;) {
+      await sleepUnlessAborted(clock, CHECK_MS, { signal });
+      if (signal.aborted) return;
+      try {
+        if (this.#held === undefined || this.#held.ino !== this.#inode()) await this.#lock();
+      } catch (error) {
+        // The checkpoints report a folder that can't be written.
+        if (error instanceof CodedError) throw error;
+      }
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const lock = this.#held?.lock;
+    this.#held = undefined;
+    await lock?.release();
+  }
+
+  async #lock(): Promise<void> {
+    await this[Symbol.asyncDispose]();
+    this.#held = { lock: await lockFolder(this.#path), ino: this.#inode() };
+  }
+
+  #inode(): bigint | undefined {
+    return statSync(this.#path, { bigint: true, throwIfNoEntry: false })?.ino;
+  }
+}

@@ -1,0 +1,37 @@
+import type { Addresses } from "./machine.ts";
+import { findAddresses } from "./machine.ts";
+import type { MemberDeps } from "./member-deps.ts";
+
+/** Routes are looked up this often at least. That may ask a name server, so a steady machine does it seldom. */
+const ROUTES_AGE_MAX_MS = 60_000;
+
+/** Knows the machine's addresses, and looks up its routes again when they may have changed. */
+export class AddressWatch {
+  readonly #deps: MemberDeps;
+  #last: { readonly found: Addresses; readonly interfaces: string; readonly atMs: number } | undefined;
+
+  constructor(deps: MemberDeps) {
+    this.#deps = deps;
+  }
+
+  /** As of the last look. */
+  get found(): Addresses | undefined {
+    return this.#last?.found;
+  }
+
+  async look(identity: string | undefined): Promise<Addresses> {
+    const { machine, config, clock } = this.#deps;
+    const interfaces = machine.addresses().join();
+    const atMs = clock.monotonicMs();
+    const last = this.#last;
+    if (
+      last?.found.address !== undefined &&
+      last.interfaces === interfaces &&
+      atMs - last.atMs < ROUTES_AGE_MAX_MS
+    )
+      return last.found;
+    const found = await findAddresses(machine, config.store.endpoints, identity);
+    this.#last = { found, interfaces, atMs };
+    return found;
+  }
+}

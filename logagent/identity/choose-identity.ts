@@ -1,0 +1,88 @@
+import type { Condition } from "../status/agent-view.ts";
+import type { Addresses } from "./machine.ts";
+import { isSharedAddress } from "./machine.ts";
+
+/** What the store has under the config key of an identity that the agent could take. */
+export type Offer =
+  | { readonly kind: "none" | "valid" }
+  | { readonly kind: "refused"; readonly reason: string };
+
+export interface IdentityFacts extends Addresses {
+  /** The identity until now. */
+  readonly current: string | undefined;
+  /** Does `current` have a config? Undefined: the store has not said yet. */
+  readonly hasConfig: boolean | undefined;
+  /** For the other identities, as far as the store has answered. */
+  readonly offers: ReadonlyMap<string, Offer>;
+}
+
+/**
+ * Who am I, with `ip: auto`? The rule: **the machine's address, unless only its former or a shared address has a config.**
+ * Undefined: nobody yet.
+ */
+export function chooseIdentity({
+  current,
+  hasConfig,
+  address,
+  shared,
+  offers,
+}: IdentityFacts): string | undefined {
+  const offered = (ip: string | undefined) =>
+    ip !== undefined && offers.get(ip)?.kind === "valid" ? ip : undefined;
+  const isCurrentShared = current !== undefined && isSharedAddress(current);
+  if (current !== undefined && hasConfig !== false) {
+    // Somebody has chosen a loopback key on purpose. Only its deletion ends that.
+    return current === shared ? current : (offered(address) ?? current);
+  }
+  // The agent has to go by a refused config's identity, or nobody would see the refusal.
+  const withKey = [address, shared].find(
+    (ip) => ip !== undefined && (offers.get(ip)?.kind ?? "none") !== "none",
+  );
+  return withKey ?? address ?? (isCurrentShared ? undefined : current);
+}
+
+/** What an operator has to know of the choice. */
+export function identityConditions({
+  current,
+  address,
+  shared,
+  offers,
+  failures,
+}: IdentityFacts): readonly Condition[] {
+  const offer = address === undefined ? undefined : offers.get(address);
+  if (current !== undefined && current === shared) {
+    if (offer === undefined || offer.kind === "none")
+      return [
+        {
+          flag: "address-shared",
+          detail: `It goes by ${current}, which every machine has, because a config lies there`,
+        },
+      ];
+    return [
+      {
+        flag: "own-config-unused",
+        detail: `The machine's address is ${address}. It runs the config of ${current}, and not its own`,
+      },
+    ];
+  }
+  if (address === undefined) {
+    const why = failures.join("; ") || `it only has ${shared}, like every machine`;
+    return [
+      {
+        flag: "address-missing",
+        detail: `Cannot find this machine's address (${why}): it ${current === undefined ? "waits for one" : `goes on as ${current}`}`,
+      },
+    ];
+  }
+  if (current === undefined || current === address) return [];
+  const why =
+    offer?.kind === "refused"
+      ? `the config of ${address} is refused: ${offer.reason}`
+      : `it has found no config for ${address}`;
+  return [
+    {
+      flag: "address-changed",
+      detail: `The machine's address is now ${address}. It goes on as ${current}, because ${why}`,
+    },
+  ];
+}

@@ -1,0 +1,38 @@
+import type { Clock } from "../../base/clock.ts";
+import type { Disk } from "../../base/disk.ts";
+import type { Logger } from "../../base/log.ts";
+import type { Random } from "../../base/random.ts";
+import type { AgentConfig } from "../../conf/agent-config.ts";
+import type { AgentStatus } from "../../conf/agent-status.ts";
+import type { StoreClient } from "../../store/client/client.ts";
+import type { CheckpointStore } from "../checkpoint/checkpoint-store.ts";
+import type { Supervisor } from "../task/supervisor.ts";
+import type { Machine } from "./machine.ts";
+
+/** The world of an agent as a member of its fleet. All of it is ports, so that a fleet can be simulated. */
+export interface MemberDeps {
+  readonly config: Pick<AgentConfig, "ip" | "dataDir" | "allow" | "variables"> & {
+    readonly store: Pick<AgentConfig["store"], "endpoints" | "key" | "statusKey">;
+  };
+  readonly store: Pick<
+    StoreClient,
+    "get" | "range" | "txn" | "watch" | "leaseGrant" | "leaseKeepAlive" | "leaseRevoke"
+  >;
+  readonly machine: Machine;
+  readonly supervisor: Pick<Supervisor, "apply" | "stopAll" | "settled">;
+  readonly checkpoints: Pick<CheckpointStore, "renewIds" | "persisted" | "failure">;
+  /** The agent's status as of now. */
+  readonly buildStatus: () => AgentStatus;
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+}
+
+/** The keys of an identity in the store. */
+export function keysOf(
+  ip: string,
+  { config: { store } }: MemberDeps,
+): { readonly config: string; readonly status: string } {
+  return { config: store.key.replace("%s", ip), status: store.statusKey.replace("%s", ip) };
+}

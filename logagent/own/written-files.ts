@@ -1,0 +1,135 @@
+import { fstatSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { clearPathsBefore } from "../../base/generation-name.ts";
+import type { Glob } from "../../base/glob.ts";
+import { compileGlob, GlobError, matchesAny } from "../../base/glob.ts";
+import type { AgentConfig } from "../../conf/agent-config.ts";
+import type { Entry } from "../../conf/collect-config.ts";
+import type { FileIdentity } from "../checkpoint/record.ts";
+import { keyOf } from "../checkpoint/record.ts";
+import { outputFileName } from "../sink/topic-file-name.ts";
+import { presentPath } from "../source/disk/open-file.ts";
+import type { OwnFiles } from "../source/disk/own-files.ts";
+import { statOf } from "../source/disk/stat-of.ts";
+import { OUTPUT_NOTE_NAME, readOutputNote, writeOutputNote } from "./output-note.ts";
+
+/** Only these count in the data folder, because logs may lie beside them. */
+const DATA_FILES = /^(?:owner|identity|last-good|status-lease|kafka-cluster)\.json(?:\.tmp)?$/;
+const DATA_FOLDERS = ["checkpoints", "dead-letters"];
+/** So many files of the sink are remembered. With more, the oldest are forgotten. */
+const OUTPUT_FILES_MAX = 20_000;
+const STDOUT = 1;
+const STDERR = 2;
+
+type Config = Pick<AgentConfig, "dataDir"> & { readonly sink: Pick<AgentConfig["sink"], "type" | "path"> };
+
+/** A standard stream that leads into a file. */
+interface Stream {
+  readonly what: string;
+  readonly key: string;
+  readonly path: string | undefined;
+}
+
+/** What is my own? The rule: **an agent reads no file that it writes, and none that is made of its output.** */
+export class WrittenFiles implements OwnFiles {
+  readonly #dataDir: string;
+  readonly #sinkFolder: string | undefined;
+  readonly #streams: readonly Stream[];
+  readonly #outputs: Set<string>;
+  #reads: readonly string[] = [];
+  #isNoted = false;
+  #version = 0;
+
+  private constructor({ dataDir, sink }: Config, streams: readonly Stream[], outputs: readonly string[]) {
+    this.#dataDir = dataDir;
+    this.#sinkFolder = sink.type === "file" ? sink.path : undefined;
+    this.#streams = streams;
+    this.#outputs = new Set(outputs);
+  }
+
+  /** `isAgent`: this process is the agent, and not a command that looks at it. */
+  static open(config: Config, { isAgent }: { readonly isAgent: boolean }): WrittenFiles {
+    const { type, path } = config.sink;
+    const streams = [
+      ...fileBehind(STDERR, "this agent's own log"),
+      ...(type === "stdout" ? fileBehind(STDOUT, "this agent's own output") : []),
+    ];
+    return new WrittenFiles(
+      config,
+      isAgent ? streams : [],
+      (type === "file" && readOutputNote(path)?.files) || [],
+    );
+  }
+
+  get version(): number {
+    return this.#version;
+  }
+
+  whatIs(path: string, file: FileIdentity): string | undefined {
+    const isStream = (one: Stream) =>
+      one.key === keyOf(file) || [path, ...clearPathsBefore(path)].includes(one.path ?? "");
+    const stream = this.#streams.find(isStream);
+    if (stream !== undefined) return stream.what;
+    return this.#isData(path) ? "in this agent's data folder" : this.#whoseOutput(path);
+  }
+
+  /** Call this before the tasks of a config start. */
+  noteEntries(entries: readonly Entry[]): void {
+    this.#reads = entries.map(({ path }) => path);
+    this.#isNoted = false;
+    this.noteTopics(entries.filter(({ pathPattern }) => pathPattern === undefined).map(({ topic }) => topic));
+  }
+
+  /** Call this before the sink writes a line of these topics. */
+  noteTopics(topics: readonly string[]): void {
+    if (this.#sinkFolder === undefined) return;
+    const added = topics.map(outputFileName).filter((name) => !this.#outputs.has(name));
+    if (added.length === 0 && this.#isNoted) return;
+    for (const name of added) this.#outputs.add(name);
+    for (const oldest of this.#outputs)
+      if (this.#outputs.size > OUTPUT_FILES_MAX) this.#outputs.delete(oldest);
+    this.#version += 1;
+    this.#isNoted = writeOutputNote(this.#sinkFolder, { files: [...this.#outputs], reads: [...this.#reads] });
+  }
+
+  #isData(path: string): boolean {
+    const folder = dirname(path);
+    if (DATA_FILES.test(basename(path))) return isSameFolder(folder, this.#dataDir);
+    return DATA_FOLDERS.includes(basename(folder)) && isSameFolder(dirname(folder), this.#dataDir);
+  }
+
+  #whoseOutput(path: string): string | undefined {
+    const sinkFolder = this.#sinkFolder;
+    if (sinkFolder === undefined) return undefined;
+    const names = [path, ...clearPathsBefore(path)].map((one) => basename(one));
+    const isOwn = (name: string) => this.#outputs.has(name) || name.startsWith(OUTPUT_NOTE_NAME);
+    if (names.some(isOwn) && isSameFolder(dirname(path), sinkFolder)) return "this agent's own output";
+
+    const other = readOutputNote(dirname(path));
+    if (other === undefined || !names.some((name) => other.files.includes(name))) return undefined;
+    // One agent may pass on the output of another. Only a way back makes a loop.
+    const globs = other.reads.flatMap(globsOrNone);
+    const isReadBack = this.#outputs.values().some((name) => matchesAny(globs, join(sinkFolder, name)));
+    return isReadBack ? "the output of another agent that reads this agent's output" : undefined;
+  }
+}
+
+function fileBehind(fd: number, what: string): readonly Stream[] {
+  const stats = fstatSync(fd, { bigint: true });
+  return stats.isFile() ? [{ what, key: keyOf(stats), path: presentPath(fd) }] : [];
+}
+
+/** Links and bind mounts give one folder several paths. */
+function isSameFolder(...paths: readonly [string, string]): boolean {
+  const [a, b] = paths.map((path) => statOf(path));
+  return a !== undefined && b !== undefined && keyOf(a) === keyOf(b);
+}
+
+function globsOrNone(pattern: string): readonly Glob[] {
+  try {
+    return compileGlob(pattern);
+  } catch (error) {
+    if (error instanceof GlobError) return [];
+    throw error;
+  }
+}

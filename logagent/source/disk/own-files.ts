@@ -1,0 +1,29 @@
+import { realpathSync } from "node:fs";
+import { errorCode } from "../../../base/errors.ts";
+import type { FileIdentity } from "../../checkpoint/record.ts";
+
+/** Tells the files that the agent writes itself. */
+export interface OwnFiles {
+  /** Goes up when more files may have become its own. */
+  readonly version: number;
+  /** Words that follow "it is". Undefined: the file may be read. `path` has its links resolved. */
+  whatIs(path: string, file: FileIdentity): string | undefined;
+}
+
+/** The problem of an entry that matches a file of the agent. Undefined: it is no such file. */
+export function ownFileProblem(
+  { path, stats, real }: { readonly path: string; readonly stats: FileIdentity; readonly real?: string },
+  own: OwnFiles | undefined,
+): string | undefined {
+  const what = own?.whatIs(real ?? resolved(path), stats);
+  return what && `Not shipped: ${path} is ${what}, so its lines would go round in a loop`;
+}
+
+function resolved(path: string): string {
+  try {
+    return realpathSync.native(path);
+  } catch (error) {
+    if (errorCode(error) === undefined) throw error;
+    return path;
+  }
+}

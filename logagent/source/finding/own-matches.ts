@@ -1,0 +1,43 @@
+import { Slice } from "../../../base/slice.ts";
+import type { FileIdentity } from "../../checkpoint/record.ts";
+import type { SourceContext } from "../context/source-context.ts";
+import { ownFileProblem } from "../disk/own-files.ts";
+
+/** Takes the agent's own files out of what a pattern has matched. A file is asked about when it first matches, not at each scan. */
+export class OwnMatches {
+  readonly #context: SourceContext;
+  /** The keys of the matching files that may be read. */
+  readonly #cleared = new Set<string>();
+  #version = 0;
+
+  constructor(context: SourceContext) {
+    this.#context = context;
+  }
+
+  /** Rejects with the signal's reason. */
+  async removeFrom(
+    present: Map<string, { readonly paths: readonly string[]; readonly stats: FileIdentity }>,
+    options: { readonly signal: AbortSignal },
+  ): Promise<void> {
+    const { own, clock } = this.#context.deps;
+    if (own === undefined) return;
+    if (own.version !== this.#version) this.#cleared.clear();
+    this.#version = own.version;
+    const sentences = new Map<string, string>();
+    const slice = new Slice(clock);
+    for (const [key, { paths, stats }] of present) {
+      if (this.#cleared.has(key)) continue;
+      if (slice.isOver) await slice.giveTurn(options);
+      const [problem] = paths.flatMap((path) => ownFileProblem({ path, stats }, own) ?? []);
+      if (problem === undefined) this.#cleared.add(key);
+      else {
+        present.delete(key);
+        for (const path of paths) sentences.set(path, problem);
+      }
+    }
+    if (this.#cleared.size > present.size)
+      for (const key of this.#cleared) if (!present.has(key)) this.#cleared.delete(key);
+    this.#context.ownPaths = new Set(sentences.keys());
+    this.#context.problems.replace("own ", sentences);
+  }
+}

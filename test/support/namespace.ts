@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { basename } from "node:path";
+import { test } from "node:test";
+import { run } from "./process.ts";
+
+const INSIDE = "LOGAGENT_TEST_IN_NAMESPACE";
+const UNSHARE = ["--map-root-user", "--mount", "--net"];
+const TIMEOUT_MS = 280_000;
+
+/**
+ * Runs the test file again in namespaces where it may mount and make networks, and calls `define` there. A machine without them
+ * fails the test, and the message says what is missing.
+ */
+export function inNamespace(file: string, define: () => void): void {
+  if (process.env[INSIDE] !== undefined) {
+    must("ip", "link", "set", "lo", "up");
+    define();
+    return;
+  }
+  test(`${basename(file)}, in namespaces of its own`, async () => {
+    const probe = spawnSync("unshare", [...UNSHARE, "true"], { encoding: "utf8" });
+    assert.equal(
+      probe.status,
+      0,
+      `This test needs unshare (util-linux), and root or user namespaces: ${probe.error ?? probe.stderr}`,
+    );
+    const env = { [INSIDE]: "1", NODE_TEST_CONTEXT: undefined, PATH: `${process.env.PATH}:/usr/sbin:/sbin` };
+    const { code, stdout, stderr } = await run("unshare", [...UNSHARE, process.execPath, file], {
+      env,
+      timeoutMs: TIMEOUT_MS,
+    });
+    assert.equal(code, 0, stdout + stderr);
+  });
+}
+
+/** Runs a short command, and throws if it fails. */
+export function must(command: string, ...args: readonly string[]): void {
+  const { status, error, stderr } = spawnSync(command, args, { encoding: "utf8" });
+  assert.equal(status, 0, `${command} ${args.join(" ")}: ${error ?? stderr}`);
+}
