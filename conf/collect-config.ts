@@ -3,7 +3,7 @@ import { containerFields } from "./container-field.ts";
 import { excludePathsField, pathField } from "./entry-paths.ts";
 import { lineRuleFields } from "./line-rules.ts";
 import { pathPatternField } from "./path-pattern-field.ts";
-import { checkRecordFields, recordFields } from "./record-fields.ts";
+import { checkRecordFields, recordFields, withFormat } from "./record-fields.ts";
 import { topicField } from "./topic-field.ts";
 
 /** Longest line shipped as one record; a longer one is cut into parts, with a WARN and a count, never silently. */
@@ -36,6 +36,6 @@ const entryFields = {
   ...recordFields,
 };
 
-export const entrySchema = z.strictObject(entryFields).superRefine(checkRecordFields);
+export const entrySchema = z.strictObject(entryFields).superRefine(checkRecordFields).overwrite(withFormat);
 
 export type Entry = z.output<typeof entrySchema>;

@@ -49,8 +49,8 @@ export const lineRuleFields = {
   exclude: z.array(patternField).max(RULES_MAX).default([]),
   /** What is replaced in each record. */
   redact: z.array(redactionSchema).max(RULES_MAX).default([]),
-  /** `json`: an object with time, ip, path, offset, line, and the entry's `fields`. */
-  format: z.enum(["raw", "json"]).default("raw"),
+  /** `json`: an object with time, ip, path, offset, line, and the entry's `fields`. Absent: see `withFormat`. */
+  format: z.enum(["raw", "json"]).optional(),
   /** Written into each JSON record. */
   fields: staticFields.default({}),
   /** The key of a record, which chooses its partition; a text with variables is the key of all records of a file. */

@@ -71,7 +71,7 @@ export const recordFields = {
 };
 
 type Shape = z.output<z.ZodObject<typeof recordFields>> & {
-  readonly format: "raw" | "json";
+  readonly format?: "raw" | "json" | undefined;
   readonly fields: Readonly<Record<string, string>>;
 };
 
@@ -84,9 +84,21 @@ export function isJson({
   return format === "json" || schema !== undefined || jsonField !== undefined;
 }
 
+/** Fills in the default of `format`. It runs after the checks, which must tell a written `raw` from none. */
+export function withFormat<Fields extends Shape>(entry: Fields): Fields {
+  return { ...entry, format: isJson(entry) ? "json" : "raw" };
+}
+
 /** Refuses fields that would do nothing, and names that would stand twice in a record. */
 export function checkRecordFields(entry: Shape, context: z.RefinementCtx): void {
   const refuse = (path: string[], message: string) => context.addIssue({ code: "custom", path, message });
+
+  const makesJson = (["schema", "jsonField"] as const).find((name) => entry[name] !== undefined);
+  if (entry.format === "raw" && makesJson !== undefined)
+    refuse(
+      ["format"],
+      `"json" beside "${makesJson}", which makes JSON records: remove one of the two fields`,
+    );
 
   const statics = Object.keys(entry.fields);
   const ofTime = (["timeField", "timePattern", "timeZone"] as const).filter(

@@ -64,6 +64,14 @@ const lineRulesRefused: readonly (readonly [fields: string, clause: string])[] =
   ['"longLines": "drop"', 'field "longLines" is "drop", expected one of "cut", "truncate"'],
   ['"partialLineTimeoutMs": 99', 'field "partialLineTimeoutMs" is 99, expected 100 or more'],
   ['"format": "xml"', 'field "format" is "xml", expected one of "raw", "json"'],
+  [
+    '"format": "raw", "schema": "ecs"',
+    'field "format" is "raw", expected "json" beside "schema", which makes JSON records: remove one of the two fields',
+  ],
+  [
+    '"format": "raw", "jsonField": "data"',
+    'field "format" is "raw", expected "json" beside "jsonField", which makes JSON records: remove one of the two fields',
+  ],
   ['"fields": {"a": "b"}', 'field "fields" is an object, expected none without "format": "json"'],
   [
     '"format": "json", "fields": {"ip": "b"}',
@@ -136,6 +144,10 @@ suite("parseCollectConfig()", () => {
         key: "none",
       },
     ]);
+  });
+
+  test("fills in the format that a schema implies", () => {
+    assert.equal(parse('[{"path":"/a","topic":"t","schema":"ecs"}]')[0]?.format, "json");
   });
 
   test("takes an empty list, and one with a byte order mark", () => {
