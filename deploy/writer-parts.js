@@ -45,21 +45,9 @@ export function ensurePythonPackages(recipe) {
  * @returns {Promise<string>} the class path
  */
 export async function ensureJavaProgram(recipe) {
-  const pom = path.join(recipe, "pom.xml");
-  const needsJars = existsSync(pom);
+  const needsJars = existsSync(path.join(recipe, "pom.xml"));
   const folder = await ensureWith(needsJars ? ["javac", "mvn"] : ["javac"], recipe, async (title, target) => {
-    if (needsJars) {
-      await runWithProgress(title, "mvn", [
-        "--batch-mode",
-        "--no-transfer-progress",
-        "--strict-checksums",
-        "--file",
-        pom,
-        "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies",
-        "-DincludeScope=runtime",
-        `-DoutputDirectory=${target}`,
-      ]);
-    }
+    if (needsJars) await runMaven(title, { recipe, goal: "copy-dependencies", target });
     const sources = (await readdir(recipe)).filter((file) => file.endsWith(".java"));
     if (sources.length === 0) return;
     await runWithProgress(title, "javac", [
@@ -72,6 +60,18 @@ export async function ensureJavaProgram(recipe) {
     ]);
   });
   return [folder, path.join(folder, "*")].join(path.delimiter);
+}
+
+/**
+ * The archives of `pom.xml`, unpacked.
+ *
+ * @param {string} recipe
+ * @returns {Promise<string>} the folder that holds their files
+ */
+export function ensureMavenArchives(recipe) {
+  return ensureWith(["mvn"], recipe, (title, target) =>
+    runMaven(title, { recipe, goal: "unpack-dependencies", target }, [`-DmarkersDirectory=${target}`]),
+  );
 }
 
 /**
@@ -143,4 +143,25 @@ async function ensureWith(programs, recipe, make) {
   return ensurePart(name, recipe, (target) =>
     make(`${owner}: fetching what it needs with ${programs.join(" and ")}`, target),
   );
+}
+
+/**
+ * Runs a goal of Maven's dependency plugin.
+ *
+ * @param {string} title
+ * @param {{ recipe: string, goal: string, target: string }} job
+ * @param {string[]} [flags]
+ */
+function runMaven(title, { recipe, goal, target }, flags = []) {
+  return runWithProgress(title, "mvn", [
+    "--batch-mode",
+    "--no-transfer-progress",
+    "--strict-checksums",
+    "--file",
+    path.join(recipe, "pom.xml"),
+    `org.apache.maven.plugins:maven-dependency-plugin:3.8.1:${goal}`,
+    "-DincludeScope=runtime",
+    `-DoutputDirectory=${target}`,
+    ...flags,
+  ]);
 }

@@ -2,4 +2,6 @@
 import "./all-clients.ts";
 import "./tables.ts";
 import "./schemas.ts";
+import "./to-elasticsearch.ts";
+import "./to-loki.ts";
 import "./released.ts";

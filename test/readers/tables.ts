@@ -14,7 +14,7 @@ type Row = Readonly<Record<"pos" | "time" | "host" | "part" | "line", string>>;
 suite("after a rotation and a kill of the agent", () => {
   let topic: TopicWithRepeats;
   before(async () => {
-    topic = await shipWithRepeats();
+    topic = await shipWithRepeats({ format: "json" });
   });
 
   test("ClickHouse drops the repeats and no line", async (t) => {

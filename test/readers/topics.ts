@@ -73,8 +73,8 @@ export interface TopicWithRepeats extends Topic {
   readonly written: Buffer;
 }
 
-/** `format: json`. The log is rotated and the agent is killed, until a kill came before a checkpoint and left repeats. */
-export async function shipWithRepeats(): Promise<TopicWithRepeats> {
+/** The log is rotated and the agent is killed, until a kill came before a checkpoint and left repeats. */
+export async function shipWithRepeats(entry: Entry): Promise<TopicWithRepeats> {
   const place = await newTopic();
   await using store = await startLogstore();
   await using agent = await startAgent({ endpoint: store.endpoint, sink: sinkOf(place) });
@@ -86,7 +86,7 @@ export async function shipWithRepeats(): Promise<TopicWithRepeats> {
     appendFileSync(log, fileOf(lines));
   };
   write(LINES);
-  await putConfig(client, agent, [{ path: log, topic: place.topic, format: "json" }]);
+  await putConfig(client, agent, [{ ...entry, path: log, topic: place.topic }]);
   let records = await recordsOf(place, 1);
   for (let kill = 1; kill <= KILLS_MAX; kill++) {
     renameSync(log, `${log}.${kill}`);
