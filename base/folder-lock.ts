@@ -46,7 +46,8 @@ export async function lockFolder(folder: string): Promise<FolderLock> {
   if (lock.kind === "taken") throw inUse(folder, { by: "a process in another container" });
 
   await writeFile(ownerPath, JSON.stringify(ownerOf(process.pid)), { mode: 0o600 }).catch(ignoreDiskFull);
-  guards.defer(() => rm(ownerPath, { force: true }));
+  // Another folder, with another owner, may be at the path by then.
+  guards.defer(() => rm(`/proc/self/fd/${fd}/${OWNER_FILE}`, { force: true }));
   const held = guards.move();
   let released: Promise<void> | undefined;
   const release = () => {

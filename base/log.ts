@@ -22,6 +22,7 @@ export function createLogger(options: { readonly name: string; readonly level: L
     onDropped: (lines) =>
       log.warn({ lines }, "lines of this log were dropped, because stderr did not take them"),
   });
+  process.once("exit", () => stderr.flush());
   const log: Logger = pino(
     { level: options.level, timestamp: pino.stdTimeFunctions.isoTime, base: null },
     isTTY ? terminalLines(stderr) : stderr,

@@ -1,5 +1,4 @@
 import { hostname, totalmem } from "node:os";
-import { join } from "node:path";
 import { systemClock as clock } from "../base/clock.ts";
 import { errorCode } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
@@ -18,6 +17,7 @@ import { garbageCollector, keepHeapSmall } from "./memory/heap.ts";
 import { fullReadingBytes, memoryLimitBytes } from "./memory/limit-bytes.ts";
 import { MemoryLimit } from "./memory/memory-limit.ts";
 import { openSupervisor } from "./open-supervisor.ts";
+import { dataPath } from "./own/data-files.ts";
 import { WrittenFiles } from "./own/written-files.ts";
 import type { BatchedSink } from "./sink/batched-sink.ts";
 import { openSink } from "./sink/open-sink.ts";
@@ -48,7 +48,7 @@ export interface AgentSignals {
 export async function runAgent(config: AgentConfig, log: Logger, signals: AgentSignals): Promise<void> {
   await using resources = new AsyncDisposableStack();
   const folder = resources.use(await DataFolder.take(config.dataDir));
-  await refuseNewer(lastGoodFile(disk, join(config.dataDir, "last-good.json")));
+  await refuseNewer(lastGoodFile(disk, dataPath(config.dataDir, "lastGood")));
   const store = resources.use(
     openStoreClient(config.store, (state) => member.session?.connectionChanged(state)),
   );
@@ -56,7 +56,7 @@ export async function runAgent(config: AgentConfig, log: Logger, signals: AgentS
   const scans = new ScanQueue(new MountTable({ clock, allowsNetwork: config.networkMounts }));
   const checkpoints = resources.use(
     await CheckpointStore.open({
-      folder: join(config.dataDir, "checkpoints"),
+      folder: dataPath(config.dataDir, "checkpoints"),
       disk,
       folders: scans.folders,
       clock,
@@ -165,13 +165,13 @@ async function refuseNewer(file: VersionedFile<object>): Promise<void> {
 
 function openAgentSink(config: AgentConfig, logger: Logger, observer: SinkObserver): BatchedSink {
   const { maxInFlightBytes } = config.memory;
-  const deadLetterFolder = join(config.dataDir, "dead-letters");
+  const deadLetterFolder = dataPath(config.dataDir, "deadLetters");
   return openSink(
     {
       ...config.sink,
       maxInFlightBytes,
       deadLetterFolder,
-      clusterFile: join(config.dataDir, "kafka-cluster.json"),
+      clusterFile: dataPath(config.dataDir, "kafkaCluster"),
     },
     { clock, random, logger, observer },
   );

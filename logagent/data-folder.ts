@@ -3,15 +3,18 @@ import { systemClock as clock, sleepUnlessAborted } from "../base/clock.ts";
 import { CodedError, errorMessage, ignoreDiskFull } from "../base/errors.ts";
 import type { FolderLock } from "../base/folder-lock.ts";
 import { lockFolder } from "../base/folder-lock.ts";
+import { keyOf } from "./checkpoint/record.ts";
 import type { Condition } from "./status/agent-view.ts";
 
 /** How often it is checked that the locked folder is still the one at the path. */
 const CHECK_MS = 5_000;
+/** A weak lock is taken anew after so many checks: somebody may have installed `flock`. */
+const WEAK_CHECKS_MAX = 12;
 
 /** Keeps the lock on the agent's data folder. The folder may be made late, on a full disk, or anew after somebody has removed it. */
 export class DataFolder implements AsyncDisposable {
   readonly #path: string;
-  #held: { readonly lock: FolderLock; readonly ino: bigint | undefined } | undefined;
+  #held: { readonly lock: FolderLock; readonly ino: string | undefined } | undefined;
 
   private constructor(path: string) {
     this.#path = path;
@@ -39,11 +42,12 @@ export class DataFolder implements AsyncDisposable {
 
   /** Resolves when the signal is aborted. Rejects with CodedError "ELOCKED" if another agent has taken a new folder first. */
   async guard(signal: AbortSignal): Promise<void> {
-    for (;;) {
+    for (let checks = 1; ; checks += 1) {
       await sleepUnlessAborted(clock, CHECK_MS, { signal });
       if (signal.aborted) return;
       try {
-        if (this.#held === undefined || this.#held.ino !== this.#inode()) await this.#lock();
+        const mayImprove = this.#held?.lock.weakness !== undefined && checks % WEAK_CHECKS_MAX === 0;
+        if (mayImprove || this.#held === undefined || this.#held.ino !== this.#inode()) await this.#lock();
       } catch (error) {
         // The checkpoints report a folder that can't be written.
         if (error instanceof CodedError) throw error;
@@ -62,7 +66,8 @@ export class DataFolder implements AsyncDisposable {
     this.#held = { lock: await lockFolder(this.#path), ino: this.#inode() };
   }
 
-  #inode(): bigint | undefined {
-    return statSync(this.#path, { bigint: true, throwIfNoEntry: false })?.ino;
+  #inode(): string | undefined {
+    const stats = statSync(this.#path, { bigint: true, throwIfNoEntry: false });
+    return stats && keyOf(stats);
   }
 }

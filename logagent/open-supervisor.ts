@@ -41,7 +41,7 @@ export function openSupervisor(
   const pulse = new Pulse(deps);
   return new Supervisor({
     startTask: (entry, sender) => startTailTask(entry, { ...deps, ...sender }, pulse),
-    setOrder: (entries) => {
+    onConfig: (entries) => {
       parts.own.noteEntries(entries);
       void followPaths(entries, deps);
     },

@@ -33,7 +33,7 @@ const ADVICE: readonly Row[] = [
   [/^Cannot read its status/, "critical", "use a logctl as new as the agent"],
   [/^revision \d+ refused/, "critical", "correct the config and put it again: logctl put checks it first"],
   [
-    /^identity-(conflict|shared)$|has the same identity/,
+    /^identity-(conflict|contested)$|has the same identity/,
     "error",
     "set ip: in the config of one of them, and restart it",
   ],

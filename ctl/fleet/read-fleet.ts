@@ -1,3 +1,4 @@
+import { isIP } from "node:net";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ClientError } from "../../store/client/client-error.ts";
 import type { KeyValue } from "../../store/client/types.ts";
@@ -26,8 +27,8 @@ export async function readAgent(source: FleetSource, id: string): Promise<readon
   const kvs = await readFolder(source, `${source.prefix}/${id}/`);
   const own = fleetReport(source.prefix, kvs, source.nowMs);
   // The machine with this address may go by another identity.
-  const isAlive = own.some(({ status }) => status !== undefined);
-  const reports = (isAlive ? own : await readFleet(source)).filter((report) => report.id === id);
+  const isSettled = isIP(id) === 0 || own.some(({ status }) => status !== undefined);
+  const reports = (isSettled ? own : await readFleet(source)).filter((report) => report.id === id);
   const key = configKeyOf(source.prefix, id);
   const newest = kvs.find((kv) => kv.key.toString("utf8") === key);
   const lists = reports.map((report) => runningEntries(source, { key, newest, report }));

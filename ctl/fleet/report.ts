@@ -28,7 +28,8 @@ export type ConfigOutcome =
 export interface AgentReport {
   readonly id: string;
   /**
-   * "alive": it holds its status key by a lease. "absent": there is a config for it, and no status. "duplicate": it is
+   * "alive": it holds its status key by a lease, or the machine with this address holds another one.
+   * "absent": there is a config for it, and no status. "duplicate": it is
    * alive under an identity whose status key another agent holds.
    */
   readonly state: "alive" | "absent" | "duplicate";
@@ -136,7 +137,9 @@ function identityReports(id: string, folder: Folder, nowMs: number): AgentReport
   const shared = duplicates.map(({ status: other }) => sharedIdentity(other));
   const problems = [...shared, ...own.problems];
   // The rival keys say more than the holder's own flag, and are newer.
-  const others = own.findings.filter(({ problem }) => problem !== own.status?.details?.["identity-shared"]);
+  const others = own.findings.filter(
+    ({ problem }) => problem !== own.status?.details?.["identity-contested"],
+  );
   const findings = worstFirst([...shared.map((problem) => finding(problem)), ...others]);
   return [{ ...own, problems, findings }, ...duplicates];
 }

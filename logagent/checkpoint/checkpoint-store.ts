@@ -18,7 +18,7 @@ import type { Loss, LossRecord } from "./loss.ts";
 import { LossJournal } from "./loss-journal.ts";
 import { CURRENT_FILE, readNewest } from "./read-newest.ts";
 import type { BytesHash, CheckpointRecord, FileIdentity } from "./record.ts";
-import { changeFolder, cutBack, doubt, passOver, reach, renameRecord, see, unsee } from "./record-changes.ts";
+import { changeFolder, cutBack, doubt, passOver, reach, renewId, see, unsee } from "./record-changes.ts";
 import { RecordIndex } from "./record-index.ts";
 import type { LifeEvent } from "./record-life.ts";
 import { applyEvent } from "./record-life.ts";
@@ -227,7 +227,7 @@ export class CheckpointStore implements AsyncDisposable {
 
   /** Gives every record a new id. Offsets stay. No task may run meanwhile. */
   renewIds(): void {
-    this.#records.rekey((record) => renameRecord(record, mintFileId(this.#options.random), this.#removed));
+    this.#records.rekey((record) => renewId(record, mintFileId(this.#options.random), this.#removed));
     this.touch();
   }
 

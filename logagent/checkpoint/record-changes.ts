@@ -64,7 +64,7 @@ export function doubt(record: CheckpointRecord, size: number): boolean {
 }
 
 /** The content goes on under a new id, with a new account. Its loss records name the old id, so the old account goes to `removed`. */
-export function renameRecord(record: CheckpointRecord, id: string, removed: RemovedSums): void {
+export function renewId(record: CheckpointRecord, id: string, removed: RemovedSums): void {
   const account = newAccount(record.seen, record.offset);
   addRemoved(removed, { ...record.account, seen: record.account.seen - account.seen });
   Object.assign(record, { id, account });

@@ -41,11 +41,11 @@ export class RecordIndex {
     this.setReplaced(Object.assign(record, identityOf(file)), false);
   }
 
-  /** Calls `rename` for each record, which changes its id. */
-  rekey(rename: (record: CheckpointRecord) => void): void {
+  /** Calls `renew` for each record, which changes its id. */
+  rekey(renew: (record: CheckpointRecord) => void): void {
     for (const record of [...this.all()]) {
       this.#byId.delete(record.id);
-      rename(record);
+      renew(record);
       this.#byId.set(record.id, record);
     }
   }

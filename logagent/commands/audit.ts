@@ -1,4 +1,3 @@
-import { join } from "node:path";
 import { Command, Option } from "commander";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import { isFolderLocked } from "../../base/folder-lock.ts";
@@ -7,6 +6,7 @@ import { type Audit, audit } from "../audit/audit.ts";
 import { auditText } from "../audit/audit-text.ts";
 import { findPlaces } from "../audit/file-places.ts";
 import { readAccounts, type WrittenAccounts } from "../audit/read-accounts.ts";
+import { dataPath } from "../own/data-files.ts";
 import { FolderIndex } from "../source/disk/folder-index.ts";
 import { MountTable } from "../source/disk/mount-table.ts";
 import { inspect } from "../source/inspect.ts";
@@ -39,7 +39,7 @@ async function run({ config: path, output }: AuditFlags): Promise<void> {
   const { config } = await loadConfig(path);
   // Before its checkpoints are read: an agent that ends writes them first.
   const hasAgent = await hasAgentIn(config.dataDir);
-  const written = await readAccounts(join(config.dataDir, "checkpoints"));
+  const written = await readAccounts(dataPath(config.dataDir, "checkpoints"));
   const mounts = new MountTable({ allowsNetwork: config.networkMounts });
   const places = await findPlaces(written.checkpoints.records, new FolderIndex(mounts));
   const accounts = audit(written, { places, hasAgent });

@@ -1,4 +1,3 @@
-import { join } from "node:path";
 import { pino } from "pino";
 import { systemClock } from "../../base/clock.ts";
 import { systemRandom } from "../../base/random.ts";
@@ -11,6 +10,7 @@ import { readCollectConfig } from "../config/entry-checks.ts";
 import { lastGoodFile } from "../config/last-good.ts";
 import { identityFile } from "../identity/kept-identity.ts";
 import { openFilesLimit } from "../open-files-limit.ts";
+import { dataPath } from "../own/data-files.ts";
 import { WrittenFiles } from "../own/written-files.ts";
 import type { TailDeps } from "../source/context/tail-deps.ts";
 import { compileAllowList } from "../source/disk/allow-list.ts";
@@ -64,12 +64,12 @@ export interface AgentOnDisk extends AsyncDisposable {
 export async function readAgent(config: AgentConfig): Promise<AgentOnDisk | undefined> {
   const { dataDir, allow, networkMounts } = config;
   const disk = readOnlyDisk;
-  const lastGood = await lastGoodFile(disk, join(dataDir, "last-good.json")).read();
+  const lastGood = await lastGoodFile(disk, dataPath(dataDir, "lastGood")).read();
   if (lastGood === undefined) return undefined;
   const ip =
     (config.ip === "auto" ? (await identityFile({ disk, dataDir }).read())?.ip : undefined) ?? config.ip;
   const { entries } = readCollectConfig(Buffer.from(lastGood.value), config, { ip, isLastGood: true });
-  const folder = join(dataDir, "checkpoints");
+  const folder = dataPath(dataDir, "checkpoints");
   const deps = await dryDeps({
     ip,
     sink: NO_SINK,

@@ -29,7 +29,7 @@ export interface KeyFollowerDeps {
 export class KeyFollower {
   readonly #deps: KeyFollowerDeps;
   #stream = new AbortController();
-  #failures = 0;
+  #isFailing = false;
 
   constructor(deps: KeyFollowerDeps) {
     this.#deps = deps;
@@ -37,7 +37,7 @@ export class KeyFollower {
 
   /** The last try to watch or read has failed. */
   get isFailing(): boolean {
-    return this.#failures > 0;
+    return this.#isFailing;
   }
 
   /** A proxy may keep a stream open while the store behind it is replaced. */
@@ -48,7 +48,8 @@ export class KeyFollower {
   /** Resolves when the signal is aborted. */
   async run(stop: AbortSignal): Promise<void> {
     const { clock, random, onFailure } = this.#deps;
-    while (!stop.aborted) {
+    for (let attempt = 0; !stop.aborted; attempt += 1) {
+      const beganAtMs = clock.monotonicMs();
       this.#stream = new AbortController();
       const signal = AbortSignal.any([stop, this.#stream.signal]);
       try {
@@ -57,9 +58,11 @@ export class KeyFollower {
         if (error instanceof InvariantError) throw error;
         if (signal.aborted) continue;
         onFailure(errorMessage(error));
-        this.#failures += 1;
-        await sleepUnlessAborted(clock, backoffMs(this.#failures - 1, RETRY, random), { signal });
+        this.#isFailing = true;
       }
+      // A stream that has served for a while says nothing about the next one.
+      if (clock.monotonicMs() - beganAtMs > RETRY.maxMs && !this.#isFailing) attempt = 0;
+      await sleepUnlessAborted(clock, backoffMs(attempt, RETRY, random), { signal });
     }
   }
 
@@ -70,7 +73,7 @@ export class KeyFollower {
       const event = item.kind === "events" && item.revision > readRevision ? item.events.at(-1) : undefined;
       if (event !== undefined && onEvent !== undefined) await onEvent(event, signal);
       else if (event !== undefined || item.kind === "created") readRevision = await read(signal);
-      this.#failures = 0;
+      this.#isFailing = false;
     }
   }
 }

@@ -8,7 +8,7 @@ import type { CollectConfig } from "../../conf/parse-collect-config.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ignoreRefusal } from "../../store/client/client-error.ts";
 import type { ConnectionState, WatchEvent } from "../../store/client/types.ts";
-import type { ConfigState } from "../status/config-state.ts";
+import type { ConfigState, KeyState } from "../status/config-state.ts";
 import { NO_CONFIG } from "../status/config-state.ts";
 import { KeyFollower } from "./key-follower.ts";
 import { markSeen, wasDeleted } from "./key-history.ts";
@@ -69,9 +69,10 @@ export class RemoteConfig {
     });
   }
 
-  /** Is there a config under the key, or one that the store has lost? Undefined: the store has not said yet. */
-  get hasConfig(): boolean | undefined {
-    return this.#state.storeIsOlder || (this.#seen && this.#seen.value !== undefined);
+  get keyState(): KeyState {
+    if (this.#state.storeIsOlder) return "lost";
+    if (this.#seen === undefined) return "unknown";
+    return this.#seen.value === undefined ? "none" : "present";
   }
 
   /** Something suggests that the store is another one. */

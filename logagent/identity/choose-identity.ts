@@ -1,17 +1,20 @@
+import type { LastGood } from "../config/last-good.ts";
 import type { Condition } from "../status/agent-view.ts";
+import type { KeyState } from "../status/config-state.ts";
 import type { Addresses } from "./machine.ts";
 import { isSharedAddress } from "./machine.ts";
 
 /** What the store has under the config key of an identity that the agent could take. */
 export type Offer =
-  | { readonly kind: "none" | "valid" }
+  | { readonly kind: "none" }
+  | { readonly kind: "valid"; readonly config: LastGood }
   | { readonly kind: "refused"; readonly reason: string };
 
 export interface IdentityFacts extends Addresses {
   /** The identity until now. */
   readonly current: string | undefined;
-  /** Does `current` have a config? Undefined: the store has not said yet. */
-  readonly hasConfig: boolean | undefined;
+  /** Of `current`. */
+  readonly keyState: KeyState;
   /** For the other identities, as far as the store has answered. */
   readonly offers: ReadonlyMap<string, Offer>;
 }
@@ -22,7 +25,7 @@ export interface IdentityFacts extends Addresses {
  */
 export function chooseIdentity({
   current,
-  hasConfig,
+  keyState,
   address,
   shared,
   offers,
@@ -30,9 +33,9 @@ export function chooseIdentity({
   const offered = (ip: string | undefined) =>
     ip !== undefined && offers.get(ip)?.kind === "valid" ? ip : undefined;
   const isCurrentShared = current !== undefined && isSharedAddress(current);
-  if (current !== undefined && hasConfig !== false) {
+  if (current !== undefined && keyState !== "none") {
     // Somebody has chosen a loopback key on purpose. Only its deletion ends that.
-    return current === shared ? current : (offered(address) ?? current);
+    return current === shared && keyState !== "lost" ? current : (offered(address) ?? current);
   }
   // The agent has to go by a refused config's identity, or nobody would see the refusal.
   const withKey = [address, shared].find(
@@ -66,7 +69,7 @@ export function identityConditions({
     ];
   }
   if (address === undefined) {
-    const why = failures.join("; ") || `it only has ${shared}, like every machine`;
+    const why = failures.join("; ") || "it only has one that every machine has";
     return [
       {
         flag: "address-missing",

@@ -1,13 +1,17 @@
+import { errorMessage } from "../../base/errors.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
 import { Wakeable } from "../../base/wakeable.ts";
+import type { LastGood } from "../config/last-good.ts";
+import { lastGoodFile } from "../config/last-good.ts";
 import { STORE_GRACE_MS } from "../config/remote-config.ts";
+import { dataPath } from "../own/data-files.ts";
 import type { Condition } from "../status/agent-view.ts";
 import { AddressWatch } from "./address-watch.ts";
 import type { IdentityFacts } from "./choose-identity.ts";
 import { chooseIdentity, identityConditions } from "./choose-identity.ts";
 import { KeptIdentity } from "./kept-identity.ts";
 import type { Addresses } from "./machine.ts";
-import { isOtherMachine, updatedMarks } from "./machine.ts";
+import { isOtherMachine, isSharedAddress, updatedMarks } from "./machine.ts";
 import type { MemberDeps } from "./member-deps.ts";
 import { Offers } from "./offers.ts";
 import { Session } from "./session.ts";
@@ -118,10 +122,13 @@ export class FleetMember {
   async #choose(addresses: AddressWatch, signal: AbortSignal): Promise<string | undefined> {
     const { clock } = this.#deps;
     const current = this.#kept.content.ip;
-    const found = await untilAborted(addresses.look(current), { signal });
-    await this.#offers.follow(
-      [found.address ?? [], found.shared ?? []].flat().filter((ip) => ip !== current),
-    );
+    const keyState = this.#session?.config.keyState;
+    if (keyState === "present" && !isSharedAddress(current ?? ""))
+      this.#kept.content = { ...this.#kept.content, hadOwnConfig: true };
+    // Only a config ties the agent to an address that no longer leads to the store.
+    const found = await untilAborted(addresses.look(keyState === "none" ? undefined : current), { signal });
+    const shared = this.#kept.content.hadOwnConfig ? undefined : found.shared;
+    await this.#offers.follow([found.address ?? [], shared ?? []].flat().filter((ip) => ip !== current));
     // Without this wait a start would ship some lines under an identity that it is about to leave.
     const hasChoice = this.#session === undefined && (current ?? found.shared) !== undefined;
     const endMs = clock.monotonicMs() + STORE_GRACE_MS;
@@ -134,7 +141,7 @@ export class FleetMember {
     return {
       ...found,
       current: this.#kept.content.ip,
-      hasConfig: this.#session?.config.hasConfig,
+      keyState: this.#session?.config.keyState ?? "unknown",
       offers: this.#offers.known,
     };
   }
@@ -142,19 +149,31 @@ export class FleetMember {
   async #become(ip: string | undefined, signal: AbortSignal): Promise<void> {
     const { config, log } = this.#deps;
     const before = this.#kept.content.ip;
+    const offer = this.#offers.known.get(ip ?? "");
     if (config.ip === "auto" && ip !== before) log.info({ ip, before }, "identity changed");
     await this.#endSession(signal);
     if (ip === undefined) {
       this.#kept.content = { ...this.#kept.content, ip };
       return;
     }
+    if (offer?.kind === "valid") await this.#keepAsLastGood(offer.config);
     const sender = config.ip === "auto" ? this.#kept.take(ip) : { ip, partitionBy: ip };
     await this.#save();
     this.#session = new Session(sender, this.#deps, {
       onChange: () => this.#loop.wake(),
-      onLeaseLost: () => this.#offers.startOver(),
+      onDoubt: () => this.#offers.startOver(),
     });
     this.#session.run().catch(this.#crashed.reject);
+  }
+
+  /** The store may go away, or the value may turn bad, before the new session has read it. */
+  async #keepAsLastGood(offered: LastGood): Promise<void> {
+    const { disk, config, log } = this.#deps;
+    try {
+      await lastGoodFile(disk, dataPath(config.dataDir, "lastGood")).write(offered);
+    } catch (error) {
+      log.debug({ reason: errorMessage(error) }, "last good config not written, the session tries again");
+    }
   }
 
   async #endSession(signal: AbortSignal): Promise<void> {

@@ -1,10 +1,10 @@
-import { join } from "node:path";
 import { z } from "zod";
 import type { Disk } from "../../base/disk.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { VersionedFile } from "../../base/versioned-file.ts";
 import { versionedFile } from "../../base/versioned-file.ts";
+import { dataPath } from "../own/data-files.ts";
 import type { Condition } from "../status/agent-view.ts";
 import type { Sender } from "../task/types.ts";
 import { isSharedAddress } from "./machine.ts";
@@ -14,6 +14,8 @@ const contentSchema = z.object({
   ip: z.string().min(1).optional(),
   /** The machine's first own address. It chooses the partitions, so that a path's lines stay in order when the address changes. */
   partitionBy: z.string().optional(),
+  /** The machine has had a config of its own. When that is deleted its tasks stop, and it does not turn to a shared one. */
+  hadOwnConfig: z.boolean().optional(),
   /** The machine that the file ids in the checkpoints belong to. Older agents did not keep it. */
   machine: z
     .object({
@@ -87,7 +89,7 @@ export class KeptIdentity {
 export function identityFile({ disk, dataDir }: Place): VersionedFile<Content> {
   return versionedFile({
     disk,
-    path: join(dataDir, "identity.json"),
+    path: dataPath(dataDir, "identity"),
     version: 1,
     parse: (value) => contentSchema.parse(value),
   });

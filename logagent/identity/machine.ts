@@ -67,6 +67,8 @@ export async function findAddresses(
   const routed = routes.find((route) => !isSharedAddress(route));
   const shared = routed === undefined ? routes[0] : undefined;
   const isKept = known !== undefined && !isSharedAddress(known) && machine.addresses().includes(known);
-  const address = isKept ? known : (routed ?? (shared && (await machine.mainAddress())));
+  // An endpoint without a route may wait for the very card that has the right address.
+  const mayGuess = shared !== undefined && failures.length === 0;
+  const address = isKept ? known : (routed ?? (mayGuess ? await machine.mainAddress() : undefined));
   return { address, shared, failures };
 }

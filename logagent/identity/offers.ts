@@ -1,4 +1,5 @@
 import { errorMessage } from "../../base/errors.ts";
+import type { KeyValue } from "../../store/client/types.ts";
 import { readCollectConfig } from "../config/entry-checks.ts";
 import { KeyFollower } from "../config/key-follower.ts";
 import type { Offer } from "./choose-identity.ts";
@@ -53,7 +54,7 @@ export class Offers {
     const key = keysOf(ip, this.#deps).config;
     const read = async (signal: AbortSignal) => {
       const { header, kv } = await store.get(key, { signal });
-      this.#known.set(ip, kv === undefined ? { kind: "none" } : this.#judge(kv.value, ip));
+      this.#known.set(ip, kv === undefined ? { kind: "none" } : this.#judge(kv, ip));
       this.#onChange();
       return header.revision;
     };
@@ -63,10 +64,13 @@ export class Offers {
     return { follower, stop, running: follower.run(stop.signal) };
   }
 
-  #judge(value: Uint8Array, ip: string): Offer {
+  #judge({ key, value, modRevision }: KeyValue, ip: string): Offer {
     try {
       readCollectConfig(value, this.#deps.config, { ip });
-      return { kind: "valid" };
+      return {
+        kind: "valid",
+        config: { key: key.toString("utf8"), revision: modRevision, value: value.toString("utf8") },
+      };
     } catch (error) {
       return { kind: "refused", reason: errorMessage(error) };
     }

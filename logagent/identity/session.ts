@@ -1,4 +1,3 @@
-import { join } from "node:path";
 import { sleepUnlessAborted } from "../../base/clock.ts";
 import { LeaseKeeper } from "../../store/client/lease-keeper.ts";
 import type { ConnectionState } from "../../store/client/types.ts";
@@ -6,6 +5,7 @@ import { readCollectConfig } from "../config/entry-checks.ts";
 import { KeyFollower } from "../config/key-follower.ts";
 import { lastGoodFile } from "../config/last-good.ts";
 import { RemoteConfig } from "../config/remote-config.ts";
+import { dataPath } from "../own/data-files.ts";
 import type { Condition } from "../status/agent-view.ts";
 import { PreviousLease } from "../status/previous-lease.ts";
 import { StatusWriter } from "../status/status-writer.ts";
@@ -17,12 +17,14 @@ import { keysOf } from "./member-deps.ts";
 const LEASE_TTL_SECONDS = 30;
 /** The store has this long to take back the lease. Otherwise it runs out by itself. */
 const REVOKE_MS = 2_000;
+/** Behind a proxy, nothing shows a backup that was restored with our lease in it. So the keys are read again this often at least. */
+const READ_AGAIN_MS = 300_000;
 
 interface SessionEvents {
   /** The state of the config has changed. */
   readonly onChange: () => void;
-  /** The store has lost the lease, so it may be another store. */
-  readonly onLeaseLost: () => void;
+  /** The store may be another one, although no stream has broken. */
+  readonly onDoubt: () => void;
 }
 
 /** The agent under one identity: it follows that identity's config, and holds its status key. A new identity gets a new session. */
@@ -31,6 +33,7 @@ export class Session {
   readonly config: RemoteConfig;
   readonly status: StatusWriter;
   readonly #deps: MemberDeps;
+  readonly #events: SessionEvents;
   readonly #lease: LeaseKeeper;
   readonly #rivals: KeyFollower;
   readonly #closing = new AbortController();
@@ -42,12 +45,13 @@ export class Session {
     const keys = keysOf(sender.ip, deps);
     this.ip = sender.ip;
     this.#deps = deps;
+    this.#events = events;
     this.config = this.#newConfig(sender, events);
-    this.#lease = this.#newLease(events);
+    this.#lease = this.#newLease();
     this.status = new StatusWriter({
       client: store,
       lease: this.#lease,
-      previousLease: new PreviousLease({ disk, path: join(config.dataDir, "status-lease.json"), log }),
+      previousLease: new PreviousLease({ disk, path: dataPath(config.dataDir, "lease"), log }),
       key: keys.status,
       build: deps.buildStatus,
       clock,
@@ -59,14 +63,19 @@ export class Session {
 
   get conditions(): readonly Condition[] {
     return this.#hasRivals && !this.status.hasConflict
-      ? [{ flag: "identity-shared", detail: `Another agent also goes by ${this.ip}` }]
+      ? [{ flag: "identity-contested", detail: `Another agent also goes by ${this.ip}` }]
       : [];
   }
 
   /** Resolves after `close()`. Rejects only for a bug. */
   async run(): Promise<void> {
     const { signal } = this.#closing;
-    this.#running = Promise.all([this.config.run(signal), this.status.run(signal), this.#rivals.run(signal)]);
+    this.#running = Promise.all([
+      this.config.run(signal),
+      this.status.run(signal),
+      this.#rivals.run(signal),
+      this.#readNowAndThen(signal),
+    ]);
     await this.#running;
   }
 
@@ -85,6 +94,20 @@ export class Session {
     await Promise.allSettled([timer, this.#running]);
   }
 
+  async #readNowAndThen(signal: AbortSignal): Promise<void> {
+    const { clock, random } = this.#deps;
+    while (!signal.aborted) {
+      await sleepUnlessAborted(clock, READ_AGAIN_MS * (1 - random.next() / 2), { signal });
+      this.#readAgain();
+    }
+  }
+
+  #readAgain(): void {
+    this.config.startOver();
+    this.#rivals.startOver();
+    this.#events.onDoubt();
+  }
+
   #newConfig(sender: Sender, { onChange }: SessionEvents): RemoteConfig {
     const { store, config, supervisor, disk, clock, random, log } = this.#deps;
     const { ip } = sender;
@@ -92,7 +115,7 @@ export class Session {
       source: store,
       key: keysOf(ip, this.#deps).config,
       parse: (value, isLastGood) => readCollectConfig(value, config, { ip, isLastGood }),
-      lastGood: lastGoodFile(disk, join(config.dataDir, "last-good.json")),
+      lastGood: lastGoodFile(disk, dataPath(config.dataDir, "lastGood")),
       apply: (entries, revision) => {
         supervisor.apply(entries, sender);
         if (this.config.state.applied === undefined)
@@ -108,17 +131,15 @@ export class Session {
     });
   }
 
-  #newLease({ onLeaseLost }: SessionEvents): LeaseKeeper {
+  #newLease(): LeaseKeeper {
     const { store, clock, random, log } = this.#deps;
     return LeaseKeeper.start({
       client: store,
       ttlSeconds: LEASE_TTL_SECONDS,
       onState: ({ kind }) => {
         this.status.changed();
-        if (kind !== "lost") return;
-        this.config.startOver();
-        this.#rivals.startOver();
-        onLeaseLost();
+        // The keys have to come from the store that knows the lease. Then the loss of the lease shows a new store.
+        if (kind === "held") this.#readAgain();
       },
       onTrouble: (reason) => log.debug({ reason }, "lease not renewed, trying again"),
       clock,

@@ -1,8 +1,6 @@
 import { fstatSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { clearPathsBefore } from "../../base/generation-name.ts";
-import type { Glob } from "../../base/glob.ts";
-import { compileGlob, GlobError, matchesAny } from "../../base/glob.ts";
 import type { AgentConfig } from "../../conf/agent-config.ts";
 import type { Entry } from "../../conf/collect-config.ts";
 import type { FileIdentity } from "../checkpoint/record.ts";
@@ -11,11 +9,15 @@ import { outputFileName } from "../sink/topic-file-name.ts";
 import { presentPath } from "../source/disk/open-file.ts";
 import type { OwnFiles } from "../source/disk/own-files.ts";
 import { statOf } from "../source/disk/stat-of.ts";
-import { OUTPUT_NOTE_NAME, readOutputNote, writeOutputNote } from "./output-note.ts";
+import { DATA_FILES } from "./data-files.ts";
+import type { OutputNote } from "./output-note.ts";
+import { NOTES_FOLDER, notePath, notesIn, readNote, readsAny, writeNote } from "./output-note.ts";
 
 /** Only these count in the data folder, because logs may lie beside them. */
-const DATA_FILES = /^(?:owner|identity|last-good|status-lease|kafka-cluster)\.json(?:\.tmp)?$/;
-const DATA_FOLDERS = ["checkpoints", "dead-letters"];
+const DATA_NAMES: ReadonlySet<string> = new Set(Object.values(DATA_FILES));
+/** A note with more files is written once for all topics that come within GATHER_MS. */
+const NOTED_AT_ONCE_MAX = 100;
+const GATHER_MS = 1_000;
 /** So many files of the sink are remembered. With more, the oldest are forgotten. */
 const OUTPUT_FILES_MAX = 20_000;
 const STDOUT = 1;
@@ -36,7 +38,8 @@ export class WrittenFiles implements OwnFiles {
   readonly #sinkFolder: string | undefined;
   readonly #streams: readonly Stream[];
   readonly #outputs: Set<string>;
-  #reads: readonly string[] = [];
+  #reads: OutputNote["reads"] = [];
+  #gathering: NodeJS.Timeout | undefined;
   #isNoted = false;
   #version = 0;
 
@@ -57,7 +60,7 @@ export class WrittenFiles implements OwnFiles {
     return new WrittenFiles(
       config,
       isAgent ? streams : [],
-      (type === "file" && readOutputNote(path)?.files) || [],
+      (type === "file" && readNote(notePath({ sinkFolder: path, dataDir: config.dataDir }))?.files) || [],
     );
   }
 
@@ -66,8 +69,7 @@ export class WrittenFiles implements OwnFiles {
   }
 
   whatIs(path: string, file: FileIdentity): string | undefined {
-    const isStream = (one: Stream) =>
-      one.key === keyOf(file) || [path, ...clearPathsBefore(path)].includes(one.path ?? "");
+    const isStream = (one: Stream) => one.key === keyOf(file) || withRotated(path).includes(one.path ?? "");
     const stream = this.#streams.find(isStream);
     if (stream !== undefined) return stream.what;
     return this.#isData(path) ? "in this agent's data folder" : this.#whoseOutput(path);
@@ -75,7 +77,7 @@ export class WrittenFiles implements OwnFiles {
 
   /** Call this before the tasks of a config start. */
   noteEntries(entries: readonly Entry[]): void {
-    this.#reads = entries.map(({ path }) => path);
+    this.#reads = entries.map(({ path, excludePaths = [] }) => ({ path, excludePaths: [...excludePaths] }));
     this.#isNoted = false;
     this.noteTopics(entries.filter(({ pathPattern }) => pathPattern === undefined).map(({ topic }) => topic));
   }
@@ -89,27 +91,37 @@ export class WrittenFiles implements OwnFiles {
     for (const oldest of this.#outputs)
       if (this.#outputs.size > OUTPUT_FILES_MAX) this.#outputs.delete(oldest);
     this.#version += 1;
-    this.#isNoted = writeOutputNote(this.#sinkFolder, { files: [...this.#outputs], reads: [...this.#reads] });
+    const path = notePath({ sinkFolder: this.#sinkFolder, dataDir: this.#dataDir });
+    const write = () => {
+      this.#gathering = undefined;
+      this.#isNoted = writeNote(path, { files: [...this.#outputs], reads: this.#reads });
+    };
+    if (this.#outputs.size <= NOTED_AT_ONCE_MAX) write();
+    else this.#gathering ??= setTimeout(write, GATHER_MS);
   }
 
   #isData(path: string): boolean {
-    const folder = dirname(path);
-    if (DATA_FILES.test(basename(path))) return isSameFolder(folder, this.#dataDir);
-    return DATA_FOLDERS.includes(basename(folder)) && isSameFolder(dirname(folder), this.#dataDir);
+    return [path, dirname(path)].some(
+      (one) => DATA_NAMES.has(basename(one, ".tmp")) && isSameFolder(dirname(one), this.#dataDir),
+    );
   }
 
   #whoseOutput(path: string): string | undefined {
     const sinkFolder = this.#sinkFolder;
     if (sinkFolder === undefined) return undefined;
-    const names = [path, ...clearPathsBefore(path)].map((one) => basename(one));
-    const isOwn = (name: string) => this.#outputs.has(name) || name.startsWith(OUTPUT_NOTE_NAME);
-    if (names.some(isOwn) && isSameFolder(dirname(path), sinkFolder)) return "this agent's own output";
+    if (basename(dirname(path)) === NOTES_FOLDER) return "the note of a file sink";
+    const names = withRotated(path).map((one) => basename(one));
+    if (names.some((name) => this.#outputs.has(name)) && isSameFolder(dirname(path), sinkFolder))
+      return "this agent's own output";
 
-    const other = readOutputNote(dirname(path));
-    if (other === undefined || !names.some((name) => other.files.includes(name))) return undefined;
     // One agent may pass on the output of another. Only a way back makes a loop.
-    const globs = other.reads.flatMap(globsOrNone);
-    const isReadBack = this.#outputs.values().some((name) => matchesAny(globs, join(sinkFolder, name)));
+    const writers = notesIn(dirname(path)).filter(({ files }) => names.some((name) => files.includes(name)));
+    const isReadBack = writers.some((note) =>
+      readsAny(
+        note,
+        [...this.#outputs].map((name) => join(sinkFolder, name)),
+      ),
+    );
     return isReadBack ? "the output of another agent that reads this agent's output" : undefined;
   }
 }
@@ -125,11 +137,7 @@ function isSameFolder(...paths: readonly [string, string]): boolean {
   return a !== undefined && b !== undefined && keyOf(a) === keyOf(b);
 }
 
-function globsOrNone(pattern: string): readonly Glob[] {
-  try {
-    return compileGlob(pattern);
-  } catch (error) {
-    if (error instanceof GlobError) return [];
-    throw error;
-  }
+/** A path, and what it was before logrotate added to its end. `app-2026-01-01.log` may be another program's log. */
+function withRotated(path: string): readonly string[] {
+  return [path, ...clearPathsBefore(path).filter((before) => path.startsWith(before))];
 }

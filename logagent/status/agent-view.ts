@@ -25,7 +25,7 @@ export interface Condition {
     | "folder-lock-weak"
     | "http-not-served"
     | "identity-not-written"
-    | "identity-shared"
+    | "identity-contested"
     | "own-config-unused";
   readonly detail: string;
 }

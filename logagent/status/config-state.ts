@@ -36,3 +36,6 @@ export const NO_CONFIG: ConfigState = {
   storeIsOlder: false,
   saveFailure: undefined,
 };
+
+/** Of an agent's config key. `lost`: the store never had it, and the last good config runs. `unknown`: the store has not said yet. */
+export type KeyState = "present" | "lost" | "none" | "unknown";

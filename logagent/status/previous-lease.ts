@@ -4,7 +4,7 @@ import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { type VersionedFile, versionedFile } from "../../base/versioned-file.ts";
 
-const contentSchema = z.object({ lease: z.string().regex(/^[0-9a-f]{1,16}$/) });
+const contentSchema = z.object({ lease: z.string().regex(/^[0-9a-f]{1,16}$/), key: z.string().optional() });
 
 /**
  * The lease of the agent that used this data folder last. After a crash its status key lives on until the lease runs out;
@@ -12,7 +12,7 @@ const contentSchema = z.object({ lease: z.string().regex(/^[0-9a-f]{1,16}$/) });
  * costs a wait for the lease's end, no more.
  */
 export class PreviousLease {
-  readonly #file: VersionedFile<{ readonly lease: string }>;
+  readonly #file: VersionedFile<z.output<typeof contentSchema>>;
   readonly #log: Logger;
 
   constructor(options: { readonly disk: Disk; readonly path: string; readonly log: Logger }) {
@@ -21,19 +21,20 @@ export class PreviousLease {
     this.#log = log;
   }
 
-  async read(): Promise<bigint | undefined> {
+  /** A lease for another status key may be that of a living agent, whose disk was cloned. */
+  async read(key: string): Promise<bigint | undefined> {
     try {
       const found = await this.#file.read();
-      return found === undefined ? undefined : BigInt(`0x${found.lease}`);
+      return found === undefined || (found.key ?? key) !== key ? undefined : BigInt(`0x${found.lease}`);
     } catch (error) {
       this.#log.warn({ reason: errorMessage(error) }, "previous lease not readable");
       return undefined;
     }
   }
 
-  async write(lease: bigint): Promise<void> {
+  async write(lease: bigint, key: string): Promise<void> {
     try {
-      await this.#file.write({ lease: lease.toString(16) });
+      await this.#file.write({ lease: lease.toString(16), key });
     } catch (error) {
       this.#log.warn({ file: this.#file.path, reason: errorMessage(error) }, "lease not kept on disk");
     }

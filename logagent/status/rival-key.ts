@@ -14,7 +14,9 @@ export class RivalKey {
   readonly #client: Pick<StoreClient, "txn">;
   readonly #statusKey: string;
   readonly #clock: Clock;
-  #written: { readonly key: string; readonly lease: bigint; readonly atMs: number } | undefined;
+  #written:
+    | { readonly key: string; readonly lease: bigint; readonly atMs: number; readonly news: string }
+    | undefined;
 
   constructor(options: {
     readonly client: Pick<StoreClient, "txn">;
@@ -26,18 +28,23 @@ export class RivalKey {
     this.#clock = options.clock;
   }
 
-  /** Writes the status, as it is then, if it is not there or old. Throws what the client throws. */
+  /** Writes the status, as it is then, if it is not there, is old, or has another config or flags. Throws what the client throws. */
   async show(build: () => AgentStatus, options: { readonly lease: bigint; readonly signal: AbortSignal }) {
     const { lease, signal } = options;
     const atMs = this.#clock.monotonicMs();
-    const isThere = this.#written?.lease === lease && atMs - this.#written.atMs < REFRESH_MS;
-    if (isThere) return;
     const status = build();
+    const news = JSON.stringify([status.config, status.flags, status.details]);
+    if (
+      this.#written?.lease === lease &&
+      this.#written.news === news &&
+      atMs - this.#written.atMs < REFRESH_MS
+    )
+      return;
     if (status.instance === undefined) return;
     const key = `${this.#statusKey}/${status.instance.id}`;
     const value = encodeStatus(status);
     await this.#client.txn({ success: [{ kind: "put", key, value, lease }] }, { signal });
-    this.#written = { key, lease, atMs };
+    this.#written = { key, lease, atMs, news };
   }
 
   /** Takes the key away, if there is one. Throws what the client throws. */

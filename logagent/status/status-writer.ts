@@ -68,8 +68,8 @@ export class StatusWriter {
   readonly #deps: StatusWriterDeps;
   #written: Written | undefined;
   #conflict = false;
-  /** The store may not have what was written. */
-  #isDoubted = false;
+  /** How often the store was reached anew. */
+  #connections = 0;
   #previous: bigint | undefined;
   /** What the next life of the agent reads as its previous lease. */
   #noted: bigint | undefined;
@@ -98,12 +98,12 @@ export class StatusWriter {
 
   /** The store was reached anew. It may have been restored from a backup that has our lease and an old status. */
   doubt(): void {
-    this.#isDoubted = true;
+    this.#connections += 1;
   }
 
   /** Works until the signal is aborted, then resolves. */
   async run(signal: AbortSignal): Promise<void> {
-    this.#previous = await this.#deps.previousLease.read();
+    this.#previous = await this.#deps.previousLease.read(this.#deps.key);
     while (!signal.aborted) {
       let waitMs = LOOK_MS;
       try {
@@ -128,7 +128,7 @@ export class StatusWriter {
     const next = {
       lease,
       config: JSON.stringify(status.config),
-      flags: JSON.stringify([status.flags, status.details]),
+      flags: JSON.stringify([status.flags, status.details, this.#connections]),
       figures: JSON.stringify(figures),
     };
     const atMs = clock.monotonicMs();
@@ -138,7 +138,7 @@ export class StatusWriter {
     if (!(await this.#write(encodeStatus(status), lease, signal))) return false;
     if (isNews) this.#settledAtMs = atMs + SETTLE_MS;
     const figuresAtMs = atMs + FIGURES_MS * (1 + JITTER * random.next());
-    this.#isDoubted = false;
+
     this.#written = { ...next, atMs, figuresAtMs };
     return true;
   }
@@ -164,12 +164,12 @@ export class StatusWriter {
   #isNews(next: Pick<Written, "lease" | "config" | "flags">, atMs: number): boolean {
     const written = this.#written;
     if (written === undefined || next.lease !== written.lease || next.config !== written.config) return true;
-    return (this.#isDoubted || next.flags !== written.flags) && atMs - written.atMs >= FLAGS_MS;
+    return next.flags !== written.flags && atMs - written.atMs >= FLAGS_MS;
   }
 
   async #write(value: Buffer, lease: bigint, signal: AbortSignal): Promise<boolean> {
     const { client, key, previousLease, build } = this.#deps;
-    if (lease !== this.#noted) await previousLease.write(lease);
+    if (lease !== this.#noted) await previousLease.write(lease, key);
     this.#noted = lease;
     const previous = this.#written?.lease ?? this.#previous;
     const result = await claimStatusKey(client, { key, value, lease, previous, signal });

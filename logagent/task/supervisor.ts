@@ -9,7 +9,7 @@ export interface SupervisorDeps {
   /** Starts at once; the task never fails for good. */
   readonly startTask: (entry: Entry, sender: Sender) => TailTask;
   /** Called with the whole list before anything of it starts or stops. */
-  readonly setOrder: (entries: readonly Entry[]) => void;
+  readonly onConfig: (entries: readonly Entry[]) => void;
   /** Called before all tasks are stopped for good. */
   readonly onClose: () => void;
   /** Called when all tasks have stopped for good. */
@@ -59,7 +59,7 @@ export class Supervisor {
     this.#sender = sender;
     const desired = [...this.#slots.values()].flatMap((slot) => slot.desired ?? []);
     const diff = diffEntries(desired, entries);
-    this.#deps.setOrder(entries);
+    this.#deps.onConfig(entries);
     for (const entry of diff.stop) this.#want(entry.path, undefined);
     for (const { to } of diff.replace) this.#want(to.path, to);
     for (const entry of diff.start) this.#want(entry.path, entry);

@@ -24,5 +24,13 @@ export class ClientError extends CodedError<ClientErrorCode> {
 
 /** For `catch`, where a "no" of the store will do: the revision is compacted, the key is forbidden, the lease is gone. */
 export function ignoreRefusal(error: unknown): undefined {
-  if (!(error instanceof ClientError) || error.retryable) throw error;
+  if (!(error instanceof ClientError) || !REFUSALS.includes(error.code)) throw error;
 }
+
+const REFUSALS: readonly ClientErrorCode[] = [
+  "Compacted",
+  "FutureRev",
+  "LeaseNotFound",
+  "NoSpace",
+  "Rejected",
+];

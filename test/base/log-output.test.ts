@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CodedError } from "../../base/errors.ts";
 import { LOG_BACKLOG_BYTES_MAX, LogOutput } from "../../base/log-output.ts";
+import { run } from "../support/process.ts";
 
 test("LogOutput keeps lines for an output that hangs, counts those beyond its limit, and tears none", () => {
   let room = 3;
@@ -24,4 +25,17 @@ test("LogOutput keeps lines for an output that hangs, counts those beyond its li
   for (const line of ["still too many\n", "last\n"]) output.write(line);
   assert.ok(written === `first\n${long}last\n`);
   assert.deepEqual(dropped, [2]);
+});
+
+test("a process that ends waits for a slow reader of its log", async () => {
+  const script = `import { createLogger } from ${JSON.stringify(import.meta.resolve("../../base/log.ts"))};
+    const log = createLogger({ name: "test", level: "info" });
+    for (let line = 0; line < 2000; line += 1) log.info("a line that helps to fill the pipe");`;
+  const { stdout } = await run("sh", [
+    "-c",
+    '"$0" --input-type=module -e "$1" 2>&1 | (read -r first; sleep 1; wc -l)',
+    process.execPath,
+    script,
+  ]);
+  assert.equal(stdout.trim(), "1999");
 });

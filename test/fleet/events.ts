@@ -39,6 +39,10 @@ export const EVENTS: Readonly<Record<string, FleetEvent>> = {
     await fleet.start(clone);
     return `${clone.name} ${clone.address}`;
   },
+  "other hardware while it runs": (fleet, server) => {
+    server.hardware = { ...server.hardware, hardwareId: `${server.name} ${fleet.story.length}` };
+    server.hasMoved = true;
+  },
   put: (fleet) => putList(fleet, fleet.pick(IDENTITIES)),
   "put for its address": (fleet, { address = "named" }) => putList(fleet, address),
   "put nonsense": (fleet, { address = "named" }) => fleet.store.put(configKey(address), "{"),

@@ -78,7 +78,7 @@ export class Fleet implements Surroundings {
     const owner = this.#owners.get(pos) ?? server;
     hold("a pos has one owner", owner === server, () => `${pos}: ${owner.name} and ${server.name}`);
     this.#owners.set(pos, server);
-    if (sender.partitionBy === "127.0.0.1" || server.hadTwoAgents) return;
+    if (sender.partitionBy === "127.0.0.1" || server.hadTwoAgents || server.hasMoved) return;
     const before = this.#partitions.get(server) ?? sender.partitionBy;
     hold(
       "a machine keeps its partitions",

@@ -45,12 +45,16 @@ function checkIdentity(agent: SimAgent, fleet: Fleet): void {
   const hasOwnList = ![undefined, "refused"].includes(topicIn(fleet, server.address ?? ""));
   hold(
     "a machine follows the config of its address",
-    ip === server.address || ip === LOOPBACK || !hasOwnList,
+    ip === server.address || (ip === LOOPBACK && topicIn(fleet, ip) !== undefined) || !hasOwnList,
     say,
   );
   hold(
     "a config under the loopback address is run",
-    !server.hasProxy || hasConfig || topicIn(fleet, LOOPBACK) === undefined,
+    !server.hasProxy ||
+      hasConfig ||
+      server.hadOwnConfig ||
+      server.hadTwoAgents ||
+      topicIn(fleet, LOOPBACK) === undefined,
     say,
   );
 }
@@ -61,7 +65,12 @@ function checkList(agent: SimAgent, fleet: Fleet): void {
   const named = topicIn(fleet, ip);
   const say = () => `${agent.server.name} as ${ip} runs ${topic}, the store has ${named}`;
   hold("a refusal is told", (named === "refused") === (failed !== undefined), say);
-  const mayKeep = named === "refused" || (named === undefined && storeIsOlder);
+  const mayKeep =
+    named === "refused" ||
+    (named === undefined &&
+      storeIsOlder &&
+      topic !== undefined &&
+      fleet.store.get(`/.logagent/seen${configKey(ip)}`) === undefined);
   hold("a machine runs the list that the store names", topic === named || mayKeep, say);
   hold(
     "a list runs under its own identity",
@@ -81,7 +90,7 @@ function checkTold(agent: SimAgent, fleet: Fleet, rows: readonly AgentReport[]):
   const isShared = [...fleet.agents].some((other) => other !== agent && runningOf(other).ip === ip);
   hold(
     "all who share an identity are told, and nobody else",
-    isShared === flags.some((flag) => /^identity-(shared|conflict)$/.test(flag)),
+    isShared === flags.some((flag) => /^identity-(contested|conflict)$/.test(flag)),
     say,
   );
   if (server.ip !== "auto" || ip === server.address || ip === LOOPBACK) return;

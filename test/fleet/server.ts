@@ -19,6 +19,12 @@ export class Server implements Machine {
   lines = 0;
   /** Two agents have overwritten each other's files. */
   hadTwoAgents = false;
+  /** It has got other hardware, so it counts as a new machine. */
+  hasMoved = false;
+  /** An agent on it has gone by an address that had a config key. */
+  get hadOwnConfig(): boolean {
+    return this.disk.bytes(`${DATA_DIR}/identity.json`).includes("hadOwnConfig");
+  }
 
   constructor(name: string) {
     this.name = name;

@@ -63,8 +63,14 @@ export class SimAgent {
     });
     const tasks = new Set<Task>();
     const supervisor = newSupervisor(tasks, { clock, random });
+    const renewIds = checkpoints.renewIds.bind(checkpoints);
+    checkpoints.renewIds = () => {
+      hold("no task runs while ids are renewed", tasks.size === 0, () => server.name);
+      renewIds();
+    };
     const link = new StoreLink({
       reach: () => (server.isCutOff || server.address === undefined ? undefined : fleet.store),
+      hidesChange: () => server.hasProxy,
       onConnected: () => member.session?.connectionChanged({ kind: "connected", endpoint: "store" }),
       clock,
       random,
@@ -179,7 +185,7 @@ function newSupervisor(
   };
   return new Supervisor({
     startTask,
-    setOrder: nothing,
+    onConfig: nothing,
     onClose: nothing,
     onClosed: nothing,
     drainMs: 10_000,

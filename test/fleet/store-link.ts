@@ -17,6 +17,8 @@ type Store = MemberDeps["store"];
 interface LinkParts {
   /** What answers at the store's address now. Undefined: nothing. */
   readonly reach: () => History | undefined;
+  /** A proxy keeps the streams open, and silent, when the store behind it is replaced. */
+  readonly hidesChange: () => boolean;
   readonly onConnected: () => void;
   readonly clock: Clock;
   readonly random: Random;
@@ -26,7 +28,7 @@ interface LinkParts {
 export class StoreLink implements Store {
   readonly #parts: LinkParts;
   readonly #streams = new Set<Wakeable>();
-  #connection: { readonly history: History | undefined } = { history: undefined };
+  #connection: { history: History | undefined } = { history: undefined };
 
   constructor(parts: LinkParts) {
     this.#parts = parts;
@@ -36,6 +38,10 @@ export class StoreLink implements Store {
   check(): void {
     const history = this.#parts.reach();
     if (history === this.#connection.history) return;
+    if (history?.leases.size === 0 && this.#connection.history !== undefined && this.#parts.hidesChange()) {
+      this.#connection.history = history;
+      return;
+    }
     this.#connection = { history };
     for (const stream of this.#streams) stream.wake();
     if (history !== undefined) this.#parts.onConnected();

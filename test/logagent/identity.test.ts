@@ -13,24 +13,24 @@ import { temporaryFolder } from "../support/process.ts";
 import { recordedLog } from "../support/recorded-log.ts";
 
 suite("chooseIdentity()", () => {
-  const valid = { kind: "valid" } as const;
+  const valid = { kind: "valid", config: { key: "", revision: 1, value: "[]" } } as const;
   const [OLD, NEW, LOOP] = ["10.0.0.7", "10.0.0.8", "127.0.0.1"];
   const cases: readonly [string, Partial<IdentityFacts>, string | undefined][] = [
     ["waits without an address", {}, undefined],
     ["waits with a loopback address alone", { shared: LOOP }, undefined],
-    ["keeps its identity while the network is away", { current: OLD, hasConfig: false }, OLD],
+    ["keeps its identity while the network is away", { current: OLD, keyState: "none" }, OLD],
     ["keeps its identity while the store is away", { current: OLD, address: NEW }, OLD],
-    ["leaves an old address without a config", { current: OLD, hasConfig: false, address: NEW }, NEW],
+    ["leaves an old address without a config", { current: OLD, keyState: "none", address: NEW }, NEW],
     [
       "follows a config under the new address",
-      { current: OLD, hasConfig: true, address: NEW, offers: new Map([[NEW, valid]]) },
+      { current: OLD, keyState: "present", address: NEW, offers: new Map([[NEW, valid]]) },
       NEW,
     ],
     [
       "does not follow a refused one",
       {
         current: OLD,
-        hasConfig: true,
+        keyState: "present",
         address: NEW,
         offers: new Map([[NEW, { kind: "refused", reason: "" }]]),
       },
@@ -38,19 +38,24 @@ suite("chooseIdentity()", () => {
     ],
     [
       "keeps a loopback config that runs",
-      { current: LOOP, hasConfig: true, shared: LOOP, address: NEW, offers: new Map([[NEW, valid]]) },
+      { current: LOOP, keyState: "present", shared: LOOP, address: NEW, offers: new Map([[NEW, valid]]) },
       LOOP,
     ],
     [
       "does not leave its own config for a loopback one",
-      { current: NEW, hasConfig: true, shared: LOOP, address: NEW, offers: new Map([[LOOP, valid]]) },
+      { current: NEW, keyState: "present", shared: LOOP, address: NEW, offers: new Map([[LOOP, valid]]) },
       NEW,
     ],
-    ["drops a shared address without a config", { current: "0.0.0.0", hasConfig: false }, undefined],
+    [
+      "leaves a loopback config that the store has lost",
+      { current: LOOP, keyState: "lost", shared: LOOP, address: NEW, offers: new Map([[NEW, valid]]) },
+      NEW,
+    ],
+    ["drops a shared address without a config", { current: "0.0.0.0", keyState: "none" }, undefined],
   ];
   const nothing = {
     current: undefined,
-    hasConfig: undefined,
+    keyState: "unknown" as const,
     address: undefined,
     shared: undefined,
     failures: [],
@@ -73,7 +78,7 @@ suite("findAddresses()", () => {
 
   test("takes the first route from an address of its own", async () => {
     assert.equal(await addressBy(["gone", "127.0.0.1", "10.8.0.5"]), "10.8.0.5");
-    assert.equal(await addressBy(["gone"]), undefined);
+    assert.equal(await addressBy(["gone", "127.0.0.1"]), undefined);
   });
 
   test("takes the main address in place of one that many machines have", async () => {

@@ -1,6 +1,7 @@
 import { compareMarks, isCompressedName, isDate, namesBefore } from "../../../base/generation-name.ts";
 import { endedNs } from "../compressed/packed-times.ts";
 import { msOf } from "../disk/kernel-tick.ts";
+import { mayBePort } from "./evidence.ts";
 import { wasAtPath } from "./gap.ts";
 import type { NamedFile, Sighting } from "./sighting.ts";
 
@@ -82,6 +83,7 @@ export function wasRotatedBefore(plain: NamedFile, { path, stats }: NamedFile): 
   return (
     !isCompressedName(plain.path) &&
     plain.stats.size > 0n &&
+    !mayBePort(markOf(plain.path)) &&
     namesBefore(plain.path).at(-1)?.form === namesBefore(path).at(-1)?.form &&
     compareMarks(markOf(plain.path), markOf(path)) < 0 &&
     plain.stats.mtimeNs <= stats.mtimeNs &&

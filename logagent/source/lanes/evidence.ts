@@ -147,7 +147,7 @@ function isMarkInLine(suspect: Suspect, suspects: readonly Suspect[], { knownNam
   );
 }
 
-function mayBePort(mark: string): boolean {
+export function mayBePort(mark: string): boolean {
   return NUMBER.test(mark) && !isDate(mark) && Number(mark) > SMALL_NUMBER_MAX;
 }
 

@@ -33,7 +33,7 @@ suite("what is my own, and what may stop me?", { concurrency: 3 }, () => {
   test("logs that lie in the folder of the file sink are shipped", async () => {
     await using bed = await LifeBed.open();
     await bed.put("web", { topic: "t", path: "log/*.log" });
-    bed.write("1");
+    bed.write("1", "log/t-2026-01-01.log");
     await bed.startAgent({ config: { sink: { type: "file", path: bed.path("log") } } });
     await bed.shows(/t.log is this agent's own output/);
     await bed.arrives("t", ["1"], "log");
@@ -52,6 +52,12 @@ suite("what is my own, and what may stop me?", { concurrency: 3 }, () => {
     await bed.put("web", { topic: "t", path: "{log,out2}/*.log" });
     await bed.shows(/^web .*u.log is the output of another agent/m);
     assert.deepEqual(bed.lines("t"), ["1"]);
+
+    await bed.put("web", { topic: "t", path: "{log,out2}/*.log", excludePaths: [bed.path("out2/**")] });
+    await bed.put("next", { topic: "v", path: "out/*.log" });
+    await bed.shows(/^next alive applied: \nweb alive applied: $/);
+    bed.write("2");
+    await bed.arrives("v", ["2"], "out2");
   });
 
   test("a taken port stops no line, and is served as soon as it is free", async () => {

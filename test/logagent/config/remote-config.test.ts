@@ -213,7 +213,7 @@ suite("RemoteConfig", () => {
   test("refuses a value once, however often it is read", () =>
     withConfig({ gets: [found("{", 6), found("{", 6)] }, async ({ store, clock, messages }) => {
       store.push({ kind: "compacted", compactRevision: 9, header: header(9) });
-      await clock.advance(0);
+      await clock.advance(1_000);
       assert.equal(messages().filter((line) => line.startsWith("error config refused")).length, 1);
     }));
 
@@ -223,7 +223,7 @@ suite("RemoteConfig", () => {
       async ({ store, clock, applied }) => {
         for (let time = 0; time < 2; time += 1) {
           store.push({ kind: "compacted", compactRevision: 20, header: header(25) });
-          await clock.advance(0);
+          await clock.advance(1_000);
         }
         assert.deepEqual(applied, [["/a"], ["/b"]]);
         assert.deepEqual(store.watchedFrom, [undefined, undefined, undefined]);

@@ -348,12 +348,12 @@ suite("PreviousLease", () => {
   test("read() gives what write() was given; nothing, with a WARN, for what it cannot read", async () => {
     const { log, lines } = recordedLog();
     const previous = new PreviousLease({ disk: nodeDisk, path: file, log });
-    assert.equal(await previous.read(), undefined);
-    await previous.write(0x7fff_ffff_ffff_fff1n);
-    assert.equal(await previous.read(), 0x7fff_ffff_ffff_fff1n);
+    assert.equal(await previous.read(KEY), undefined);
+    await previous.write(0x7fff_ffff_ffff_fff1n, KEY);
+    assert.equal(await previous.read(KEY), 0x7fff_ffff_ffff_fff1n);
     assert.equal(lines.length, 0);
     await writeFile(file, "{");
-    assert.equal(await previous.read(), undefined);
+    assert.equal(await previous.read(KEY), undefined);
     assert.equal(lines[0]?.msg, "previous lease not readable");
   });
 });

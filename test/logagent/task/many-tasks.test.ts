@@ -31,7 +31,7 @@ function supervise(bed: SourceBed): Supervisor {
   const pulse = new Pulse(deps);
   return new Supervisor({
     startTask: (entry) => startTailTask(entry, deps, pulse),
-    setOrder: (entries) => void followPaths(entries, bed.deps),
+    onConfig: (entries) => void followPaths(entries, bed.deps),
     onClose: () => deps.leftFiles?.close(),
     onClosed: () => deps.leftFiles?.sayAbandoned(),
     drainMs: 10_000,

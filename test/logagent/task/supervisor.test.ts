@@ -60,7 +60,7 @@ function bed() {
       tasks.push(task);
       return task;
     },
-    setOrder: (entries) => void orders.push(entries.map(({ path }) => path)),
+    onConfig: (entries) => void orders.push(entries.map(({ path }) => path)),
     onClose: () => void tasksAtClose.push(live.size),
     onClosed: () => void tasksAtClose.push(live.size),
     drainMs: DRAIN_MS,

@@ -1,0 +1,16 @@
+import { join } from "node:path";
+
+/** All that the agent writes into its data folder. docs/file-formats.md describes each. */
+export const DATA_FILES = {
+  owner: "owner.json",
+  identity: "identity.json",
+  lastGood: "last-good.json",
+  lease: "status-lease.json",
+  kafkaCluster: "kafka-cluster.json",
+  checkpoints: "checkpoints",
+  deadLetters: "dead-letters",
+} as const;
+
+export function dataPath(dataDir: string, file: keyof typeof DATA_FILES): string {
+  return join(dataDir, DATA_FILES[file]);
+}
