@@ -41,4 +41,6 @@ export interface SharedDisk extends Disk {
 export interface SharedFile extends DiskFile {
   /** Is it still the file that its path leads to? False when it was removed, renamed or replaced: nobody finds what is written. */
   isAtItsPath(): Promise<boolean>;
+  /** Locks it until it is closed, as far as the system can. False: somebody else has the lock. */
+  claim(): Promise<boolean>;
 }

@@ -2,6 +2,7 @@ import { constants } from "node:fs";
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import type { SharedDisk, SharedFile } from "./disk.ts";
 import { errorCode } from "./errors.ts";
+import { tryFlock } from "./flock.ts";
 import { writeAll } from "./write-all.ts";
 
 /** The machine's disk. */
@@ -38,6 +39,7 @@ function nodeFile(handle: FileHandle, path: string): SharedFile {
     write: (buffers, position) => writeAll(handle, buffers, position),
     truncate: (length) => handle.truncate(length),
     sync: () => handle.datasync(),
+    claim: async () => (await tryFlock(handle.fd, "exclusive")).kind !== "taken",
     isAtItsPath: async () => {
       const { dev, ino } = await handle.stat({ bigint: true });
       try {

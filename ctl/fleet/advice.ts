@@ -35,14 +35,18 @@ const ADVICE: readonly Row[] = [
   [
     /^identity-(conflict|contested)$|has the same identity/,
     "error",
-    "set ip: in the config of one of them, and restart it",
+    "if one of them has a new address, put a config under that; otherwise set ip: on one of them, and restart it",
   ],
   [
     /^store-older-than-config$/,
     "error",
     "put its config again, or put [] to stop its tasks: the store has lost it, or is another one",
   ],
-  [/^address-changed$/, "warning", "put its config under the new address, then delete the old key"],
+  [
+    /^address-changed$/,
+    "warning",
+    "put a valid config under the new address; delete the old key if it is then shown as absent",
+  ],
   [
     /^address-shared$/,
     "note",
@@ -98,6 +102,11 @@ const ADVICE: readonly Row[] = [
   ],
 
   // The destination.
+  [
+    /another agent writes this file/,
+    "error",
+    "give each agent its own sink.path, or its own topics: the lines wait",
+  ],
   [/^topic-one-replica:/, "note", "give the topic more replicas, if its lines must outlive a broker"],
   [/^topic-min-insync-1:/, "note", "set min.insync.replicas=2, if its lines must outlive a broker"],
   [/^more-topic-flags:|^worst-truncated$/, "note", "ask the agent's own HTTP for all of them: /tasks"],

@@ -13,7 +13,10 @@ export function failingAgents(agents: readonly AgentReport[]): readonly AgentRep
  */
 export function checkText(agents: readonly AgentReport[]): string {
   const failing = failingAgents(agents);
-  const all = count(agents.length, "agent");
+  // A machine that still goes by its old address has a second row.
+  const isSecondRow = ({ status, configState }: AgentReport) =>
+    status === undefined && configState === "none";
+  const all = count(Math.max(1, agents.filter((agent) => !isSecondRow(agent)).length), "agent");
   if (failing.length === 0) return `OK: ${all}, none is dead or has refused its config\n`;
   const lines = failing.map((agent) => {
     const reasons = reasonsOf(agent).map(({ problem, next }) => `${oneLine(problem)} (${next})`);

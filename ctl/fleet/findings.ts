@@ -39,7 +39,11 @@ export function statusFindings(status: AgentStatus): Finding[] {
     ...(failed === undefined ? [] : [finding(refusal(failed))]),
     ...warnings.map((warning) => finding(SLIP, `revision ${applied}: ${warning}`)),
     ...status.flags
-      .filter((flag) => !isToldByTasks(flag, status))
+      .filter(
+        (flag) =>
+          !isToldByTasks(flag, status) &&
+          !(flag === "config-from-disk" && status.flags.includes("store-older-than-config")),
+      )
       .map((flag) => finding(flag, status.details?.[flag])),
     ...worstFirst((status.losses ?? []).map((loss) => lossFinding(loss, status))).slice(0, 1),
     ...taskFindings(status),

@@ -124,6 +124,11 @@ export class FileDestination implements Destination {
       this.#onOpen?.(topic);
       const file = await this.#disk.open(this.#path(topic), { create: true });
       try {
+        if (!(await file.claim()))
+          throw new CodedError(
+            "ELOCKED",
+            "another agent writes this file, and the two would overwrite each other",
+          );
         const syncedBytes = await cutTornLine(file, this.#syncedBytes.get(topic));
         await this.#disk.syncFolder(this.#folder);
         if (this.#isClosed) await file.close();

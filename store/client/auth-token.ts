@@ -42,6 +42,11 @@ export class AuthToken {
 
   /** A try with `token` has failed. Forgets the token if another one may help, and returns whether that is so. */
   forget(token: Token, failure: Failure): boolean {
+    // etcd does not refuse a token from another history. It waits for the Raft index in that token, and answers nothing.
+    const mayBeForeign = failure.transient && !failure.answered;
+    // The store may have got users since it said that it has none.
+    const mayBeNeeded = token.text === NO_TOKEN && failure.code === "Rejected";
+    if ((mayBeForeign || mayBeNeeded) && this.#token === token.text) this.#token = undefined;
     if (failure.code !== "Unauthenticated") return false;
     // A fresh token that is refused is no reason to fetch another one, unless users or roles have changed again.
     if (token.isFresh && !isTokenOutdated(failure.detail)) return false;

@@ -31,6 +31,7 @@ function renew(attempt: Try, id: bigint): Promise<LeaseKeepAliveResult> {
       clearTimeout(timer);
       signal.removeEventListener("abort", onAbort);
       act();
+      call.end();
       call.cancel();
     };
     signal.addEventListener("abort", onAbort, { once: true });
@@ -39,8 +40,8 @@ function renew(attempt: Try, id: bigint): Promise<LeaseKeepAliveResult> {
     });
     call.on("error", (error) => finish(() => reject(error)));
     call.on("end", () => finish(() => reject(noAnswer("the store ended the stream without an answer"))));
+    // Our side stays open until the answer is here: etcd's grpc-proxy drops the renewals of a stream that has ended.
     call.write({ ID: id });
-    call.end();
   });
 }
 

@@ -48,10 +48,8 @@ export async function* watch(context: CallContext, wanted: WatchOptions): AsyncG
     } catch (error) {
       options.signal.throwIfAborted();
       const failure = streamFailure(error);
-      const again =
-        failure.transient ||
-        isLearnerAmongOthers(context, failure) ||
-        (token !== undefined && context.auth?.forget(token, failure));
+      const hasBadToken = token !== undefined && context.auth?.forget(token, failure);
+      const again = failure.transient || isLearnerAmongOthers(context, failure) || hasBadToken;
       if (!again) throw refused(options, { failure, endpoint: connection.endpoint.text });
       // A stream that served for a while says nothing about the next one; one that breaks at once says "slow down".
       if (clock.monotonicMs() - openedAtMs > limits.backoffMaxMs) failures = 0;

@@ -28,10 +28,10 @@ export class LifeBed implements AsyncDisposable {
   readonly folder = temporaryFolder("life");
   readonly client: StoreClient;
   readonly owned = new AsyncDisposableStack();
-  readonly #endpoint: string;
+  readonly endpoint: string;
 
   constructor(endpoint: string) {
-    this.#endpoint = endpoint;
+    this.endpoint = endpoint;
     this.client = this.owned.use(openClient(endpoint));
     mkdirSync(this.path("log"));
   }
@@ -54,7 +54,7 @@ export class LifeBed implements AsyncDisposable {
   async startAgent({ config, within = [], logFile }: AgentOptions = {}): Promise<RunningProcess> {
     const file = join(temporaryFolder("config"), "agent.yaml");
     const sink = { type: "file", path: this.path("out") };
-    const store = { endpoints: [this.#endpoint] };
+    const store = { endpoints: [this.endpoint] };
     writeFileSync(
       file,
       JSON.stringify({

@@ -60,6 +60,20 @@ suite("what is my own, and what may stop me?", { concurrency: 3 }, () => {
     await bed.arrives("v", ["2"], "out2");
   });
 
+  test("a second agent waits for a file of the sink that the first one writes", async () => {
+    await using bed = await LifeBed.open();
+    await bed.put("web", { topic: "t" });
+    await bed.put("next", { topic: "t", path: "log/b.log" });
+    bed.write("a");
+    bed.write("b", "log/b.log");
+    const first = await bed.startAgent();
+    await bed.arrives("t", ["a"]);
+    await bed.startAgent({ config: { ip: "next", dataDir: bed.path("data2") } });
+    await bed.shows(/^next .*another agent writes this file/);
+    await first.stop();
+    await bed.arrives("t", ["a", "b"]);
+  });
+
   test("a taken port stops no line, and is served as soon as it is free", async () => {
     await using bed = await LifeBed.open();
     const port = await freePort();

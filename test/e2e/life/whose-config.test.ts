@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { StoreClient } from "../../../store/client/client.ts";
-import { eventually, freePort } from "../../support/process.ts";
+import { etcdctl, etcdProgram, startEtcd } from "../../support/etcd.ts";
+import { eventually, freePort, startProcess, temporaryFolder } from "../../support/process.ts";
 import type { SceneStore } from "../../support/scene.ts";
 import { openClient, STORES } from "../../support/scene.ts";
 import { TcpProxy } from "../../support/tcp-proxy.ts";
@@ -12,10 +13,10 @@ async function replaceableStore(start: () => Promise<SceneStore>) {
   const port = await freePort();
   const bed = new LifeBed(`http://127.0.0.1:${port}`);
   let proxy: TcpProxy | undefined;
-  const replace = async (fill: (client: StoreClient) => Promise<unknown>) => {
+  const replace = async (fill: (client: StoreClient, endpoint: string) => Promise<unknown>) => {
     const store = bed.owned.use(await start());
     using client = openClient(store.endpoint);
-    await fill(client);
+    await fill(client, store.endpoint);
     await proxy?.[Symbol.asyncDispose]();
     proxy = bed.owned.use(await TcpProxy.start(store.endpoint, { port }));
   };
@@ -71,3 +72,47 @@ for (const [name, start] of Object.entries(STORES)) {
     });
   });
 }
+
+test("an agent signs in again at an etcd with users that was set up anew", async () => {
+  const store = await replaceableStore(startEtcd);
+  await using bed = store.bed;
+  const addUsers = async (endpoint: string) => {
+    for (const words of ["user add root:r", "user grant-role root root", "auth enable"])
+      assert.equal((await etcdctl(words.split(" "), { endpoint })).code, 0);
+  };
+  await store.replace(async (client, endpoint) => {
+    await age(client);
+    await bed.put("web", { topic: "a" }, client);
+    await addUsers(endpoint);
+  });
+  bed.write("a");
+  bed.write("b", "log/b.log");
+  await bed.startAgent({ config: { store: { endpoints: [bed.endpoint], username: "root", password: "r" } } });
+  await bed.arrives("a", ["a"]);
+  await store.replace((client, endpoint) =>
+    bed.put("web", { topic: "b", path: "log/b.log" }, client).then(() => addUsers(endpoint)),
+  );
+  await bed.arrives("b", ["b"]);
+});
+
+test("a lease is renewed through etcd's grpc-proxy", async () => {
+  await using etcd = await startEtcd();
+  const address = `127.0.0.1:${await freePort()}`;
+  const args = [
+    "grpc-proxy",
+    "start",
+    "--endpoints",
+    etcd.endpoint,
+    "--listen-addr",
+    address,
+    "--data-dir",
+    temporaryFolder("proxy"),
+  ];
+  await using _proxy = await startProcess(await etcdProgram("etcd"), args, {
+    readyLine: "started gRPC proxy",
+  });
+  using client = openClient(`http://${address}`);
+  const { id } = await client.leaseGrant(60, callOptions());
+  for (let left = 5; left > 0; left -= 1)
+    assert.equal((await client.leaseKeepAlive(id, callOptions())).ttlSeconds, 60);
+});
