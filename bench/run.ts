@@ -1,0 +1,58 @@
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { availableParallelism, cpus } from "node:os";
+import { basename, join } from "node:path";
+import { parseArgs } from "node:util";
+import { builtCommand } from "./runner/built-package.ts";
+import type { Benchmark, Setting } from "./runner/row.ts";
+import { tableOf } from "./runner/table.ts";
+
+/**
+ *   npm run bench                      all benchmarks; writes their tables into docs/performance.md
+ *   npm run bench -- agent             those whose names begin like this
+ *   npm run bench -- --quick           one short round, which writes nothing
+ */
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { rounds: { type: "string", default: "3" }, quick: { type: "boolean", default: false } },
+});
+
+const PAGE = join(import.meta.dirname, "../docs/performance.md");
+const ENDING = ".bench.ts";
+
+const all = readdirSync(import.meta.dirname).flatMap((file) =>
+  file.endsWith(ENDING) ? basename(file, ENDING) : [],
+);
+const names = all.filter(
+  (name) => positionals.length === 0 || positionals.some((begin) => name.startsWith(begin)),
+);
+const setting: Setting = {
+  rounds: values.quick ? 1 : Number(values.rounds),
+  isQuick: values.quick,
+  command: builtCommand,
+};
+if (names.length === 0 || !(setting.rounds >= 1)) {
+  console.error(`Expected --rounds of 1 or more, and names out of: ${all.join(", ")}`);
+  process.exit(2);
+}
+
+for (const name of names) {
+  console.error(name);
+  try {
+    const { benchmark } = (await import(`./${name}${ENDING}`)) as { readonly benchmark: Benchmark };
+    const table = tableOf(await benchmark(setting));
+    console.log(`\n${table}`);
+    if (!setting.isQuick) writeDown(name, table);
+  } catch (error) {
+    console.error(`${name} has failed:`, error);
+    process.exitCode = 1;
+  }
+}
+
+/** Replaces what stands between the benchmark's two marks in the page. */
+function writeDown(name: string, table: string): void {
+  const machine = `${availableParallelism()} cores of ${cpus()[0]?.model}, Node ${process.versions.node}`;
+  const block = `<!-- ${name} -->\n${table}\n\`npm run bench -- ${name} --rounds ${setting.rounds}\` on ${machine}.\n<!-- end -->`;
+  const page = readFileSync(PAGE, "utf8");
+  const place = new RegExp(`<!-- ${name} -->.*?<!-- end -->`, "s");
+  writeFileSync(PAGE, place.test(page) ? page.replace(place, () => block) : `${page}\n${block}\n`);
+}

@@ -1,0 +1,39 @@
+import type { Row } from "./row.ts";
+
+/** Markdown. A ratio above 1 means that we are ahead, also where less is better. */
+export function tableOf(rows: readonly Row[]): string {
+  const cells = rows.map((row) => {
+    const { work, unit, ours, peer, wall } = row;
+    const named = (other: Row["peer"]) =>
+      other === undefined ? "" : `${other.name}: ${short(other.figure)}`;
+    return [
+      work,
+      peer === undefined ? "" : `**${ratioOf(row).toFixed(2)} ×**`,
+      `${short(ours)} ${unit}`,
+      named(peer),
+      goalOf(row),
+      named(wall),
+    ];
+  });
+  const head = ["work", "ratio", "ours", "peer", "goal", "wall"];
+  return [head, head.map(() => "---"), ...cells].map((line) => `| ${line.join(" | ")} |\n`).join("");
+}
+
+function ratioOf({ ours, peer, better }: Row): number {
+  const ratio = ours / (peer?.figure ?? Number.NaN);
+  return better === "more" ? ratio : 1 / ratio;
+}
+
+function goalOf(row: Row): string {
+  const { goal, better, ours } = row;
+  if (goal === undefined) return "";
+  const verdict = (isMet: boolean) => (isMet ? "met" : "**missed**");
+  if ("ratio" in goal) return `≥ ${goal.ratio} ×: ${verdict(ratioOf(row) >= goal.ratio)}`;
+  return better === "more"
+    ? `≥ ${short(goal.figure)}: ${verdict(ours >= goal.figure)}`
+    : `≤ ${short(goal.figure)}: ${verdict(ours <= goal.figure)}`;
+}
+
+function short(figure: number): string {
+  return figure.toLocaleString("en-US", { maximumSignificantDigits: 3 });
+}

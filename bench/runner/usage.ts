@@ -1,0 +1,28 @@
+import { readFileSync } from "node:fs";
+
+/** USER_HZ, which is the same on every Linux that Node runs on. */
+const TICKS_PER_SECOND = 100;
+
+export interface Usage {
+  /** User and system time of all threads, and of the children that have ended. */
+  readonly cpuSeconds: number;
+  readonly residentMb: number;
+  readonly peakMb: number;
+}
+
+/** What the kernel has counted for a living process. */
+export function usageOf(pid: number): Usage {
+  const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
+  const ticks = stat
+    .slice(stat.lastIndexOf(")") + 2)
+    .split(" ")
+    .slice(11, 15);
+  const status = readFileSync(`/proc/${pid}/status`, "latin1");
+  const megabytes = (field: string) =>
+    (Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1]) * 1024) / 1e6;
+  return {
+    cpuSeconds: ticks.reduce((sum, one) => sum + Number(one), 0) / TICKS_PER_SECOND,
+    residentMb: megabytes("VmRSS"),
+    peakMb: megabytes("VmHWM"),
+  };
+}
