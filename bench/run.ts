@@ -2,7 +2,8 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { basename, join } from "node:path";
 import { parseArgs } from "node:util";
-import { builtCommand } from "./runner/built-package.ts";
+import { builtPackage } from "../test/installed/built-package.ts";
+
 import type { Benchmark, Setting } from "./runner/row.ts";
 import { tableOf } from "./runner/table.ts";
 
@@ -18,6 +19,8 @@ const { values, positionals } = parseArgs({
 
 const PAGE = join(import.meta.dirname, "../docs/performance.md");
 const ENDING = ".bench.ts";
+
+let built: Promise<string> | undefined;
 
 const all = readdirSync(import.meta.dirname).flatMap((file) =>
   file.endsWith(ENDING) ? basename(file, ENDING) : [],
@@ -46,6 +49,12 @@ for (const name of names) {
     console.error(`${name} has failed:`, error);
     process.exitCode = 1;
   }
+}
+
+/** A clone strips types at each start, which costs time and memory that no user pays. So the benchmarks run the package's build. */
+async function builtCommand(program: "logagent" | "logstore"): Promise<readonly [string, ...string[]]> {
+  built ??= builtPackage();
+  return [process.execPath, join(await built, program === "logstore" ? "store" : program, "bin.js")];
 }
 
 /** Replaces what stands between the benchmark's two marks in the page. */

@@ -1,3 +1,4 @@
+import { scanLines } from "../simd/scan-lines.ts";
 import { type LineCoding, UTF_8_LINES } from "./line-coding.ts";
 import { LINE_START, type LinePosition, type PartMark } from "./types.ts";
 
@@ -78,6 +79,8 @@ class LineFinder {
   find(): FoundLines {
     const { starts, ends } = this.#search;
     const room = Math.min(starts.length, ends.length);
+    if (this.#coding === UTF_8_LINES && this.#position === LINE_START)
+      ({ count: this.#count, to: this.#at } = scanLines(this.#search));
     while (this.#count < room) {
       if (this.#position.within === "skipped" && !this.#skip()) break;
       if (this.#position === LINE_START) this.#wholeLines(room);

@@ -11,6 +11,8 @@ import { SendWindow } from "./send-window.ts";
 
 /** How long a batch that is not full waits for more lines. While others are on their way it waits for them as well. */
 const LINGER_MS = 10;
+/** This keeps five batches on their way. More would only take memory: the file holds the lines as well. */
+const QUEUED_BYTES_MAX = 6 * 1024 * 1024;
 
 /** What a queue asks of its topic. */
 export interface QueueHost {
@@ -55,6 +57,7 @@ export class PartitionQueue {
   #open: Batch | undefined;
   #openCompression: Delivery["compression"];
   #closedBatches = 0;
+  #queuedBytes = 0;
   #isRunning = false;
   #isStuck = false;
   #hasUnwanted = false;
@@ -73,6 +76,10 @@ export class PartitionQueue {
     return this.#isStuck;
   }
 
+  get isFull(): boolean {
+    return this.#queuedBytes >= QUEUED_BYTES_MAX;
+  }
+
   /** Of all its batches. */
   get ledgers(): readonly BatchLedger[] {
     return [...this.#window.batches().map(({ batch }) => batch), this.#open].flatMap(
@@ -84,6 +91,8 @@ export class PartitionQueue {
   append(delivery: Delivery, lineOverheadBytes: number): void {
     if (delivery.compression !== this.#openCompression) this.#closeOpen();
     this.#openCompression = delivery.compression;
+    const { from, to, count } = delivery.spans;
+    this.#queuedBytes += to - from + count * lineOverheadBytes;
     for (let first = 0; first < delivery.spans.count; ) {
       this.#open ??= this.#parts.destination.newBatch(this.#host.info, delivery.compression);
       first = this.#open.append(delivery, { first, lineOverheadBytes });
@@ -264,6 +273,7 @@ export class PartitionQueue {
   }
 
   #free(lines: BatchLedger): void {
+    this.#queuedBytes -= lines.chargedBytes;
     this.#host.freed(lines);
     const [first] = this.#window.batches();
     const oldest = first?.number ?? Number.POSITIVE_INFINITY;

@@ -84,7 +84,10 @@ export class TopicQueues implements QueueHost {
   async accept(shares: readonly Share[], { signal }: { readonly signal: AbortSignal }): Promise<void> {
     const { bytes, deps } = this.#parts;
     const chargedBytes = shares.reduce((sum, share) => sum + share.chargedBytes, 0);
-    const isPaused = () => !shares.every(({ delivery, key }) => this.takes(delivery.file, key));
+    const isPaused = () =>
+      !shares.every(
+        ({ delivery, key }) => this.takes(delivery.file, key) && this.#hasRoomFor(delivery.file, key),
+      );
     this.#isLetGo = false;
     this.#waitingDeliveries += 1;
     if (this.#isStale || deps.clock.monotonicMs() - this.#describedAtMs > DESCRIBE_AGAIN_MS)
@@ -171,6 +174,10 @@ export class TopicQueues implements QueueHost {
     if (this.#troubles.size === 0 || !this.#isUnused) return;
     this.#troubles.clear();
     this.#parts.troubleLog.letGo(this.name);
+  }
+
+  #hasRoomFor(file: ShippedFile, key: Uint8Array | undefined): boolean {
+    return this.#queues.get(partitionFor(file, key, this.info.partitions))?.isFull !== true;
   }
 
   #stuckBytes(): number {

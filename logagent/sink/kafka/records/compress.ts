@@ -1,8 +1,8 @@
 import { promisify } from "node:util";
 import zlib from "node:zlib";
 import type { Compression } from "./batch-header.ts";
+import { ZstdContexts } from "./zstd-contexts.ts";
 
-const zstdCompress = promisify<zlib.InputType, zlib.ZstdOptions, NonSharedBuffer>(zlib.zstdCompress);
 const zstdDecompress = promisify<zlib.InputType, NonSharedBuffer>(zlib.zstdDecompress);
 const gzip = promisify<zlib.InputType, zlib.ZlibOptions, NonSharedBuffer>(zlib.gzip);
 const gunzip = promisify<zlib.InputType, NonSharedBuffer>(zlib.gunzip);
@@ -12,19 +12,22 @@ const LEVEL = 1;
 /** Output is gathered in pieces of this size. */
 const CHUNK_BYTES = 256 * 1024;
 
-/** Compresses in the thread pool; `bytes` must not change until it resolves. */
-export function compress(bytes: Buffer, compression: Exclude<Compression, "none">): Promise<Buffer> {
-  const chunkSize = Math.min(CHUNK_BYTES, Math.max(4096, bytes.length >>> 1));
+/** The way through the thread pool costs more than compressing this much. */
+const AT_ONCE_BYTES_MAX = 32 * 1024;
+
+const zstdContexts = new ZstdContexts({ level: LEVEL, chunkBytes: CHUNK_BYTES });
+
+/** Compresses all but small batches in the thread pool. `bytes` must not change until it resolves. */
+export async function compress(bytes: Buffer, compression: Exclude<Compression, "none">): Promise<Buffer> {
+  const isSmall = bytes.length <= AT_ONCE_BYTES_MAX;
+  const chunkSize = Math.min(CHUNK_BYTES, Math.max(1024, bytes.length >>> 2));
   switch (compression) {
     case "gzip":
-      return gzip(bytes, { level: LEVEL, chunkSize });
+      return isSmall
+        ? zlib.gzipSync(bytes, { level: LEVEL, chunkSize })
+        : gzip(bytes, { level: LEVEL, chunkSize, memLevel: 9 });
     case "zstd":
-      // Without the unpacked length in the frame, older clients stop at the batch, and others unpack it several times.
-      return zstdCompress(bytes, {
-        chunkSize,
-        pledgedSrcSize: bytes.length,
-        params: { [zlib.constants.ZSTD_c_compressionLevel]: LEVEL },
-      });
+      return isSmall ? zstdContexts.compressNow(bytes) : zstdContexts.compress(bytes);
     default:
       return compression satisfies never;
   }

@@ -1,4 +1,6 @@
 import type { LineSpans } from "../../../framing/types.ts";
+import { encodeRecords } from "../../../simd/encode-records.ts";
+import { simdModule } from "../../../simd/module.ts";
 import { copyBytes } from "../../copy-bytes.ts";
 import type { Delivery } from "../../port.ts";
 import { varintBytes, varlong, writeVarint } from "../protocol/varint.ts";
@@ -55,14 +57,57 @@ export class RecordBatchEncoder {
    */
   append(delivery: Delivery, template: HeaderTemplate | undefined, first: number): number {
     const { spans } = delivery;
-    const { bytes, starts, ends, count } = spans;
     const headers = new RecordHeaders(spans, { template, first });
     const delta = this.#timestampDelta(delivery.readAtMs);
+    const areAlike = headers.areAlike && !Array.isArray(spans.keys) && spans.count - first >= RUN_LINES_MIN;
+    if (!areAlike || simdModule() === undefined)
+      return this.#appendEach(spans, { headers, delta, first, end: spans.count });
+
+    const front = Buffer.concat([Buffer.alloc(1), delta]);
+    const key = Buffer.alloc(keyBytes(keyOf(spans, first)));
+    writeKey(key, 0, keyOf(spans, first));
+    let next = first;
+    // The plain code takes the line that a run stops at. It grows the buffer, and knows when the batch is full.
+    while (
+      next < spans.count &&
+      this.#appendEach(spans, { headers, delta, first: next, end: next + 1 }) > next
+    ) {
+      next += 1;
+      if (next === spans.count) break;
+      const run = { first: next, offsetDelta: this.#count, front, key, ...headers.form };
+      const { lines, bytes } = encodeRecords(
+        spans,
+        run,
+        this.#buffer.subarray(this.#length, this.#recordsBytesMax),
+      );
+      next += lines;
+      this.#count += lines;
+      this.#length += bytes;
+    }
+    return next;
+  }
+
+  /** The plain encoder, for the lines [first, end). */
+  #appendEach(
+    spans: LineSpans,
+    {
+      headers,
+      delta,
+      first,
+      end,
+    }: {
+      readonly headers: RecordHeaders;
+      readonly delta: Buffer;
+      readonly first: number;
+      readonly end: number;
+    },
+  ): number {
+    const { bytes, starts, ends, count } = spans;
     let target: Buffer = this.#buffer;
     let at = this.#length;
     let offsetDelta = this.#count;
     let next = first;
-    for (; next < count; next++) {
+    for (; next < end; next++) {
       const start = starts[next]!;
       const valueBytes = ends[next]! - start;
       const key = keyOf(spans, next);
@@ -119,6 +164,8 @@ export class RecordBatchEncoder {
   }
 }
 
+/** For fewer lines, WebAssembly costs more than it saves. */
+const RUN_LINES_MIN = 32;
 const EMPTY = Buffer.alloc(0);
 /** -1 as a zigzag varint. */
 const NULL_KEY = 1;

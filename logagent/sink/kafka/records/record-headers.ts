@@ -50,6 +50,16 @@ export class RecordHeaders {
     return this.#stamped.length + this.#timeLength + this.#prefix.length + this.#digits;
   }
 
+  /** Do the records differ only in the digits of their positions? Then `moveTo` may skip some. */
+  get areAlike(): boolean {
+    return this.#parts.length === 0 && this.#stamps === undefined;
+  }
+
+  /** Of the record that was moved to, if they are alike. */
+  get form(): { readonly headers: Buffer; readonly digits: number } {
+    return { headers: this.#prefix, digits: this.#digits };
+  }
+
   /** Each record once, in order. */
   moveTo(record: number): void {
     if (this.#template !== undefined) this.#moveTo(this.#base + this.#positions[record]!, this.#template);

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { KafkaDestination } from "../../../../logagent/sink/kafka/kafka-destination.ts";
 import { compress } from "../../../../logagent/sink/kafka/records/compress.ts";
 import type { KafkaBatch } from "../../../../logagent/sink/kafka/records/kafka-batch.ts";
+import { ZstdContexts } from "../../../../logagent/sink/kafka/records/zstd-contexts.ts";
 import { SinkBed, within } from "./sink-bed.ts";
 
 test("a zstd frame says how long it is unpacked", async () => {
@@ -32,4 +33,17 @@ test("each delivery gets the compression of its entry, also within one partition
     );
   await bed.flush();
   assert.deepEqual(sent, ["gzip", "zstd", "none"]);
+});
+
+test("ZstdContexts makes one frame with its length of each batch, wherever it ends in Node's buffer", async () => {
+  const contexts = new ZstdContexts({ level: 1, chunkBytes: 64 });
+  for (let round = 0; round < 100; round += 1) {
+    const batches = Array.from({ length: 8 }, (_, at) =>
+      Buffer.from(Array.from({ length: 8 * round + at + 1 }, (_, n) => n * n).join()),
+    );
+    assert.deepEqual(
+      await Promise.all(batches.map((bytes) => contexts.compress(bytes))),
+      batches.map((bytes) => contexts.compressNow(bytes)),
+    );
+  }
 });

@@ -1,0 +1,104 @@
+import { readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { startKafka } from "../test/support/kafka.ts";
+import { temporaryFolder } from "../test/support/process.ts";
+import { startLogstore } from "../test/support/scene.ts";
+import type { Benchmark, Row } from "./runner/row.ts";
+import { inTurns } from "./runner/turns.ts";
+import { bareWork } from "./shipping/bare-work.ts";
+import type { LogFile } from "./shipping/log-text.ts";
+import { accessLog, writeLog } from "./shipping/log-text.ts";
+import type { Cost, Shipper } from "./shipping/measure.ts";
+import { measure } from "./shipping/measure.ts";
+import { ourAgent } from "./shipping/our-agent.ts";
+import { kcat, library, SHIPPERS } from "./shipping/peers.ts";
+
+/** The first quarter counts as the start, so 30 million are measured. */
+const LINES = 40e6;
+const TEXT_LINES = 8e6;
+const QUICK_LINES = 4e6;
+/** The slowest peers would need minutes for the whole file. */
+const PEER_SECONDS = 8;
+
+const WAYS = {
+  "gzip and headers (the default)": { compression: "gzip", headers: true },
+  "zstd and headers": { compression: "zstd", headers: true },
+  "no compression, no headers": { compression: "none", headers: false },
+} as const;
+
+type Way = (typeof WAYS)[keyof typeof WAYS];
+
+/** One file to a real broker, flat out. `BENCH_TEXT` names a file of real log lines, some megabytes long, for further rows. */
+export const benchmark: Benchmark = async (setting) => {
+  const folder = temporaryFolder("ship");
+  const kafkaFolder = join(folder, "kafka");
+  await using kafka = await startKafka({
+    dataDir: kafkaFolder,
+    jvm: "full",
+    heapMiB: 1024,
+    settings: { "log.segment.delete.delay.ms": "1" },
+  });
+  await using store = await startLogstore();
+  const agent = { command: await setting.command("logagent"), endpoint: store.endpoint };
+  const turn = (shipper: Shipper, log: LogFile, secondsMax: number) => () =>
+    measure(shipper, { kafka, kafkaFolder, log, secondsMax });
+  const race = (way: Way, log: LogFile, others: Readonly<Record<string, Shipper>> = {}) => {
+    const peers = Object.entries({ kcat: kcat(way.compression), ...others }).map(([name, peer]) => [
+      name,
+      turn(peer, log, setting.isQuick ? 2 : PEER_SECONDS),
+    ]);
+    return inTurns<string, keyof Cost>(
+      { ours: turn(ourAgent(agent, way), log, Number.POSITIVE_INFINITY), ...Object.fromEntries(peers) },
+      setting,
+    ) as Promise<Costs>;
+  };
+
+  const rows: Row[] = [];
+  const log = writeLog(join(folder, "a.log"), accessLog(), setting.isQuick ? QUICK_LINES : LINES);
+  for (const [name, way] of Object.entries(WAYS)) {
+    const others =
+      way.compression === "none"
+        ? { ...SHIPPERS, kafkajs: library("kafkajs"), "@platformatic/kafka": library("@platformatic/kafka") }
+        : {};
+    const costs = await race(way, log, others);
+    const wall = { name: "read, codec, CRC and socket alone", figure: await bareWork(log, way) };
+    rows.push({ ...speed(name, costs, "kcat"), goal: { ratio: 3 }, wall });
+    rows.push(
+      ...Object.keys(others).map((peer) => ({
+        ...speed(name, costs, peer),
+        ...(peer in SHIPPERS && { goal: { ratio: 5 } }),
+      })),
+    );
+    rows.push({ ...size(`peak memory, ${name}`, costs, "peakMb"), goal: { figure: 120 } });
+    if (way.headers) rows.push(size(`at the broker, ${name}`, costs, "storedBytesPerLine"));
+  }
+  if (process.env.BENCH_TEXT !== undefined) {
+    const text = writeLog(log.path, readFileSync(process.env.BENCH_TEXT), TEXT_LINES);
+    for (const [name, way] of Object.entries(WAYS))
+      if (way.headers) rows.push(speed(`real log text, ${name}`, await race(way, text), "kcat"));
+  }
+  rmSync(log.path);
+  return rows;
+};
+
+type Costs = Record<string, Cost> & Record<"ours" | "kcat", Cost>;
+
+function speed(work: string, costs: Costs, peer: string): Row {
+  return {
+    work,
+    unit: "M lines a CPU second",
+    better: "more",
+    ours: costs.ours.millionsPerCpuSecond,
+    peer: { name: peer, figure: costs[peer]?.millionsPerCpuSecond ?? Number.NaN },
+  };
+}
+
+function size(work: string, { ours, kcat: peer }: Costs, figure: "peakMb" | "storedBytesPerLine"): Row {
+  return {
+    work,
+    unit: figure === "peakMb" ? "MB" : "bytes a line",
+    better: "less",
+    ours: ours[figure],
+    peer: { name: "kcat", figure: peer[figure] },
+  };
+}

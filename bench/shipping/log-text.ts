@@ -1,0 +1,44 @@
+import { closeSync, openSync, writeSync } from "node:fs";
+import { seededRandom } from "../../base/random.ts";
+
+const LINE_BYTES = 150;
+/** Far more than a batch, so that no codec sees the repeats. */
+const BLOCK_LINES = 100_000;
+const BROWSERS = [
+  "Mozilla/5.0 (X11; Linux x86_64)",
+  "curl/8.5.0",
+  "Mozilla/5.0 (iPhone; CPU iPhone OS 17_5)",
+];
+
+export interface LogFile {
+  readonly path: string;
+  readonly lines: number;
+}
+
+/** Made-up lines of a web server's access log, the same in each run. */
+export function accessLog(): Buffer {
+  const random = seededRandom(1);
+  const below = (limit: number) => Math.floor(random.next() * limit);
+  const pick = (all: readonly unknown[]) => all[below(all.length)];
+  const lines = Array.from({ length: BLOCK_LINES }, (_, line) => {
+    const at = new Date(1_700_000_000_000 + line * 3).toISOString();
+    const request = `GET /api/v1/${pick(["orders", "users", "cart"])}/${below(1e7)} HTTP/1.1`;
+    const text = `10.${line & 255}.${below(256)}.${below(256)} - - [${at}] "${request}" ${pick([200, 200, 200, 304, 404, 500])} ${below(1e5)} "-" "${pick(BROWSERS)}"`;
+    return `${text.padEnd(LINE_BYTES).slice(0, LINE_BYTES)}\n`;
+  });
+  return Buffer.from(lines.join(""));
+}
+
+/** Repeats a text until the file has so many lines. Empty lines are left out, because some peers drop them. */
+export function writeLog(path: string, text: Buffer, linesMin: number): LogFile {
+  const all = text
+    .toString("latin1")
+    .split(/\r?\n/)
+    .filter((line) => line !== "");
+  const block = Buffer.from(`${all.join("\n")}\n`, "latin1");
+  const repeats = Math.ceil(linesMin / all.length);
+  const fd = openSync(path, "w");
+  for (let left = repeats; left > 0; left -= 1) writeSync(fd, block);
+  closeSync(fd);
+  return { path, lines: repeats * all.length };
+}

@@ -1,0 +1,108 @@
+import assert from "node:assert/strict";
+import { globSync, statSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { KafkaServer } from "../../test/support/kafka.ts";
+import { uniqueTopic, withAdmin } from "../../test/support/kafka.ts";
+import type { RunningProcess } from "../../test/support/process.ts";
+import { temporaryFolder } from "../../test/support/process.ts";
+import type { Usage } from "../runner/usage.ts";
+import { usageOf } from "../runner/usage.ts";
+import type { LogFile } from "./log-text.ts";
+
+const POLL_MS = 100;
+/** The start does not count: it ends after this time, or after a quarter of the file. */
+const START_SECONDS = 10;
+const SILENCE_SECONDS_MAX = 60;
+
+export interface Job {
+  readonly log: LogFile;
+  readonly broker: string;
+  readonly topic: string;
+  /** For the shipper's config and state. */
+  readonly folder: string;
+}
+
+/** Starts a program that ships the file with acks=all. */
+export type Shipper = (job: Job) => Promise<RunningProcess>;
+
+export type Cost = Record<
+  "millionsPerCpuSecond" | "millionsPerSecond" | "peakMb" | "storedBytesPerLine",
+  number
+>;
+
+interface Track {
+  readonly kafka: KafkaServer;
+  readonly kafkaFolder: string;
+  readonly log: LogFile;
+  /** A slow shipper is measured for so long after its start, and not to the end of the file. */
+  readonly secondsMax: number;
+}
+
+interface Sample extends Usage {
+  readonly lines: number;
+  readonly seconds: number;
+}
+
+/** The broker counts the lines, and the kernel counts what they cost. */
+export async function measure(shipper: Shipper, track: Track): Promise<Cost> {
+  const { kafka, log } = track;
+  const topic = uniqueTopic("bench");
+  await kafka.createTopic(topic, { partitions: 4 });
+  return await withAdmin(kafka.brokers, async (admin) => {
+    const count = async () =>
+      (await admin.fetchTopicOffsets(topic)).reduce((sum, { high }) => sum + Number(high), 0);
+    const running = await shipper({
+      log,
+      broker: kafka.brokers.join(),
+      topic,
+      folder: temporaryFolder("shipper"),
+    });
+    const [first, last] = await sample(running, count, track).finally(() => running.kill());
+    const stored = globSync(`${track.kafkaFolder}/data/${topic}-*/*.log`).reduce(
+      (sum, file) => sum + statSync(file).size,
+      0,
+    );
+    const storedBytesPerLine = stored / (await count());
+    await admin.deleteTopics({ topics: [topic] });
+    const millions = (last.lines - first.lines) / 1e6;
+    return {
+      millionsPerCpuSecond: millions / (last.cpuSeconds - first.cpuSeconds),
+      millionsPerSecond: millions / (last.seconds - first.seconds),
+      peakMb: last.peakMb,
+      storedBytesPerLine,
+    };
+  });
+}
+
+/** At the end of the start, and at the end. */
+async function sample(
+  running: RunningProcess,
+  count: () => Promise<number>,
+  { log, secondsMax }: Track,
+): Promise<readonly [Sample, Sample]> {
+  const beganMs = performance.now();
+  let first: Sample | undefined;
+  let last: Sample | undefined;
+  for (;;) {
+    await sleep(POLL_MS);
+    const lines = await count();
+    const seconds = (performance.now() - beganMs) / 1000;
+    // kcat ends with its file.
+    const usage = await Promise.resolve(running.pid)
+      .then(usageOf)
+      .catch(() => undefined);
+    if (usage === undefined || Number.isNaN(usage.peakMb)) break;
+    if (lines > (last?.lines ?? 0)) last = { ...usage, lines, seconds };
+    if (seconds >= START_SECONDS || lines >= log.lines / 4) first ??= last;
+    assert.ok(
+      seconds - (last?.seconds ?? 0) < SILENCE_SECONDS_MAX,
+      `No more lines arrive: ${running.output()}`,
+    );
+    if (lines >= log.lines || (first !== undefined && seconds - first.seconds >= secondsMax)) break;
+  }
+  assert.ok(
+    first !== undefined && last !== undefined && last !== first,
+    `Too few lines have arrived: ${running.output()}`,
+  );
+  return [first, last];
+}

@@ -1,0 +1,38 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Entry } from "../../conf/collect-config.ts";
+import { startProcess } from "../../test/support/process.ts";
+import { openClient } from "../../test/support/scene.ts";
+import type { Shipper } from "./measure.ts";
+
+/** The agent with its defaults, but for these fields of the entry. */
+export function ourAgent(
+  parts: { readonly command: readonly [string, ...string[]]; readonly endpoint: string },
+  fields: Partial<Entry>,
+): Shipper {
+  const {
+    command: [node, ...args],
+    endpoint,
+  } = parts;
+  return async ({ log, broker, topic, folder }) => {
+    using client = openClient(endpoint);
+    // The agent of the last turn was killed, and its status is still there.
+    const options = { signal: AbortSignal.timeout(30_000) };
+    await client.delete("/logagent/", { ...options, prefix: true });
+    await client.put(
+      "/logagent/10.0.0.7/collect_config",
+      JSON.stringify([{ path: log.path, topic, ...fields }]),
+      options,
+    );
+    const config = {
+      ip: "10.0.0.7",
+      store: { endpoints: [endpoint] },
+      sink: { brokers: [broker] },
+      dataDir: join(folder, "data"),
+      allow: [log.path],
+      http: "127.0.0.1:0",
+    };
+    writeFileSync(join(folder, "agent.yaml"), JSON.stringify(config));
+    return await startProcess(node, [...args, "run", "--config", join(folder, "agent.yaml")]);
+  };
+}

@@ -1,0 +1,97 @@
+import { globSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { ensureDebianPrograms } from "../../deploy/writer-parts.js";
+import type { Compression } from "../../logagent/sink/kafka/records/batch-header.ts";
+import { startProcess } from "../../test/support/process.ts";
+import type { Job, Shipper } from "./measure.ts";
+
+const fromDebian = () => ensureDebianPrograms(join(import.meta.dirname, "peers"));
+
+export function kcat(codec: Compression): Shipper {
+  return async ({ broker, topic, log }) =>
+    startProcess("kcat", ["-P", "-b", broker, "-t", topic, "-X", "acks=all", "-z", codec, "-l", log.path], {
+      env: await fromDebian(),
+    });
+}
+
+export function library(name: "kafkajs" | "@platformatic/kafka"): Shipper {
+  return ({ broker, topic, log }) =>
+    startProcess(process.execPath, [
+      join(import.meta.dirname, "library-producer.ts"),
+      name,
+      broker,
+      topic,
+      log.path,
+    ]);
+}
+
+/** Log shippers. Each sends the bare lines without compression, which costs it least. */
+export const SHIPPERS: Readonly<Record<string, Shipper>> = {
+  rsyslog: async (job) => {
+    const env = await fromDebian();
+    const config = configFile(
+      job,
+      `
+      global(workDirectory="${job.folder}")
+      module(load="imfile")
+      module(load="omkafka")
+      template(name="line" type="string" string="%msg%")
+      input(type="imfile" file="${job.log.path}" tag="log")
+      action(type="omkafka" broker="${job.broker}" topic="${job.topic}" template="line" partitions.auto="on" confParam=["acks=all"])`,
+    );
+    return startProcess("rsyslogd", ["-n", "-iNONE", "-M", modulesIn(env, "*/rsyslog"), "-f", config], {
+      env,
+    });
+  },
+  "syslog-ng": async (job) => {
+    const env = await fromDebian();
+    const config = configFile(
+      job,
+      `@version: current
+      log {
+        source { file("${job.log.path}" flags(no-parse) log-fetch-limit(1000) log-iw-size(100000)); };
+        destination { kafka-c(bootstrap-servers("${job.broker}") topic("${job.topic}") message("$MESSAGE") config("acks" => "all")); };
+        flags(flow-control);
+      };`,
+    );
+    const state = ["persist-file", "pidfile", "control"].map((name) => `--${name}=${join(job.folder, name)}`);
+    return startProcess(
+      "syslog-ng",
+      [
+        "-F",
+        "-e",
+        "--no-caps",
+        `--module-path=${modulesIn(env, "syslog-ng/[0-9]*")}`,
+        "-f",
+        config,
+        ...state,
+      ],
+      { env },
+    );
+  },
+  ...byPath(),
+};
+
+/**
+ * Other shippers have no package here. `BENCH_SHIPPERS` names scripts, with colons between them. Each gets the file, the broker,
+ * the topic and a folder, and ends in `exec` of its shipper.
+ */
+function byPath(): Record<string, Shipper> {
+  const scripts = process.env.BENCH_SHIPPERS?.split(":") ?? [];
+  return Object.fromEntries(
+    scripts.map((script) => [
+      `${basename(script)} (by path)`,
+      ({ log, broker, topic, folder }: Job) => startProcess(script, [log.path, broker, topic, folder]),
+    ]),
+  );
+}
+
+function configFile({ folder }: Job, text: string): string {
+  writeFileSync(join(folder, "config"), `${text}\n`);
+  return join(folder, "config");
+}
+
+/** The first folder of PATH is usr/sbin of the unpacked packages. */
+function modulesIn({ PATH }: { readonly PATH: string }, pattern: string): string {
+  return globSync(join(PATH.split(":")[0] ?? "", "../lib", pattern)).join(":");
+}

@@ -1,0 +1,122 @@
+// AssemblyScript. Finds lines, and writes them as Kafka records. It keeps nothing from one call to the next.
+
+export const INPUT_BYTES: u32 = 64 * 1024;
+export const OUTPUT_BYTES: u32 = 128 * 1024;
+export const TEMPLATE_BYTES: u32 = 16 * 1024;
+export const LINES_MAX: u32 = 2048;
+
+// The memory. Loads and stores go by whole blocks, so each area has room to spare behind it.
+const SPARE: u32 = 64;
+export const STARTS: u32 = 1024;
+export const ENDS: u32 = STARTS + 4 * LINES_MAX;
+export const POSITIONS: u32 = ENDS + 4 * LINES_MAX;
+export const TEMPLATE: u32 = POSITIONS + 4 * LINES_MAX;
+export const INPUT: u32 = TEMPLATE + TEMPLATE_BYTES + SPARE;
+export const OUTPUT: u32 = INPUT + INPUT_BYTES + SPARE;
+
+/** The second result of the last call: how many bytes `scan` has taken, or `encode` has written. */
+export let bytesDone: u32 = 0;
+
+/**
+ * Puts the lines of INPUT into STARTS and ENDS, without `\n` or `\r\n`, and returns their number. INPUT has `length` bytes, and
+ * stands at `origin` in the caller's chunk. It stops before a line that is too long.
+ */
+export function scan(origin: u32, length: u32, linesMax: u32, lineBytesMax: u32): u32 {
+  let count: u32 = 0;
+  let start: u32 = 0;
+  for (let block: u32 = 0; block < length; block += 64) {
+    for (let newlines = newlinesIn(INPUT + block); newlines != 0; newlines &= newlines - 1) {
+      const newline = block + <u32>ctz(newlines);
+      const end = newline > start && load<u8>(INPUT + newline - 1) == 13 ? newline - 1 : newline;
+      if (newline >= length || count == linesMax || end - start > lineBytesMax) return done(count, start);
+      store<u32>(STARTS + 4 * count, origin + start);
+      store<u32>(ENDS + 4 * count, origin + end);
+      count += 1;
+      start = newline + 1;
+    }
+  }
+  return done(count, start);
+}
+
+/**
+ * Writes a record into OUTPUT for each of `lines`, and returns how many there are. It stops before a line that is not whole in
+ * INPUT, that does not fit into `room`, or whose position has another number of digits.
+ *
+ *     length · front · offset delta · key · value length · value · headers · digits of `base` + position
+ *
+ * TEMPLATE holds front, key and headers, one behind the other.
+ */
+export function encode(
+  origin: u32, inputBytes: u32, lines: u32, room: u32, firstOffsetDelta: u32,
+  frontBytes: u32, keyBytes: u32, headersBytes: u32, digits: u32, base: f64,
+): u32 {
+  const fixedBytes = frontBytes + keyBytes + headersBytes + digits;
+  let positionsEnd: u64 = digits == 0 ? u64.MAX_VALUE : 1;
+  for (let digit: u32 = 0; digit < digits; digit += 1) positionsEnd *= 10;
+
+  let out = OUTPUT;
+  let line: u32 = 0;
+  for (; line < lines; line += 1) {
+    const start = load<u32>(STARTS + 4 * line);
+    const end = load<u32>(ENDS + 4 * line);
+    const position = <u64>(<i64>base + load<u32>(POSITIONS + 4 * line));
+    if (start < origin || end - origin > inputBytes || position >= positionsEnd) break;
+    const valueBytes = end - start;
+    const length = fixedBytes + varintBytes(firstOffsetDelta + line) + varintBytes(valueBytes) + valueBytes;
+    if (out + varintBytes(length) + length > OUTPUT + room) break;
+
+    out = writeVarint(out, length);
+    out = copy(out, TEMPLATE, frontBytes);
+    out = writeVarint(out, firstOffsetDelta + line);
+    out = copy(out, TEMPLATE + frontBytes, keyBytes);
+    out = writeVarint(out, valueBytes);
+    out = copy(out, INPUT + start - origin, valueBytes);
+    out = copy(out, TEMPLATE + frontBytes + keyBytes, headersBytes);
+    out = writeDigits(out, position, digits);
+  }
+  return done(line, out - OUTPUT);
+}
+
+@inline function done(lines: u32, bytes: u32): u32 {
+  bytesDone = bytes;
+  return lines;
+}
+
+/** A bit for each newline in 64 bytes. */
+@inline function newlinesIn(at: u32): u64 {
+  return newlinesIn16(at) | (newlinesIn16(at + 16) << 16) | (newlinesIn16(at + 32) << 32) | (newlinesIn16(at + 48) << 48);
+}
+
+@inline function newlinesIn16(at: u32): u64 {
+  return <u64>i8x16.bitmask(i8x16.eq(v128.load(at), i8x16.splat(10)));
+}
+
+/** Of a zigzag varint: seven bits a byte, and one bit for the sign. */
+@inline function varintBytes(value: u32): u32 {
+  return value < 1 << 6 ? 1 : value < 1 << 13 ? 2 : value < 1 << 20 ? 3 : value < 1 << 27 ? 4 : 5;
+}
+
+@inline function writeVarint(to: u32, value: u32): u32 {
+  let rest = value << 1;
+  for (; rest > 0x7f; rest >>= 7) store<u8>(to++, rest | 0x80);
+  store<u8>(to, rest);
+  return to + 1;
+}
+
+/** It may write up to 31 bytes too many. The next field overwrites them. */
+@inline function copy(to: u32, from: u32, bytes: u32): u32 {
+  for (let at: u32 = 0; at < bytes; at += 32) {
+    v128.store(to + at, v128.load(from + at));
+    v128.store(to + at, v128.load(from + at, 16), 16);
+  }
+  return to + bytes;
+}
+
+@inline function writeDigits(to: u32, value: u64, digits: u32): u32 {
+  for (let left = digits; left > 0; left -= 1) {
+    const tens = value / 10;
+    store<u8>(to + left - 1, 48 + <u32>(value - 10 * tens));
+    value = tens;
+  }
+  return to + digits;
+}

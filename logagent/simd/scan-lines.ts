@@ -1,0 +1,42 @@
+import { simdModule } from "./module.ts";
+
+/** For less, the copy into the module costs more than it saves. */
+const BYTES_MIN = 4096;
+const ROOM_MIN = 64;
+
+interface Scan {
+  readonly bytes: Buffer;
+  readonly from: number;
+  readonly end: number;
+  readonly lineBytesMax: number;
+  /** They are filled from 0. */
+  readonly starts: Uint32Array;
+  readonly ends: Uint32Array;
+}
+
+/** Finds ordinary lines of UTF-8 from `from` on. It may stop before any line: the caller goes on at `to`. */
+export function scanLines({ bytes, from, end, lineBytesMax, starts, ends }: Scan): {
+  readonly count: number;
+  readonly to: number;
+} {
+  const room = Math.min(starts.length, ends.length);
+  let count = 0;
+  let to = from;
+  while (end - to >= BYTES_MIN && room - count >= ROOM_MIN) {
+    const simd = simdModule();
+    if (simd === undefined) break;
+    const length = bytes.copy(simd.input, 0, to, end);
+    const found = simd.exports.scan(
+      to,
+      length,
+      Math.min(room - count, simd.starts.length),
+      Math.min(lineBytesMax, length),
+    );
+    if (found === 0) break;
+    starts.set(simd.starts.subarray(0, found), count);
+    ends.set(simd.ends.subarray(0, found), count);
+    count += found;
+    to += simd.exports.bytesDone.value;
+  }
+  return { count, to };
+}

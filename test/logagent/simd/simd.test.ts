@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { compileSimd } from "../../../deploy/compile-simd.ts";
+import { COMPILED } from "../../../logagent/simd/compiled.ts";
+import { encodeRecords } from "../../../logagent/simd/encode-records.ts";
+import { simdModule } from "../../../logagent/simd/module.ts";
+import { scanLines } from "../../../logagent/simd/scan-lines.ts";
+import { run } from "../../support/process.ts";
+import { digestOfSeed, SEEDS } from "./random-batches.ts";
+
+test("compiled.ts is what `npm run simd` makes of lines.as", async () => {
+  assert.equal(await compileSimd(), COMPILED);
+});
+
+test("a process without WebAssembly finds the same lines and makes the same bytes", async () => {
+  const plain = await run(process.execPath, [
+    "--import",
+    import.meta.resolve("./no-webassembly.ts"),
+    join(import.meta.dirname, "random-batches.ts"),
+  ]);
+  assert.notEqual(simdModule(), undefined);
+  assert.deepEqual(plain.stdout.trim().split("\n"), [
+    "plain",
+    ...Array.from({ length: SEEDS }, (_, seed) => digestOfSeed(seed)),
+  ]);
+});
+
+test("the module takes ordinary lines, and stops where their positions get another digit", () => {
+  const bytes = Buffer.from("123456789\n".repeat(1000));
+  const lines = { bytes, base: 1000, starts: new Uint32Array(2000), ends: new Uint32Array(2000) };
+  assert.deepEqual(scanLines({ ...lines, from: 0, end: bytes.length, lineBytesMax: 9 }), {
+    count: 1000,
+    to: 10_000,
+  });
+  const none = Buffer.alloc(0);
+  const alike = { first: 0, offsetDelta: 0, front: none, key: none, headers: none, digits: 4 };
+  assert.equal(encodeRecords({ ...lines, count: 1000 }, alike, Buffer.alloc(100_000)).lines, 900);
+});
