@@ -1,4 +1,5 @@
 import { existsSync } from "node:fs";
+import { createRequire } from "node:module";
 import { fileURLToPath } from "node:url";
 
 /** The oldest Node that runs TypeScript as it is, without a flag or a warning. */
@@ -8,13 +9,12 @@ const NODE_MIN = { major: 24, minor: 12 };
  * Starts one of the commands: its TypeScript in a clone, its built JavaScript in an installed package (where Node strips no
  * types). Plain JavaScript, so that a Node that is too old gets as far as saying so.
  *
- * @param {{ command: string, folder: string, entry?: string }} options the command's name, the folder that holds its main.ts, and
- *   the file that main.ts is built into
+ * @param {{ command: string, folder: string }} options the command's name, and the folder that holds its main.ts
  * @returns {Promise<void>} the exit code is set when the command's main is done
  */
-export async function launch({ command, folder, entry = "main.js" }) {
+export async function launch({ command, folder }) {
   const source = new URL(`../${folder}/main.ts`, import.meta.url);
-  const built = new URL(`../dist/${folder}/${entry}`, import.meta.url);
+  const built = new URL(`../dist/${folder}/main.cjs`, import.meta.url);
   const isClone = existsSync(fileURLToPath(source));
   const problem = isOld(process.versions.node)
     ? oldNode(command, isClone)
@@ -27,7 +27,7 @@ export async function launch({ command, folder, entry = "main.js" }) {
     return;
   }
   /** @type {{ main: (argv: string[]) => Promise<number> }} */
-  const { main } = await import((isClone ? source : built).href);
+  const { main } = isClone ? await import(source.href) : createRequire(built)(fileURLToPath(built));
   process.exitCode = await main(process.argv.slice(2));
 }
 

@@ -2,17 +2,25 @@ import { RE2Set } from "re2js";
 
 /** Patterns in RE2's syntax that are all looked for at once: it costs about as much as one of them. */
 export class PatternSet {
-  readonly #engine = new RE2Set(RE2Set.ANCHOR_START);
+  readonly #patterns: readonly string[];
+  #engine: RE2Set | undefined;
 
-  /** Each pattern has to match at the start of the bytes. */
+  /** Each pattern has to match at the start of the bytes. They are compiled at the first use. */
   constructor(patterns: readonly string[]) {
-    for (const pattern of patterns) this.#engine.add(pattern);
-    this.#engine.compile();
+    this.#patterns = patterns;
   }
 
   /** Which of the patterns, from 0, is the first that matches; undefined: none does. */
   first(bytes: Uint8Array): number | undefined {
+    this.#engine ??= compile(this.#patterns);
     const matches = this.#engine.match(bytes);
     return matches.length === 0 ? undefined : Math.min(...matches);
   }
+}
+
+function compile(patterns: readonly string[]): RE2Set {
+  const engine = new RE2Set(RE2Set.ANCHOR_START);
+  for (const pattern of patterns) engine.add(pattern);
+  engine.compile();
+  return engine;
 }

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { launch } from "../base/launch.js";
 
 keepCompiledCode();
-await launch({ command: "logctl", folder: "ctl", entry: "main.cjs" });
+await launch({ command: "logctl", folder: "ctl" });
 
 /**
  * Most of the time of a short command goes into compiling its code. Node keeps what it compiled in `$XDG_CACHE_HOME/logagent`,

@@ -3,7 +3,6 @@
 // TypeScript as it is, so that the last has nothing to build.
 //
 //     node deploy/build-package.js [FOLDER]      builds FOLDER/dist, and not the one beside package.json
-import { spawnSync } from "node:child_process";
 import { rmSync } from "node:fs";
 import path from "node:path";
 import process from "node:process";
@@ -11,57 +10,47 @@ import { fileURLToPath } from "node:url";
 
 const root = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
 
+const PROGRAMS = ["logagent", "store", "ctl"];
+/** The first two have native code. gRPC loads the third only for a server that tells of its channels. */
+const NOT_BUNDLED = ["lmdb", "@node-rs/crc32", "@grpc/proto-loader"];
+
 /** npm names the folder that it packs, and none when it only installs. */
 const isInstall = ["ci", "install"].includes(process.env.npm_command ?? "");
-if (!isInstall || process.env.npm_package_resolved) build(path.resolve(process.argv[2] ?? root, "dist"));
-
-/** @param {string} dist */
-function build(dist) {
+if (!isInstall || process.env.npm_package_resolved) {
+  const dist = path.resolve(process.argv[2] ?? root, "dist");
   rmSync(dist, { recursive: true, force: true });
-  process.exitCode = compileDaemons(dist) || bundleLogctl(path.join(dist, "ctl"));
+  for (const program of PROGRAMS) await bundle(program, dist);
 }
 
 /**
- * A file for each source file. Checks no types: `npm run check` does, and nobody who installs the package can mend them.
+ * A start from source spends most of its time on finding and loading hundreds of files. A bundle is main.cjs, and a file for each
+ * part that the program loads with `import()`. It is CommonJS, because Node then loads less of its own modules. Names and lines stay,
+ * for who reads a stack trace. Comments go, because V8 keeps the source in memory. The packages are also in node_modules, with
+ * their licences. No types are checked: `npm run check` does that.
  *
+ * @param {string} program the folder of its main.ts
  * @param {string} dist
  */
-function compileDaemons(dist) {
-  const project = path.join(root, "tsconfig.build.json");
-  return runTool("typescript/bin/tsc", ["--project", project, "--outDir", dist, "--noCheck"]);
-}
-
-/**
- * A person waits for `logctl` at each command, and most of that time went into finding and loading some 140 files, half of them
- * of packages. Here they are in a few: main.cjs and what all verbs share, each verb, the store's client, the schemas. CommonJS,
- * because Node loads its own modules faster for it. Nothing is minified, for who reads a stack trace. The packages are also in
- * node_modules, with their licences.
- *
- * @param {string} folder
- */
-function bundleLogctl(folder) {
-  return runTool("rolldown/bin/cli.mjs", [
-    path.join(root, "ctl", "main.ts"),
-    `--dir=${folder}`,
-    "--platform=node",
-    "--format=cjs",
-    "--entryFileNames=[name].cjs",
-    "--chunkFileNames=[name].cjs",
-    // gRPC loads it for a server that tells of its channels, and logctl has none.
-    "--external=@grpc/proto-loader",
-    // `version` is a verb, loaded when asked for, and also what `--version` prints.
-    "--no-checks.ineffectiveDynamicImport",
-  ]);
-}
-
-/**
- * What it prints goes to stderr: `npm pack` prints the name of a file, for scripts.
- *
- * @param {string} script below node_modules
- * @param {readonly string[]} args
- * @returns {number} the exit code
- */
-function runTool(script, args) {
-  const command = [path.join(root, "node_modules", script), ...args];
-  return spawnSync(process.execPath, command, { cwd: root, stdio: ["ignore", 2, 2] }).status ?? 1;
+async function bundle(program, dist) {
+  const { build } = await import("rolldown");
+  await build({
+    cwd: root,
+    input: path.join(root, program, "main.ts"),
+    platform: "node",
+    external: NOT_BUNDLED,
+    // logctl's `version` is a verb, loaded when asked for, and also what `--version` prints.
+    checks: { ineffectiveDynamicImport: false },
+    // `npm pack` prints the name of a file on stdout, for scripts.
+    onLog: (_level, { message }) => void process.stderr.write(`${message}\n`),
+    output: {
+      dir: path.join(dist, program),
+      format: "cjs",
+      strict: true,
+      comments: false,
+      // One character beyond Latin-1 makes V8 keep the whole file with two bytes for each.
+      minify: { compress: false, mangle: false, codegen: { removeWhitespace: false, asciiOnly: true } },
+      entryFileNames: "[name].cjs",
+      chunkFileNames: "[name].cjs",
+    },
+  });
 }

@@ -13,7 +13,7 @@ import { lastGoodFile } from "./config/last-good.ts";
 import { DataFolder } from "./data-folder.ts";
 import { FleetMember } from "./identity/fleet-member.ts";
 import { linuxMachine } from "./identity/linux-machine.ts";
-import { garbageCollector, keepHeapSmall } from "./memory/heap.ts";
+import { garbageCollector } from "./memory/heap.ts";
 import { fullReadingBytes, memoryLimitBytes } from "./memory/limit-bytes.ts";
 import { MemoryLimit } from "./memory/memory-limit.ts";
 import { openSupervisor } from "./open-supervisor.ts";
@@ -190,7 +190,6 @@ function limitMemory(
   const rssBytes = () => process.memoryUsage.rss();
   const fullBytes = fullReadingBytes({ limitBytes, rssBytes: rssBytes(), maxInFlightBytes });
   logger.info({ limitBytes, readingBytes: fullBytes }, "memory is limited");
-  keepHeapSmall();
   const onBudget = (bytes: number) => {
     chunks.resize(Math.min(CHUNK_POOL_BYTES, bytes));
     // Whoever holds a chunk when reading stops may still deliver it, alone.

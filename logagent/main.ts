@@ -1,11 +1,20 @@
 import { Command, CommanderError } from "commander";
 import { errorMessage } from "../base/errors.ts";
 import { packageVersion } from "../base/version.ts";
-import { auditCommand } from "./commands/audit.ts";
-import { checkCommand } from "./commands/check.ts";
-import { explainCommand } from "./commands/explain.ts";
-import { previewCommand } from "./commands/preview.ts";
-import { runCommand } from "./commands/run.ts";
+import { keepHeapSmall } from "./memory/heap.ts";
+
+/** Only the command that is asked for is loaded. */
+const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
+  run: async () => {
+    // Loading alone would make the heap grow.
+    keepHeapSmall();
+    return (await import("./commands/run.ts")).runCommand();
+  },
+  check: async () => (await import("./commands/check.ts")).checkCommand(),
+  preview: async () => (await import("./commands/preview.ts")).previewCommand(),
+  explain: async () => (await import("./commands/explain.ts")).explainCommand(),
+  audit: async () => (await import("./commands/audit.ts")).auditCommand(),
+};
 
 /** Exit codes of every command. */
 const EXIT = { done: 0, failed: 1, usage: 2 } as const;
@@ -18,12 +27,10 @@ const EXIT = { done: 0, failed: 1, usage: 2 } as const;
 export async function main(argv: readonly string[]): Promise<number> {
   const program = new Command("logagent")
     .description("ships log files to Kafka, as its config in the store says")
-    .version(packageVersion())
-    .addCommand(runCommand())
-    .addCommand(checkCommand())
-    .addCommand(previewCommand())
-    .addCommand(explainCommand())
-    .addCommand(auditCommand());
+    .version(packageVersion());
+  const [word = ""] = argv;
+  for (const [name, load] of Object.entries(COMMANDS))
+    if (name === word || !Object.hasOwn(COMMANDS, word)) program.addCommand(await load());
   for (const command of [program, ...program.commands]) command.exitOverride();
   try {
     await program.parseAsync(withoutHelpOfUnknown(program, argv), { from: "user" });

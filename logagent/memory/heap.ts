@@ -3,9 +3,14 @@ import { runInNewContext } from "node:vm";
 
 /**
  * What V8 does with garbage goes by what the machine has, not by a limit of ours: it lets the young generation grow to a
- * hundred MiB, and the old one to several times of what lives in it. Both are read anew at each collection.
+ * hundred MiB, and the old one to several times of what lives in it. A small young generation is collected faster by one
+ * thread than others can be woken. V8 reads these flags anew at each collection.
  */
-const SMALL_HEAP_FLAGS = ["--semi-space-growth-factor=1", "--heap-growing-percent=20"];
+const SMALL_HEAP_FLAGS = [
+  "--semi-space-growth-factor=1",
+  "--heap-growing-percent=20",
+  "--no-parallel-scavenge",
+];
 
 /** From now on the heap grows little beyond what lives in it, at the price of more frequent collections. */
 export function keepHeapSmall(): void {

@@ -1,0 +1,107 @@
+import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
+import type { AgentView } from "./agent-view.ts";
+
+/** The event loop is sampled this often. The library's 10 ms would be most of what an idle agent does. */
+const LOOP_SAMPLE_MS = 250;
+
+/** How often deliveries to a topic have failed with a code. */
+export interface SinkErrors {
+  readonly labels: { readonly topic: string; readonly code: string };
+  readonly count: number;
+}
+
+/** The metrics of the process and of the agent as a whole. They look at the agent when they are asked for. */
+export function createRegistry(view: AgentView, sinkErrors: () => Iterable<SinkErrors>): Registry {
+  const registry = new Registry();
+  addProcessMetrics(registry);
+  addGauge(registry, {
+    name: "logagent_config_revision_applied",
+    help: "Revision of the collect config that runs; 0: none",
+    of: () => view.config().applied?.revision ?? 0,
+  });
+  addGauge(registry, {
+    name: "logagent_config_revision_failed",
+    help: "Newest revision of the collect config, when it was refused; 0: it was not",
+    of: () => view.config().failed?.revision ?? 0,
+  });
+  addGauge(registry, {
+    name: "logagent_store_unreachable_seconds",
+    help: "For how long the store has not answered, or has not let the config be read; 0: it answers",
+    of: () => {
+      const { storeAway } = view.config();
+      return storeAway === undefined ? 0 : Math.max(0, view.nowMs() - storeAway.sinceMs) / 1000;
+    },
+  });
+  addGauge(registry, {
+    name: "logagent_in_flight_bytes",
+    help: "Bytes of files that are read and not acknowledged",
+    of: () => view.inFlight().inFlightBytes,
+  });
+  addGauge(registry, {
+    name: "logagent_in_flight_held_bytes",
+    help: "Memory charged for them, framing included; reading waits at logagent_in_flight_limit_bytes",
+    of: () => view.inFlight().heldBytes,
+  });
+  addGauge(registry, {
+    name: "logagent_in_flight_limit_bytes",
+    help: "Limit of logagent_in_flight_held_bytes: memory.maxInFlightBytes, or less near memory.max",
+    of: () => view.inFlight().limitBytes,
+  });
+  addGauge(registry, {
+    name: "logagent_memory_limit_bytes",
+    help: "Limit of the resident memory (process_resident_memory_bytes); 0: none",
+    of: () => view.memory()?.limitBytes ?? 0,
+  });
+  addGauge(registry, {
+    name: "logagent_reading_share",
+    help: "Part of its budget of memory that reading gets: 1 all of it, 0 nothing is read",
+    of: () => view.memory()?.readingShare ?? 1,
+  });
+  new Counter({
+    name: "logagent_sink_errors_total",
+    help: "Failed attempts to deliver; each is tried again",
+    labelNames: ["topic", "code"],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const { labels, count } of sinkErrors()) this.inc(labels, count);
+    },
+  });
+  return registry;
+}
+
+/** The library reports the whole time between two samples as lag. Here the planned part of that time is taken off. */
+function addProcessMetrics(registry: Registry): void {
+  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: LOOP_SAMPLE_MS });
+  // The library counts CPU time only from now on.
+  const { user, system } = process.cpuUsage();
+  for (const [kind, micros] of Object.entries({ cpu_user: user, cpu_system: system, cpu: user + system })) {
+    const counter = registry.getSingleMetric(`process_${kind}_seconds_total`);
+    if (counter instanceof Counter) counter.inc(micros / 1e6);
+  }
+  for (const { name, help } of registry.getMetricsAsArray()) {
+    if (!/^nodejs_eventloop_lag_(min|max|mean|p\d+)_seconds$/.test(name)) continue;
+    const between = registry.getSingleMetric(name);
+    registry.removeSingleMetric(name);
+    const of = async () => {
+      const seconds = (await between?.get())?.values[0]?.value ?? 0;
+      // Without a sample the mean is NaN, and the minimum is centuries.
+      return seconds < process.uptime() ? Math.max(0, seconds - LOOP_SAMPLE_MS / 1000) : 0;
+    };
+    addGauge(registry, { name, help, of });
+  }
+}
+
+function addGauge(
+  registry: Registry,
+  figure: { readonly name: string; readonly help: string; readonly of: () => number | Promise<number> },
+): void {
+  new Gauge({
+    name: figure.name,
+    help: figure.help,
+    registers: [registry],
+    async collect() {
+      this.set(await figure.of());
+    },
+  });
+}
