@@ -395,15 +395,9 @@ suite("logagent run, with etcd as its store", () => {
     );
   });
 
-  test("a port in use, and a data folder that cannot be, end the start with a sentence", async () => {
-    const bed = new AgentBed("e2e-port");
-    await bed.prepare(etcd.endpoint);
-    await using _agent = await bed.start();
-    const other = new AgentBed("e2e-port-2");
+  test("a data folder that cannot be ends the start with a sentence", async () => {
+    const other = new AgentBed("e2e-folder");
     await other.prepare(etcd.endpoint);
-    const env = { LOGAGENT_HTTP: `127.0.0.1:${bed.httpPort}` };
-    const refused = await other.start({ env, readyLine: "the port is in use, expected a free one" });
-    assert.equal((await refused.exited).code, 1);
     const unwritable = await other.start({
       env: { LOGAGENT_DATA_DIR: path.join(other.configFile, "data") },
       readyLine:

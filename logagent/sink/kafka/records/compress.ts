@@ -1,5 +1,7 @@
+import { availableParallelism } from "node:os";
 import { promisify } from "node:util";
 import zlib from "node:zlib";
+import PQueue from "p-queue";
 import type { Compression } from "./batch-header.ts";
 import { ZstdContexts } from "./zstd-contexts.ts";
 
@@ -15,6 +17,8 @@ const CHUNK_BYTES = 256 * 1024;
 /** The way through the thread pool costs more than compressing this much. */
 const AT_ONCE_BYTES_MAX = 32 * 1024;
 
+/** Batches that are compressed at one time. One core is left to the main thread, and one of the pool's four threads to the files. */
+const inPool = new PQueue({ concurrency: Math.max(1, Math.min(3, availableParallelism() - 1)) });
 const zstdContexts = new ZstdContexts({ level: LEVEL, chunkBytes: CHUNK_BYTES });
 
 /** Compresses all but small batches in the thread pool. `bytes` must not change until it resolves. */
@@ -25,9 +29,9 @@ export async function compress(bytes: Buffer, compression: Exclude<Compression, 
     case "gzip":
       return isSmall
         ? zlib.gzipSync(bytes, { level: LEVEL, chunkSize })
-        : gzip(bytes, { level: LEVEL, chunkSize, memLevel: 9 });
+        : inPool.add(() => gzip(bytes, { level: LEVEL, chunkSize, memLevel: 9 }));
     case "zstd":
-      return isSmall ? zstdContexts.compressNow(bytes) : zstdContexts.compress(bytes);
+      return isSmall ? zstdContexts.compressNow(bytes) : inPool.add(() => zstdContexts.compress(bytes));
     default:
       return compression satisfies never;
   }

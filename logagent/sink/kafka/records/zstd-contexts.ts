@@ -6,8 +6,8 @@ import {
   zstdCompressSync,
 } from "node:zlib";
 
-/** Contexts that are kept for the next batch. Each takes about 1.5 MB. */
-const SPARES_MAX = 6;
+/** A whole batch fits into the window. For one that wraps around, zstd takes a slower way. */
+const WINDOW_LOG = 20;
 const EMPTY_FRAME = Buffer.from("28b52ffd2000010000", "hex");
 
 /**
@@ -22,11 +22,11 @@ export class ZstdContexts {
     this.#options = {
       flush: constants.ZSTD_e_end,
       chunkSize: chunkBytes,
-      params: { [constants.ZSTD_c_compressionLevel]: level },
+      params: { [constants.ZSTD_c_compressionLevel]: level, [constants.ZSTD_c_windowLog]: WINDOW_LOG },
     };
   }
 
-  /** In the thread pool. */
+  /** In the thread pool. As many contexts are kept as there were calls at one time. */
   async compress(bytes: Buffer): Promise<Buffer> {
     const context = this.#spares.pop() ?? createZstdCompress(this.#options);
     const pieces: Buffer[] = [];
@@ -38,8 +38,7 @@ export class ZstdContexts {
     // The stream may still hold a piece. Reading it gives it to the listener.
     while (context.read() !== null);
     context.removeAllListeners("data");
-    if (this.#spares.length < SPARES_MAX) this.#spares.push(context);
-    else context.close();
+    this.#spares.push(context);
     // If a frame fills Node's buffer exactly, Node asks for more, and zstd makes a second frame. Not every client reads two.
     return pieces.at(-1)?.equals(EMPTY_FRAME) ? this.compressNow(bytes) : Buffer.concat(pieces);
   }
