@@ -47,8 +47,10 @@ for (const { name, start } of STORES) {
     test("it stays with the endpoint that serves, on one connection", async () => {
       await using one = await TcpProxy.start(store.endpoint);
       await using other = await TcpProxy.start(store.endpoint);
-      // On a busy machine a connection is slow, and the other endpoint would be dialled too.
-      using client = open([one.endpoint, other.endpoint], { limits: { dialAloneMs: 60_000 } });
+      // On a busy machine a slow connection or answer would lead to the other endpoint.
+      using client = open([one.endpoint, other.endpoint], {
+        limits: { dialAloneMs: 60_000, tryTimeoutMs: 20_000, callTimeoutMs: 30_000 },
+      });
       await Promise.all(Array.from({ length: 50 }, (_, i) => client.put(`stay/${i}`, "1", { signal })));
       for (let i = 0; i < 50; i++) await client.get(`stay/${i}`, { signal });
       assert.deepEqual([one.accepted, other.accepted], [1, 0]);
