@@ -1,0 +1,62 @@
+import { LeaseGrantRequest, LeaseKeepAliveRequest } from "../store/proto/gen/rpc.ts";
+import type { Benchmark } from "./runner/row.ts";
+import { inTurns } from "./runner/turns.ts";
+import { beside, bothStores, type Cluster } from "./store/cluster.ts";
+import { type Load, leanLoad, numberedKeys, putOf, rangeOf } from "./store/lean-load.ts";
+
+const KEYS = numberedKeys(10_000);
+const LEASES = Array.from({ length: 1000 }, (_, i) => ({ ID: BigInt(i + 1) << 50n, TTL: 600 }));
+const PUTS = { method: "KV/Put", requests: KEYS.map((key) => putOf(key, Buffer.alloc(256, "v"))) };
+const RANGES = { method: "KV/Range", requests: KEYS.map((key) => rangeOf({ key: Buffer.from(key) })) };
+const GRANTS = {
+  method: "Lease/LeaseGrant",
+  requests: LEASES.map((lease) => LeaseGrantRequest.encode(lease).finish()),
+};
+const RENEWALS = {
+  method: "Lease/LeaseKeepAlive",
+  requests: LEASES.map((lease) => LeaseKeepAliveRequest.encode(lease).finish()),
+  isStream: true,
+};
+
+/** What one member takes from a client that costs almost nothing. */
+export const benchmark: Benchmark = async (setting) => {
+  const ms = setting.isQuick ? 500 : 1500;
+  const stores = await bothStores(setting, { members: 1 }, async (cluster) => {
+    const { port } = await cluster.leader();
+    for (const load of [PUTS, GRANTS]) await leanLoad(port, load, (sent) => sent < load.requests.length);
+    const put = await measure(cluster, PUTS, 2 * ms);
+    const range = await measure(cluster, RANGES, ms);
+    const renew = await measure(cluster, RENEWALS, ms);
+    return { put: put.rate, putOnOneCore: put.cpuRate, range: range.rate, renew: renew.rate };
+  });
+  const figures = await inTurns(stores, setting);
+  const rate = { unit: "a second", better: "more" } as const;
+  return [
+    {
+      work: "durable puts of 256 bytes on 10,000 keys, lean client, 10 connections × 100 in flight",
+      ...rate,
+      ...beside(figures, "put"),
+    },
+    {
+      work: "the same for each CPU second of the store, all threads counted",
+      ...rate,
+      ...beside(figures, "putOnOneCore"),
+      goal: { figure: 100_000 },
+    },
+    { work: "linearizable reads, lean client", ...rate, ...beside(figures, "range") },
+    { work: "renewals of leases on open streams, lean client", ...rate, ...beside(figures, "renew") },
+  ];
+};
+
+/** A warm-up of half the time comes first. */
+async function measure(cluster: Cluster, load: Load, ms: number) {
+  const { port } = await cluster.leader();
+  const runUntil = (endMs: number) => leanLoad(port, load, () => performance.now() < endMs);
+  await runUntil(performance.now() + ms / 2);
+  const [startMs, startCpu] = [performance.now(), cluster.cpuSeconds];
+  const count = await runUntil(startMs + ms);
+  return {
+    rate: (count * 1000) / (performance.now() - startMs),
+    cpuRate: count / (cluster.cpuSeconds - startCpu),
+  };
+}

@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { ensurePart } from "../../deploy/part-cache.js";
+import { runWithProgress } from "../../deploy/progress.js";
+import { run } from "../../test/support/process.ts";
+import { usageOf } from "../runner/usage.ts";
+import type { Cluster } from "./cluster.ts";
+
+const RECIPE = join(import.meta.dirname, "etcd-benchmark");
+const PACKAGE = "go.etcd.io/etcd/v3/tools/benchmark";
+const RUN_TIMEOUT_MS = 300_000;
+
+/** Builds etcd's own `benchmark` once, with Go, and returns its path. */
+export async function etcdTool(): Promise<string> {
+  const folder = await ensurePart("etcd-benchmark", RECIPE, async (target) => {
+    const args = ["build", "-trimpath", "-buildvcs=false", "-o", join(target, "benchmark"), PACKAGE];
+    const env = { ...process.env, CGO_ENABLED: "0" };
+    await runWithProgress("building etcd's benchmark with Go", "go", args, { cwd: RECIPE, env });
+  });
+  return join(folder, "benchmark");
+}
+
+/** Runs the tool against the leader. CPU is in microseconds for each request. Throws if a request has failed. */
+export async function runEtcdTool(cluster: Cluster, args: readonly string[], total: number) {
+  const tool = await etcdTool();
+  const endpoint = `--endpoints=127.0.0.1:${(await cluster.leader()).port}`;
+  const before = { store: cluster.cpuSeconds, tool: usageOf(process.pid).cpuSeconds };
+  const { code, stdout, stderr } = await run(tool, [endpoint, ...args, `--total=${total}`], {
+    timeoutMs: RUN_TIMEOUT_MS,
+  });
+  const rate = Number(/Requests\/sec:\s+([\d.]+)/.exec(stdout)?.[1]);
+  assert.ok(code === 0 && rate > 0 && !stdout.includes("Error distribution"), stdout + stderr);
+  return {
+    rate,
+    storeUs: ((cluster.cpuSeconds - before.store) * 1e6) / total,
+    toolUs: ((usageOf(process.pid).cpuSeconds - before.tool) * 1e6) / total,
+  };
+}

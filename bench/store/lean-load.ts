@@ -1,0 +1,55 @@
+import { PutRequest, RangeRequest } from "../../store/proto/gen/rpc.ts";
+import { LeanClient } from "./lean-client.ts";
+
+const CONNECTIONS = 10;
+const IN_FLIGHT = 100;
+
+export interface Load {
+  readonly method: string;
+  /** They are sent in a circle. */
+  readonly requests: readonly Uint8Array[];
+  /** Each caller keeps one stream open. */
+  readonly isStream?: boolean;
+}
+
+/** Keeps 100 requests in flight on each of 10 connections while `goesOn`. Returns how many were answered. Throws if one fails. */
+export async function leanLoad(
+  port: number,
+  { method, requests, isStream }: Load,
+  goesOn: (sent: number) => boolean,
+): Promise<number> {
+  using clients = new DisposableStack();
+  let sent = 0;
+  const caller = (client: LeanClient) =>
+    new Promise<void>((resolve, reject) => {
+      const fail = () => reject(new Error(`${method} has failed after ${sent} requests`));
+      const unary = { onEnd: (hadAnswer: boolean) => (hadAnswer ? next() : fail()) };
+      const stream = isStream ? client.open(method, { onMessage: next, onEnd: fail }) : undefined;
+      function next(): void {
+        if (goesOn(sent))
+          client.send(stream ?? client.open(method, unary), requests[sent++ % requests.length]!, !isStream);
+        else resolve();
+      }
+      next();
+    });
+  await Promise.all(
+    Array.from({ length: CONNECTIONS }, async () => {
+      const client = clients.use(await LeanClient.connect(port));
+      await Promise.all(Array.from({ length: IN_FLIGHT }, () => caller(client)));
+    }),
+  );
+  return sent;
+}
+
+export function putOf(key: string, value: Buffer): Buffer {
+  return PutRequest.encode(PutRequest.fromPartial({ key: Buffer.from(key), value })).finish();
+}
+
+export function rangeOf(request: Partial<RangeRequest>): Buffer {
+  return RangeRequest.encode(RangeRequest.fromPartial(request)).finish();
+}
+
+/** Keys of 8 bytes, from "k0000000" on. */
+export function numberedKeys(count: number): string[] {
+  return Array.from({ length: count }, (_, i) => `k${String(i).padStart(7, "0")}`);
+}

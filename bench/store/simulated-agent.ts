@@ -1,0 +1,108 @@
+import assert from "node:assert/strict";
+import {
+  Compare_CompareTarget,
+  LeaseGrantRequest,
+  LeaseGrantResponse,
+  LeaseKeepAliveRequest,
+  LeaseKeepAliveResponse,
+  TxnRequest,
+  TxnResponse,
+  WatchRequest,
+} from "../../store/proto/gen/rpc.ts";
+import { LeanClient } from "./lean-client.ts";
+import { rangeOf } from "./lean-load.ts";
+
+const LEASE_TTL_SECONDS = 30;
+const RENEW_MS = 10_000;
+const JITTER = 0.2;
+const STATUS = Buffer.alloc(600, "s");
+
+/**
+ * What logagent/identity/session.ts asks of the store, without the rest of an agent: one connection, a stream and a read for the
+ * config, the same for rivals, a lease that is renewed on a new stream each time, and a status under that lease.
+ */
+export class SimulatedAgent implements Disposable {
+  readonly configKey: string;
+  /** Told of each change of a key that it follows. */
+  onEvent: () => void = () => undefined;
+  hasLostLease = false;
+  readonly #statusKey: string;
+  #client: LeanClient | undefined;
+  #lease = 0n;
+  #renewing: NodeJS.Timeout | undefined;
+
+  constructor(number: number) {
+    const ip = `10.0.${number >> 8}.${number & 0xff}`;
+    this.configKey = `/logagent/${ip}/collect_config`;
+    this.#statusKey = `/logagent/${ip}/status`;
+  }
+
+  /** Resolves when it is served in full. An agent that comes back keeps its lease. */
+  async join(port: number): Promise<void> {
+    this.#client = await LeanClient.connect(port);
+    await Promise.all([
+      this.follow({ key: Buffer.from(this.configKey) }),
+      this.follow({ key: Buffer.from(`${this.#statusKey}/`), rangeEnd: Buffer.from(`${this.#statusKey}0`) }),
+      this.#showStatus(),
+    ]);
+    this.#renewing = setInterval(() => void this.#renew(), RENEW_MS * (1 - JITTER * Math.random())).unref();
+  }
+
+  /** Opens a stream, and then reads the keys. */
+  async follow(range: { readonly key: Buffer; readonly rangeEnd?: Buffer }): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<unknown>();
+    let messages = 0;
+    const stream = this.#store.open("Watch/Watch", {
+      onMessage: (message) => (messages++ === 0 ? resolve(message) : this.onEvent()),
+      onEnd: () => messages === 0 && reject(new Error("the store has ended a watch")),
+    });
+    const request = WatchRequest.fromPartial({
+      requestUnion: { $case: "createRequest", value: { ...range, fragment: true } },
+    });
+    this.#store.send(stream, WatchRequest.encode(request).finish());
+    await promise;
+    await this.#store.call("KV/Range", rangeOf(range));
+  }
+
+  /** It may join again. */
+  [Symbol.dispose](): void {
+    clearInterval(this.#renewing);
+    this.#client?.[Symbol.dispose]();
+  }
+
+  get #store(): LeanClient {
+    return this.#client ?? assert.fail("the agent has not joined");
+  }
+
+  async #showStatus(): Promise<void> {
+    const before = this.#lease;
+    if (before === 0n) {
+      const grant = LeaseGrantRequest.encode({ ID: 0n, TTL: LEASE_TTL_SECONDS }).finish();
+      this.#lease = LeaseGrantResponse.decode(await this.#store.call("Lease/LeaseGrant", grant)).ID;
+    } else await this.#renew();
+    const key = Buffer.from(this.#statusKey);
+    const txn = TxnRequest.fromPartial({
+      compare: [{ key, target: Compare_CompareTarget.LEASE, targetUnion: { $case: "lease", value: before } }],
+      success: [{ request: { $case: "requestPut", value: { key, value: STATUS, lease: this.#lease } } }],
+    });
+    const { succeeded } = TxnResponse.decode(
+      await this.#store.call("KV/Txn", TxnRequest.encode(txn).finish()),
+    );
+    this.hasLostLease ||= !succeeded;
+  }
+
+  /** A renewal that fails is left to the next one. */
+  #renew(): Promise<unknown> {
+    const store = this.#store;
+    return new Promise((resolve) => {
+      const stream = store.open("Lease/LeaseKeepAlive", {
+        onMessage: (message) => {
+          this.hasLostLease ||= LeaseKeepAliveResponse.decode(message).TTL <= 0;
+          resolve(store.cancel(stream));
+        },
+        onEnd: resolve,
+      });
+      store.send(stream, LeaseKeepAliveRequest.encode({ ID: this.#lease }).finish());
+    });
+  }
+}
