@@ -30,17 +30,24 @@ export function proposeAsLeader(node: RaftNode, entry: ProposedEntry): ProposeOu
   const isTooMany = waitingBytes + length > node.options.limits.uncommittedBytes;
   // An empty entry always passes: it opens a term, or leaves a joint configuration.
   if (isTooMany && waitingBytes > 0 && length > 0) return "tooManyUncommitted";
-  appendOwn(node, entry);
-  broadcastAppend(node);
+  addToLog(node, entry);
+  node.hasGathered = true;
+  if (node.options.policy.gatherProposals !== true) announceGathered(node);
   return "accepted";
 }
 
-/** Appends to the log; the leader acknowledges its own entries when they are on its disk, as a follower does. */
-export function appendOwn(node: RaftNode, { kind, data }: ProposedEntry): void {
-  const index = node.log.lastIndex + 1;
-  node.uncommittedBytes += data.byteLength;
-  node.log.append([{ term: node.term, index, kind, data }]);
-  node.respond({ kind: "appendResponse", to: node.id, reject: false, index });
+/** Sends the new proposals to the followers. What one append cannot hold follows their answer. */
+export function announceGathered(node: RaftNode): void {
+  if (!node.hasGathered) return;
+  node.hasGathered = false;
+  acknowledgeOwn(node);
+  broadcastAppend(node);
+}
+
+/** Appends to the log, and sends nothing. */
+export function appendOwn(node: RaftNode, entry: ProposedEntry): void {
+  addToLog(node, entry);
+  acknowledgeOwn(node);
 }
 
 export function handleAppendResponse(node: RaftNode, message: AppendAccepted | AppendRejected): void {
@@ -101,6 +108,16 @@ export function advanceCommit(node: RaftNode): boolean {
   // Bytes of an earlier term's entries were never counted as proposals of this one.
   node.uncommittedBytes = Math.max(0, node.uncommittedBytes - log.dataBytes(before, index));
   return true;
+}
+
+function addToLog(node: RaftNode, { kind, data }: ProposedEntry): void {
+  node.uncommittedBytes += data.byteLength;
+  node.log.push({ term: node.term, index: node.log.lastIndex + 1, kind, data });
+}
+
+/** The leader acknowledges its own entries when they are on its disk, as a follower does. */
+function acknowledgeOwn(node: RaftNode): void {
+  node.respond({ kind: "appendResponse", to: node.id, reject: false, index: node.log.lastIndex });
 }
 
 /** Raft §5.3, with the skipping of whole terms: on both sides the hint passes over what cannot agree. */

@@ -106,14 +106,15 @@ export class RaftLog {
     this.#entries.length = first.index - 1 - this.#compacted.index;
     this.#stable = Math.min(this.#stable, first.index - 1);
     this.#writing = Math.min(this.#writing, first.index - 1);
-    for (const entry of entries) {
-      invariant(
-        entry.index === this.lastIndex + 1,
-        `entry ${entry.index} follows the last one, ${this.lastIndex}`,
-      );
-      this.#entries.push(entry);
-      this.#unstableBytes += entry.data.byteLength;
-    }
+    for (const entry of entries) this.push(entry);
+  }
+
+  /** Appends one entry behind the last one. */
+  push(entry: Entry): void {
+    if (entry.index !== this.lastIndex + 1)
+      invariant(false, `entry ${entry.index} follows the last one, ${this.lastIndex}`);
+    this.#entries.push(entry);
+    this.#unstableBytes += entry.data.byteLength;
   }
 
   /**

@@ -47,6 +47,8 @@ export class RaftNode {
   pendingConfIndex = 0;
   /** Bytes of this leader's own proposals that are not committed. */
   uncommittedBytes = 0;
+  /** This leader has appended proposals that it has not announced yet. */
+  hasGathered = false;
   /** Followers' proposals that this leader has appended, the oldest first: a message that comes again is none. */
   readonly seenProposals = new Set<bigint>();
 
@@ -117,6 +119,7 @@ export class RaftNode {
     this.transferee = NONE;
     this.pendingConfIndex = 0;
     this.uncommittedBytes = 0;
+    this.hasGathered = false;
     this.seenProposals.clear();
     this.reads.clear();
     this.tracker.resetVotes();

@@ -2,7 +2,13 @@ import { invariant } from "../../base/invariant.ts";
 import { type ConfChange, encodeConfChange } from "./conf-change.ts";
 import { campaign, tickElection } from "./election.ts";
 import { restoreConfState } from "./follower.ts";
-import { handleSnapshotReport, handleTransferLeader, handleUnreachable, tickHeartbeat } from "./leader.ts";
+import {
+  announceGathered,
+  handleSnapshotReport,
+  handleTransferLeader,
+  handleUnreachable,
+  tickHeartbeat,
+} from "./leader.ts";
 import type { Message } from "./message.ts";
 import type { ProgressView } from "./progress.ts";
 import { propose } from "./proposals.ts";
@@ -102,6 +108,7 @@ export class Raft implements RaftCore {
 
   ready(): Ready | undefined {
     const node = this.#node;
+    announceGathered(node);
     const soft = node.softState;
     const softState = isSameSoftState(soft, this.#reportedSoftState) ? undefined : soft;
     const write = this.#takeWrite();
@@ -137,9 +144,9 @@ export class Raft implements RaftCore {
   }
 
   get status(): RaftStatus {
-    const { id, vote, log, isLearner, transferee, softState } = this.#node;
+    const { id, vote, log, isLearner, transferee, role, leader, term } = this.#node;
     const { committed: commit, applied, lastIndex } = log;
-    return { ...softState, id, vote, commit, applied, lastIndex, isLearner, transferee };
+    return { role, leader, term, id, vote, commit, applied, lastIndex, isLearner, transferee };
   }
 
   get confState(): ConfState {

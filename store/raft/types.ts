@@ -216,6 +216,8 @@ export interface RaftPolicy {
   readonly stepDownOnRemoval: boolean;
   /** Refuse, when it is proposed, a change that does not fit the configuration. */
   readonly validateConfChanges: boolean;
+  /** Ours: the proposals of one round share one append and one acknowledgement. Without it, each has its own. */
+  readonly gatherProposals?: boolean;
 }
 
 export interface RaftStatus extends SoftState {

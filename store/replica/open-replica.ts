@@ -31,6 +31,7 @@ const POLICY: RaftPolicy = {
   checkQuorum: true,
   stepDownOnRemoval: false,
   validateConfChanges: true,
+  gatherProposals: true,
 };
 
 export interface ReplicaOptions<State extends DrivenState> {

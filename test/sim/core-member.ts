@@ -57,7 +57,13 @@ export class CoreMember {
     const start = disk.start(id);
     const raft = new Raft(start, {
       limits: options.limits,
-      policy: { preVote: true, checkQuorum: true, stepDownOnRemoval: false, validateConfChanges: true },
+      policy: {
+        preVote: true,
+        checkQuorum: true,
+        stepDownOnRemoval: false,
+        validateConfChanges: true,
+        gatherProposals: true,
+      },
       random: chance.fork(),
       snapshot: () => this.disk.snapshot.meta,
     });

@@ -165,3 +165,48 @@ suite("Raft: proposals", () => {
     assert.equal(network.propose(1n, "x"), "removed");
   });
 });
+
+suite("Raft: gathered proposals", () => {
+  const TEXTS = ["aaaa", "bbbb", "cccc"];
+
+  function gathered(limits: Partial<RaftLimits> = {}): RaftNetwork {
+    const network = new RaftNetwork({ voters: THREE, limits, policy: { gatherProposals: true } });
+    network.elect(1n);
+    network.settle();
+    for (const text of TEXTS) network.member(1n).core.propose(Buffer.from(text));
+    return network;
+  }
+
+  test("ready() has one append for each follower, beside the write that the leader's one acknowledgement waits for", () => {
+    const ready = gathered().member(1n).core.ready();
+    assert.deepEqual(
+      ready?.messages.map((message) => message.kind === "append" && message.entries.length),
+      [3, 3],
+    );
+    assert.equal(ready?.write?.entries.length, 3);
+    assert.equal(ready?.write?.responses.length, 1);
+    assert.deepEqual(ready?.committed, []);
+  });
+
+  test("what one append cannot hold follows without a heartbeat", () => {
+    const network = gathered({ appendBytes: 4 });
+    network.settle();
+    assert.deepEqual(statesOf(network), [TEXTS, TEXTS, TEXTS]);
+  });
+
+  test("a leader that is deposed before the round sends no append in the new term", () => {
+    const { core } = gathered().member(1n);
+    core.step({
+      kind: "heartbeat",
+      from: 2n,
+      to: 1n,
+      term: core.status.term + 1,
+      commit: 0,
+      readPosition: 0,
+    });
+    assert.deepEqual(
+      core.ready()?.messages.filter(({ kind }) => kind === "append"),
+      [],
+    );
+  });
+});
