@@ -24,12 +24,13 @@ export function runInSlices({ clock, later }: { readonly clock: Clock; readonly 
     });
 }
 
-/** Runs steps for 10 ms, to the end of the one at hand, and gives what the last of them gave. */
+/** Runs steps for `sliceMs`, to the end of the one at hand, and gives what the last of them gave. */
 export function runSlice<Result>(
   steps: Generator<undefined, Result>,
   clock: Pick<Clock, "monotonicMs">,
+  sliceMs = SLICE_MS,
 ): IteratorResult<undefined, Result> {
-  const endMs = clock.monotonicMs() + SLICE_MS;
+  const endMs = clock.monotonicMs() + sliceMs;
   for (;;) {
     const step = steps.next();
     if (step.done === true || clock.monotonicMs() >= endMs) return step;

@@ -37,15 +37,24 @@ export interface StateParts {
  * Carries out one request of the log, in steps, and gives its marshalled response without the header (etcd etcdserver/apply).
  * Throws StoreError, and has then changed nothing. The watch hub is told of what changed before it returns.
  */
-export function* applyRequest(request: RaftRequest, parts: StateParts): Generator<undefined, Buffer> {
+export function applyRequest(request: RaftRequest, parts: StateParts): Generator<undefined, Buffer> {
   refuseUnderAlarm(request, parts.alarms);
   switch (request.$case) {
     case "put":
-      return yield* applyPut(request.value, parts);
+      return applyPut(request.value, parts);
     case "deleteRange":
-      return yield* applyDeleteRange(request.value, parts);
+      return applyDeleteRange(request.value, parts);
     case "txn":
-      return yield* applyTxn(request.value, parts);
+      return applyTxn(request.value, parts);
+    default:
+      return applyRare(request, parts);
+  }
+}
+
+type RareRequest = Exclude<RaftRequest, { $case: "put" | "deleteRange" | "txn" }>;
+
+function* applyRare(request: RareRequest, parts: StateParts): Generator<undefined, Buffer> {
+  switch (request.$case) {
     case "compaction":
       parts.store.compact(request.value.revision);
       return EMPTY_BYTES;

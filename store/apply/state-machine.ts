@@ -133,7 +133,8 @@ class MvccStateMachine implements StateMachine {
     }
     this.#boundary.enter();
     try {
-      const applied = yield* this.#applyNext(entry, configure);
+      const applied =
+        entry.kind === "confChange" ? this.#applyConfChange(entry, configure) : yield* this.#applyData(entry);
       this.#applied.advance(entry.index, entry.term);
       this.#boundary.leave();
       return applied;
@@ -151,7 +152,8 @@ class MvccStateMachine implements StateMachine {
   *range(request: RangeRequest): Generator<undefined, EncodedRange> {
     this.#refuseReads();
     const { revision } = this;
-    return { revision, ...(yield* this.#parts.store.range(request, revision)) };
+    const { kvs, more, count } = yield* this.#parts.store.range(request, revision);
+    return { revision, kvs, more, count };
   }
 
   *readTxn(
@@ -242,17 +244,13 @@ class MvccStateMachine implements StateMachine {
     this.#flusher.replaced();
   }
 
-  *#applyNext(entry: Entry, configure: Configure): Generator<undefined, Applied> {
-    if (entry.kind === "confChange") return this.#applyConfChange(entry, configure);
-    return entry.data.length > 0 ? yield* this.#applyData(entry) : this.#done(NO_REQUEST_ID);
-  }
-
   #applyConfChange({ data }: Entry, configure: Configure): Applied {
     const { requestId, response, refusal } = this.#configuration.apply(decodeConfChange(data), configure);
     return refusal === undefined ? this.#done(requestId, response) : this.#refused(requestId, refusal);
   }
 
   *#applyData(entry: Entry): Generator<undefined, Applied> {
+    if (entry.data.length === 0) return this.#done(NO_REQUEST_ID);
     const { header, request } = InternalRaftRequest.decode(entry.data);
     if (request === undefined) {
       throw new CodedError(

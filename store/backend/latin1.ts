@@ -15,5 +15,5 @@ export function bytesFromLatin1(text: string): Buffer {
 
 /** Orders latin1 strings as their bytes are ordered. */
 export function compareLatin1(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
+  return a < b ? -1 : a === b ? 0 : 1;
 }

@@ -6,15 +6,29 @@ import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
 import { nodeDisk } from "../../base/node-disk.ts";
 import { checkFormatVersion } from "./format.ts";
-import { bytesFromLatin1 } from "./latin1.ts";
 import { checkLmdbFile } from "./lmdb-file.ts";
 import { Overlay } from "./overlay.ts";
 import { type Backend, type BackendPair, BUCKETS, type Bucket } from "./port.ts";
 import type { WriteLayer } from "./write-layer.ts";
 
-type Bytes = Database<Buffer, Buffer>;
+/** A key is bytes, or the same as a latin1 string. Keys that are read are bytes. */
+type Bytes = Database<Buffer, Buffer | string>;
 
 const BINARY = { keyEncoding: "binary", encoding: "binary", cache: false } as const;
+
+/** The overlay's keys go straight into LMDB's instructions, without a buffer for each. */
+const BUCKET_ENCODING = {
+  encoding: "binary",
+  cache: false,
+  keyEncoder: {
+    writeKey(key: Uint8Array | string, target: Uint8Array, start: number): number {
+      if (typeof key !== "string") target.set(key, start);
+      else for (let i = 0; i < key.length; i++) target[start + i] = key.charCodeAt(i);
+      return start + key.length;
+    },
+    readKey: (source: Uint8Array, start: number, end: number) => Buffer.from(source.subarray(start, end)),
+  },
+} as const;
 
 /**
  * The backend in an LMDB file, a bucket a sub-database. LMDB shows a write only once its transaction is committed; until
@@ -62,7 +76,9 @@ export class LmdbBackend implements Backend {
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
     const write = this.#overlay.get(bucket, key);
     if (write !== undefined) return write ?? undefined;
-    return this.#bucket(bucket).get(asBuffer(key));
+    // LMDB lends its own buffer and sets its `length`. A copy into Node's pool costs far less than the new memory that get() takes.
+    const lent = this.#bucket(bucket).getBinaryFast(asBuffer(key));
+    return lent && Buffer.from(lent.subarray(0, lent.length));
   }
 
   range(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined, limit: number): Iterable<BackendPair> {
@@ -70,7 +86,7 @@ export class LmdbBackend implements Backend {
       start: asBuffer(from),
       ...(to === undefined ? {} : { end: asBuffer(to) }),
     });
-    return this.#overlay.merge(bucket, { from, to }, limit, pairs);
+    return this.#overlay.merge(bucket, { from, to }, limit, pairs as Iterable<BackendPair>);
   }
 
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
@@ -175,8 +191,7 @@ export class LmdbBackend implements Backend {
     for (const bucket of BUCKETS) {
       const database = this.#bucket(bucket);
       for (const [key, write] of layer.in(bucket).entries()) {
-        const keyBytes = bytesFromLatin1(key);
-        committed = write === null ? database.remove(keyBytes) : database.put(keyBytes, asBuffer(write));
+        committed = write === null ? database.remove(key) : database.put(key, asBuffer(write));
       }
     }
     try {
@@ -236,7 +251,12 @@ function openEnvironment(path: string): RootDatabase<Buffer, Buffer> {
 }
 
 function openBuckets(env: RootDatabase<Buffer, Buffer>): ReadonlyMap<Bucket, Bytes> {
-  return new Map(BUCKETS.map((bucket) => [bucket, env.openDB<Buffer, Buffer>({ name: bucket, ...BINARY })]));
+  return new Map(
+    BUCKETS.map((bucket) => [
+      bucket,
+      env.openDB<Buffer, Buffer | string>({ name: bucket, ...BUCKET_ENCODING }),
+    ]),
+  );
 }
 
 function lockFileOf(path: string): string {

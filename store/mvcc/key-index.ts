@@ -78,7 +78,8 @@ export class KeyIndex {
     if (position === -1) return undefined;
     const later = generation.revisions.length / 2 - position - 1;
     return {
-      ...revisionAt(generation.revisions, position),
+      main: generation.revisions[position * 2] as number,
+      sub: generation.revisions[position * 2 + 1] as number,
       createRevision: generation.createRevision,
       version: generation.version - later,
     };
@@ -87,7 +88,7 @@ export class KeyIndex {
   /** Forgets what no read at or above `revision` can see. A deletion at exactly `revision` is kept (etcd ≥ 3.5.16). */
   compact(revision: number): void {
     const { first, position } = this.#keptFrom(revision);
-    this.#generations = this.#generations.slice(first);
+    if (first > 0) this.#generations = this.#generations.slice(first);
     const generation = this.#generations[0];
     if (generation !== undefined && position > 0) {
       generation.revisions = generation.revisions.slice(position * 2);
@@ -100,7 +101,8 @@ export class KeyIndex {
     const revisions = this.#generations[first]?.revisions ?? [];
     if (position === -1) return undefined;
     const tombstone = first !== this.#generations.length - 1 && position === revisions.length / 2 - 1;
-    return { ...revisionAt(revisions, position), tombstone };
+    const { main, sub } = revisionAt(revisions, position);
+    return { main, sub, tombstone };
   }
 
   has({ main, sub }: Revision): boolean {
@@ -127,8 +129,8 @@ export class KeyIndex {
 
   /** Takes the place of the empty generation that the last deletion left. Literals, because push() reserves 16 more. */
   #beginLife(main: number, sub: number): void {
-    const ended = this.#generations.length === 0 ? [] : this.#generations.slice(0, -1);
-    this.#generations = [...ended, { version: 1, createRevision: main, revisions: [main, sub] }];
+    const life = { version: 1, createRevision: main, revisions: [main, sub] };
+    this.#generations = this.#generations.length === 0 ? [life] : this.#generations.with(-1, life);
   }
 
   #generationAt(revision: number): Generation | undefined {

@@ -10,7 +10,7 @@ import type { CompactionHash } from "./compaction-hash.ts";
 import { hashRecords } from "./hash-kv.ts";
 import type { KeyRange } from "./key-range.ts";
 import { ReadPins } from "./read-pins.ts";
-import { type RangeAnswer, readRange } from "./read-range.ts";
+import { isPlainKey, type RangeAnswer, readKey, readRange } from "./read-range.ts";
 import { readRecord } from "./read-record.ts";
 import { readPage } from "./record-page.ts";
 import { restoreIndex } from "./restore-index.ts";
@@ -116,6 +116,7 @@ export class MvccStore {
     const revision = request.revision > 0 ? request.revision : newest;
     if (revision !== newest) this.#assertReadable(revision, newest);
     const parts = { index: this.#index, backend: this.#backend };
+    if (isPlainKey(request)) return readKey(request, revision, parts);
     return yield* this.keeping(revision, readRange(request, revision, parts));
   }
 

@@ -1,4 +1,5 @@
-import { bytesFromLatin1 } from "../backend/latin1.ts";
+import { sortInSteps } from "../../base/sort-in-steps.ts";
+import { bytesFromLatin1, latin1FromBytes } from "../backend/latin1.ts";
 import type { Backend } from "../backend/port.ts";
 import { EMPTY_BYTES } from "../proto/binary-reader.ts";
 import { KeyValue } from "../proto/gen/kv.ts";
@@ -44,10 +45,28 @@ export function* readRange(
   if (request.sortTarget === SORT_TARGET.VALUE) {
     return yield* answerByValue(request, matching, count, from.backend);
   }
-  const sorted = sortHits(request, matching);
+  const sorted = yield* sortHits(request, matching);
   const { answered, more } = cutToLimit(request, sorted);
-  if (request.keysOnly) return { kvs: answered.map(keyOnly), more, count };
+  if (request.keysOnly) return { kvs: yield* mapInSteps(answered, keyOnly), more, count };
   return { kvs: yield* readRecords(from.backend, answered), more, count };
+}
+
+/** The request wants the whole record of one key, as most do. */
+export function isPlainKey(request: RangeRequest): boolean {
+  return (
+    request.rangeEnd.length === 0 && !request.countOnly && !request.keysOnly && !hasRevisionFilters(request)
+  );
+}
+
+/** What {@link readRange} gives for such a request, without steps. */
+export function readKey(
+  { key }: RangeRequest,
+  revision: number,
+  from: { readonly index: TreeIndex; readonly backend: Backend },
+): RangeAnswer {
+  const state = from.index.stateAt(latin1FromBytes(key), revision);
+  const kvs = state === undefined ? [] : [readRecord(from.backend, state)];
+  return { kvs, more: false, count: kvs.length };
 }
 
 /** The state of a range's keys at a revision, in key order, and at most `hitsMax` of them; the count is of them all. */
@@ -65,7 +84,8 @@ function* collect(
       const state = keyIndex.at(revision);
       if (state === undefined) return undefined;
       count += 1;
-      if (hits.length < hitsMax) hits.push({ key: keyIndex.key, ...state });
+      const { main, sub, createRevision, version } = state;
+      if (hits.length < hitsMax) hits.push({ key: keyIndex.key, main, sub, createRevision, version });
       return undefined;
     });
     if (rest === undefined) return { hits, count };
@@ -97,12 +117,20 @@ function* answerByValue(
 ): Generator<undefined, RangeAnswer> {
   const records = yield* readRecords(backend, hits);
   const direction = request.sortOrder === SORT_ORDER.DESCEND ? -1 : 1;
-  const sorted = records
-    .map((record) => ({ record, value: KeyValue.decode(record).value }))
-    .sort((a, b) => direction * a.value.compare(b.value))
-    .map(({ record }) => record);
+  const valued = yield* mapInSteps(records, (record) => ({ record, value: KeyValue.decode(record).value }));
+  const sorted = yield* sortInSteps(valued, (a, b) => direction * a.value.compare(b.value));
   const { answered, more } = cutToLimit(request, sorted);
-  return { kvs: request.keysOnly ? answered.map(withoutValue) : answered, more, count };
+  const kvs = yield* mapInSteps(answered, ({ record }) => (request.keysOnly ? withoutValue(record) : record));
+  return { kvs, more, count };
+}
+
+function* mapInSteps<From, To>(all: readonly From[], map: (one: From) => To): Generator<undefined, To[]> {
+  const mapped: To[] = [];
+  for (const one of all) {
+    if (mapped.length > 0 && mapped.length % RECORDS_A_STEP === 0) yield;
+    mapped.push(map(one));
+  }
+  return mapped;
 }
 
 /** How many keys, in key order, can matter: one more than the limit when no filter or sorting comes after. */
@@ -138,12 +166,12 @@ function passesFilters(request: RangeRequest, { main, createRevision }: Hit): bo
   );
 }
 
-function sortHits(request: RangeRequest, hits: Hit[]): readonly Hit[] {
+function* sortHits(request: RangeRequest, hits: Hit[]): Generator<undefined, readonly Hit[]> {
   const { sortOrder, sortTarget } = request;
   if (sortTarget === SORT_TARGET.KEY) return sortOrder === SORT_ORDER.DESCEND ? hits.reverse() : hits;
   const number = sortNumber(sortTarget);
   const direction = sortOrder === SORT_ORDER.DESCEND ? -1 : 1;
-  return hits.sort((a, b) => direction * (number(a) - number(b)));
+  return yield* sortInSteps(hits, (a, b) => direction * (number(a) - number(b)));
 }
 
 function sortNumber(target: RangeRequest["sortTarget"]): (hit: Hit) => number {

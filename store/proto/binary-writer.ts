@@ -1,8 +1,9 @@
 import { CodedError } from "../../base/errors.ts";
 
-const SCRATCH_BYTES = 16 * 1024;
-/** A scratch buffer that one large message made grow beyond this is not kept. */
-const SCRATCH_KEPT_BYTES_MAX = 1024 * 1024;
+/** Small messages are written one behind the other into a slab, and stay there. One that is kept holds its whole slab. */
+const SLAB_BYTES = 32 * 1024;
+/** A message that outgrows its buffer gets this much more than it needs, for the small fields behind a large one. */
+const SPARE_BYTES = 256;
 /** Below this a byte loop is faster than a call to copy. */
 const LOOP_BYTES_MAX = 24;
 const TWO_32 = 2 ** 32;
@@ -10,29 +11,37 @@ const TWO_32 = 2 ** 32;
 const EMPTY = Buffer.alloc(0);
 const words = new DataView(new ArrayBuffer(8));
 
-/** The scratch buffer of the next writer; a writer owns it from its constructor to finish(). */
-let freeScratch: Buffer | undefined;
+/** Where the next writer begins. A writer owns the rest of the slab from its constructor to finish(). */
+let freeSlab: Buffer = EMPTY;
+let freeFrom = 0;
+
+interface Fork {
+  readonly at: number;
+  readonly outer: Fork | undefined;
+}
 
 /**
  * Writes protobuf's wire format, as the generated encoders ask for it (protobuf.dev, "Encoding"). One message a writer:
  * `finish()` ends it. Throws CodedError PROTO_RANGE for an integer that its field cannot hold.
  */
 export class BinaryWriter {
-  #scratch: Buffer;
-  #pos = 0;
-  readonly #forks: number[] = [];
+  #target = freeSlab;
+  #start = freeFrom;
+  #pos = freeFrom;
+  /** The innermost open part. `at` counts from the start of the message. */
+  #fork: Fork | undefined;
 
   constructor() {
-    this.#scratch = freeScratch ?? Buffer.allocUnsafeSlow(SCRATCH_BYTES);
-    freeScratch = undefined;
+    freeSlab = EMPTY;
+    freeFrom = 0;
   }
 
-  /** The message in a buffer of its own, which is the caller's. */
+  /** The message. Its bytes are the caller's. */
   finish(): Buffer {
-    const result = Buffer.allocUnsafe(this.#pos);
-    this.#scratch.copy(result, 0, 0, this.#pos);
-    if (this.#scratch.length <= SCRATCH_KEPT_BYTES_MAX) freeScratch = this.#scratch;
-    this.#scratch = EMPTY;
+    const result = this.#target.subarray(this.#start, this.#pos);
+    this.#leaveSlab(this.#pos);
+    this.#target = EMPTY;
+    this.#start = 0;
     this.#pos = 0;
     return result;
   }
@@ -40,19 +49,20 @@ export class BinaryWriter {
   /** Begins a length-delimited part; join() ends it and puts its length before it. */
   fork(): this {
     this.#reserve(1);
-    this.#forks.push(++this.#pos); // one byte for the length, which most parts need
+    this.#pos += 1; // one byte for the length, which most parts need
+    this.#fork = { at: this.#pos - this.#start, outer: this.#fork };
     return this;
   }
 
   join(): this {
-    const start = this.#forks.pop();
-    if (start === undefined) throw new Error("BinaryWriter.join() without fork()");
+    if (this.#fork === undefined) throw new Error("BinaryWriter.join() without fork()");
+    // First, because it may move the message.
+    this.#reserve(4);
+    const start = this.#start + this.#fork.at;
+    this.#fork = this.#fork.outer;
     const length = this.#pos - start;
     const extra = varintBytes(length) - 1;
-    if (extra > 0) {
-      this.#reserve(extra);
-      this.#scratch.copyWithin(start + extra, start, this.#pos);
-    }
+    if (extra > 0) this.#target.copyWithin(start + extra, start, this.#pos);
     this.#pos = start - 1;
     this.#varint32(length);
     this.#pos += length;
@@ -76,7 +86,7 @@ export class BinaryWriter {
 
   bool(value: boolean): this {
     this.#reserve(1);
-    this.#scratch[this.#pos++] = value ? 1 : 0;
+    this.#target[this.#pos++] = value ? 1 : 0;
     return this;
   }
 
@@ -110,13 +120,17 @@ export class BinaryWriter {
 
   /** Copies the bytes, which stay the caller's. */
   bytes(value: Uint8Array): this {
+    return this.uint32(value.length).raw(value);
+  }
+
+  /** Copies fields that are marshalled already. */
+  raw(value: Uint8Array): this {
     const { length } = value;
-    this.#reserve(length + 5);
-    this.#varint32(length);
+    this.#reserve(length);
     if (length <= LOOP_BYTES_MAX) {
-      for (let i = 0; i < length; i++) this.#scratch[this.#pos + i] = value[i]!;
+      for (let i = 0; i < length; i++) this.#target[this.#pos + i] = value[i]!;
     } else {
-      this.#scratch.set(value, this.#pos);
+      this.#target.set(value, this.#pos);
     }
     this.#pos += length;
     return this;
@@ -126,26 +140,40 @@ export class BinaryWriter {
     const length = Buffer.byteLength(value);
     this.#reserve(length + 5);
     this.#varint32(length);
-    this.#scratch.write(value, this.#pos, "utf8");
+    this.#target.write(value, this.#pos, "utf8");
     this.#pos += length;
     return this;
   }
 
   #reserve(bytes: number): void {
-    const needed = this.#pos + bytes;
-    if (needed <= this.#scratch.length) return;
-    const larger = Buffer.allocUnsafeSlow(Math.max(SCRATCH_BYTES, needed, this.#scratch.length * 2));
-    this.#scratch.copy(larger, 0, 0, this.#pos);
-    this.#scratch = larger;
+    if (this.#pos + bytes > this.#target.length) this.#move(bytes);
+  }
+
+  #move(moreBytes: number): void {
+    const length = this.#pos - this.#start;
+    const wanted = length + Math.max(length, moreBytes) + SPARE_BYTES;
+    const larger = Buffer.allocUnsafeSlow(wanted > SLAB_BYTES / 4 ? wanted : SLAB_BYTES);
+    this.#target.copy(larger, 0, this.#start, this.#pos);
+    this.#leaveSlab(this.#start);
+    this.#target = larger;
+    this.#start = 0;
+    this.#pos = length;
+  }
+
+  /** The buffer of a large message is shared with no other. */
+  #leaveSlab(from: number): void {
+    if (this.#target.length !== SLAB_BYTES) return;
+    freeSlab = this.#target;
+    freeFrom = from;
   }
 
   #varint32(value: number): void {
     let rest = value;
     while (rest > 0x7f) {
-      this.#scratch[this.#pos++] = (rest & 0x7f) | 0x80;
+      this.#target[this.#pos++] = (rest & 0x7f) | 0x80;
       rest >>>= 7;
     }
-    this.#scratch[this.#pos++] = rest;
+    this.#target[this.#pos++] = rest;
   }
 
   /** Both halves unsigned. */
@@ -153,7 +181,7 @@ export class BinaryWriter {
     let lowRest = low;
     let highRest = high;
     while (highRest > 0) {
-      this.#scratch[this.#pos++] = (lowRest & 0x7f) | 0x80;
+      this.#target[this.#pos++] = (lowRest & 0x7f) | 0x80;
       lowRest = ((lowRest >>> 7) | (highRest << 25)) >>> 0;
       highRest >>>= 7;
     }

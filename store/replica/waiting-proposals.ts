@@ -37,8 +37,13 @@ export class WaitingProposals {
       readonly signal: AbortSignal;
     },
   ): Promise<ApplyOutcome> {
-    invariant(!this.#calls.has(requestId), `request id ${requestId} is used once`);
-    const call = new PendingCall<ApplyOutcome>({ ...options, onAbort: () => this.#forget(requestId) });
+    if (this.#calls.has(requestId)) invariant(false, `request id ${requestId} is used once`);
+    const { deadlineMs, signal } = options;
+    const call = new PendingCall<ApplyOutcome>({
+      deadlineMs,
+      signal,
+      onAbort: () => this.#forget(requestId),
+    });
     const waiting = { call, sinceMs: options.nowMs, send: options.send };
     this.#calls.set(requestId, waiting);
     this.#unsent += 1;

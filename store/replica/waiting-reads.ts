@@ -25,11 +25,17 @@ export class WaitingReads {
   }
 
   get size(): number {
-    return this.#batches().reduce((sum, readers) => sum + readers.size, 0);
+    let size = this.#gathering.size + (this.#asked?.readers.size ?? 0);
+    for (const { readers } of this.#indexed) size += readers.size;
+    return size;
   }
 
-  add(options: { readonly deadlineMs: number; readonly signal: AbortSignal }): Promise<void> {
-    const call: PendingCall<void> = new PendingCall({ ...options, onAbort: () => this.#forget(call) });
+  add({ deadlineMs, signal }: { readonly deadlineMs: number; readonly signal: AbortSignal }): Promise<void> {
+    const call: PendingCall<void> = new PendingCall({
+      deadlineMs,
+      signal,
+      onAbort: () => this.#forget(call),
+    });
     this.#gathering.add(call);
     return call.promise;
   }

@@ -65,9 +65,12 @@ class Kv {
   async range(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
     const request = decodeRequest(RangeRequest, bytes);
     checkRange(request);
-    const { storeRevision, range } = await this.#read(request, context);
-    const { turns, headers } = this.#options;
-    return turns.run(encodeRangeResponseBehind(headers.before(storeRevision), range), context);
+    const { replica, turns } = this.#options;
+    if (!request.serializable) await replica.readIndex(context);
+    const steps = this.#answerRange(request);
+    // Most reads are over after one step, and need no turn.
+    const first = steps.next();
+    return first.done === true ? first.value : turns.run(steps, context);
   }
 
   async rangeStream(
@@ -99,10 +102,10 @@ class Kv {
   }
 
   async put(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
-    const { proposals } = this.#options;
-    const value = decodeRequest(PutRequest, bytes);
-    checkPut(value);
-    await proposals.assertRoom({ $case: "put", value }, context);
+    const { proposals, replica } = this.#options;
+    const request = { $case: "put", value: decodeRequest(PutRequest, bytes) } as const;
+    checkPut(request.value);
+    if (!replica.state.hasRoom(request)) await proposals.assertRoom(request, context);
     const { revision, response } = await proposals.propose("put", bytes, context);
     return this.#options.headers.before(revision, response);
   }
@@ -133,6 +136,12 @@ class Kv {
       await replica.state.flush();
     }
     return headers.before(revision, response);
+  }
+
+  *#answerRange(request: RangeRequest): Generator<undefined, Buffer> {
+    const { replica, headers } = this.#options;
+    const header = headers.before(replica.state.revision);
+    return yield* encodeRangeResponseBehind(header, yield* replica.state.range(request));
   }
 
   async #read(

@@ -1,6 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
-import { untilAborted } from "../../base/until-aborted.ts";
 import { StoreError } from "../proto/errors.ts";
+import { PendingCall } from "../replica/pending-call.ts";
 import type { AskLeader } from "./ask-leader.ts";
 import { decodeLeaseSeconds, encodeLeaseSeconds, LEASE_EXPIRING } from "./leases-at-leader.ts";
 import { RENEW_CALL } from "./peer-calls.ts";
@@ -12,9 +12,7 @@ const EXPIRING_RETRY_MS = 100;
 
 interface Waiting {
   readonly id: bigint;
-  readonly sinceMs: number;
-  readonly resolve: (ttlSeconds: number) => void;
-  readonly reject: (error: unknown) => void;
+  readonly call: PendingCall<number>;
 }
 
 /**
@@ -41,11 +39,16 @@ export class LeaseRenewals {
   }
 
   /** The TTL in seconds from now on; 0: the lease is gone. Rejects like {@link AskLeader}. */
-  renew(id: bigint, options: { readonly signal: AbortSignal }): Promise<number> {
+  renew(id: bigint, { signal }: { readonly signal: AbortSignal }): Promise<number> {
     if (this.#stopping.signal.aborted) return Promise.reject(new StoreError("Stopped"));
-    const { promise, resolve, reject } = Promise.withResolvers<number>();
-    this.#add({ id, sinceMs: this.#clock.monotonicMs(), resolve, reject });
-    return untilAborted(promise, options);
+    if (signal.aborted) return Promise.reject(signal.reason);
+    const call = new PendingCall<number>({
+      deadlineMs: this.#clock.monotonicMs() + this.#timeoutMs,
+      signal,
+      onAbort: () => undefined,
+    });
+    this.#add({ id, call });
+    return call.promise;
   }
 
   /** Rejects what waits. Idempotent. */
@@ -68,7 +71,7 @@ export class LeaseRenewals {
         this.#settle(batch, await this.#ask(batch));
       } catch (error) {
         // Whoever came meanwhile has not waited as long, and would learn the same: there is nobody to ask.
-        for (const { reject } of [...batch, ...this.#waiting.splice(0)]) reject(error);
+        for (const { call } of [...batch, ...this.#waiting.splice(0)]) call.reject(error);
       }
     }
     this.#running = undefined;
@@ -82,9 +85,9 @@ export class LeaseRenewals {
   #settle(batch: readonly Waiting[], seconds: ReadonlyMap<bigint, number>): void {
     for (const waiting of batch) {
       const ttl = seconds.get(waiting.id);
-      if (ttl === undefined) waiting.reject(new StoreError("Timeout"));
+      if (ttl === undefined) waiting.call.reject(new StoreError("Timeout"));
       else if (ttl === LEASE_EXPIRING) void this.#askLater(waiting);
-      else waiting.resolve(ttl);
+      else waiting.call.resolve(ttl);
     }
   }
 
@@ -92,10 +95,10 @@ export class LeaseRenewals {
   async #askLater(waiting: Waiting): Promise<void> {
     try {
       await this.#clock.sleep(EXPIRING_RETRY_MS, this.#stopping);
-      if (this.#clock.monotonicMs() - waiting.sinceMs > this.#timeoutMs) throw new StoreError("Timeout");
+      if (this.#clock.monotonicMs() > waiting.call.deadlineMs) throw new StoreError("Timeout");
       this.#add(waiting);
     } catch (error) {
-      waiting.reject(error);
+      waiting.call.reject(error);
     }
   }
 }

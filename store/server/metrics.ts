@@ -23,8 +23,8 @@ const CODE_LABELS = new Map<GrpcCode, string>(
 export class StoreMetrics {
   readonly registry = new Registry();
   readonly #handled: Counter<"grpc_type" | "grpc_service" | "grpc_method" | "grpc_code">;
-  /** By path, kind and code: finding a counter by four labels costs more than a small call. */
-  readonly #handledBy = new Map<string, { inc(): void }>();
+  /** Calls since the last scrape, by path and code. Counting under four labels costs more than a small call. */
+  readonly #uncounted = { unary: new Map<string, number[]>(), stream: new Map<string, number[]>() };
   readonly #proposalsFailed: Counter;
   readonly #leaderChanges: Counter;
   readonly #walSyncs: Histogram;
@@ -35,6 +35,7 @@ export class StoreMetrics {
       name: "grpc_server_handled_total",
       help: "Calls that ended, by status code.",
       labelNames: ["grpc_type", "grpc_service", "grpc_method", "grpc_code"],
+      collect: () => this.#countHandled(),
       registers,
     });
     this.#proposalsFailed = new Counter({
@@ -66,19 +67,9 @@ export class StoreMetrics {
 
   /** A call ended. `path` is "/package.Service/Method". */
   handled(path: string, kind: "unary" | "stream", code: GrpcCode): void {
-    const key = `${code}${kind}${path}`;
-    let counter = this.#handledBy.get(key);
-    if (counter === undefined) {
-      const [, service = "", method = ""] = path.split("/");
-      counter = this.#handled.labels({
-        grpc_type: kind === "unary" ? "unary" : "bidi_stream",
-        grpc_service: service,
-        grpc_method: method,
-        grpc_code: CODE_LABELS.get(code) ?? String(code),
-      });
-      this.#handledBy.set(key, counter);
-    }
-    counter.inc();
+    const counts = this.#uncounted[kind].get(path) ?? [];
+    if (counts.length === 0) this.#uncounted[kind].set(path, counts);
+    counts[code] = (counts[code] ?? 0) + 1;
   }
 
   proposalFailed(): void {
@@ -136,6 +127,26 @@ export class StoreMetrics {
       const { unsynced, slow } = watchHub.counts;
       return unsynced + slow;
     });
+  }
+
+  #countHandled(): void {
+    for (const [kind, paths] of Object.entries(this.#uncounted)) {
+      for (const [path, counts] of paths) {
+        const [, service = "", method = ""] = path.split("/");
+        const labels = {
+          grpc_type: kind === "unary" ? "unary" : "bidi_stream",
+          grpc_service: service,
+          grpc_method: method,
+        };
+        counts.forEach((count, code) => {
+          this.#handled.inc(
+            { ...labels, grpc_code: CODE_LABELS.get(code as GrpcCode) ?? String(code) },
+            count,
+          );
+        });
+      }
+      paths.clear();
+    }
   }
 
   /** Each that takes over from another, or after there was none (as etcd counts). */

@@ -14,7 +14,7 @@ export class OutboundQueue {
   readonly #respond: (message: Uint8Array) => Promise<void>;
   readonly #bytesMax: number;
   readonly #onRoom: () => void;
-  readonly #items: Item[] = [];
+  #items: Item[] = [];
   #bytes = 0;
   #sending: Promise<void> | undefined;
   #failure: Error | undefined;
@@ -78,6 +78,8 @@ export class OutboundQueue {
       this.discard();
     } finally {
       this.#sending = undefined;
+      // An idle stream keeps no room for items.
+      this.#items = [];
     }
   }
 

@@ -37,7 +37,16 @@ export class Proposals {
     const requestId = this.#replica.nextRequestId();
     const data = encodeRaftRequest(kind, requestId, request);
     if (data.length > this.#requestBytesMax) throw new StoreError("RequestTooLarge");
-    const outcome = await this.#outcome(requestId, data, options);
+    let outcome: ApplyOutcome;
+    this.#pending += 1;
+    try {
+      outcome = await this.#replica.propose(requestId, data, options);
+    } catch (error) {
+      this.#onFailure();
+      throw error;
+    } finally {
+      this.#pending -= 1;
+    }
     if (outcome.kind === "refused") throw outcome.error;
     return outcome;
   }
@@ -61,17 +70,5 @@ export class Proposals {
       await this.propose("alarm", alarm, options);
     }
     throw new StoreError("NoSpace");
-  }
-
-  async #outcome(requestId: bigint, data: Uint8Array, options: ProposeOptions): Promise<ApplyOutcome> {
-    this.#pending += 1;
-    try {
-      return await this.#replica.propose(requestId, data, options);
-    } catch (error) {
-      this.#onFailure();
-      throw error;
-    } finally {
-      this.#pending -= 1;
-    }
   }
 }

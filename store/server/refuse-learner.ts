@@ -3,7 +3,7 @@ import { StoreError } from "../proto/errors.ts";
 import { RangeRequest } from "../proto/gen/rpc.ts";
 import type { Replica } from "../replica/replica.ts";
 import { decodeRequest } from "./decode-request.ts";
-import type { Handler, ServiceTable } from "./service.ts";
+import type { Handler, ServiceTable, UnaryHandler } from "./service.ts";
 
 const STATUS = "/etcdserverpb.Maintenance/Status";
 const SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot";
@@ -22,26 +22,18 @@ export function refuseLearner(
 }
 
 function checked(path: string, handler: Handler, isLearner: () => boolean): Handler {
-  const check = (request: Uint8Array | undefined) => {
-    if (isLearner() && !isSupported(path, request)) throw new StoreError("NotSupportedForLearner");
-  };
+  const isRefused = (request?: Uint8Array) => isLearner() && !isSupported(path, request);
+  const refuse = () => Promise.reject(new StoreError("NotSupportedForLearner"));
   if (handler.kind === "unary") {
     const { call } = handler;
-    return {
-      kind: "unary",
-      call: async (request, context) => {
-        check(request);
-        return call(request, context);
-      },
-    };
+    const asLearner: UnaryHandler = async (request, context) =>
+      isRefused(request) ? refuse() : call(request, context);
+    return { kind: "unary", call: (request, context) => (isLearner() ? asLearner : call)(request, context) };
   }
   const { call } = handler;
   return {
     kind: "stream",
-    call: async (requests, respond, context) => {
-      check(undefined);
-      return call(requests, respond, context);
-    },
+    call: (requests, respond, context) => (isRefused() ? refuse() : call(requests, respond, context)),
   };
 }
 

@@ -1,9 +1,9 @@
-import { untilAborted } from "../../base/until-aborted.ts";
 import { StoreError } from "../proto/errors.ts";
 import { NONE } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { LeaderLoss } from "./leader-loss.ts";
 import type { CallContext, Handler, ServiceTable, StreamHandler } from "./service.ts";
+import { StoppableCall } from "./stoppable-call.ts";
 
 /** Metadata with which a client says that it wants no answer from a member without a leader (etcd rpctypes). */
 const METADATA_KEY = "hasleader";
@@ -23,61 +23,33 @@ export function requireLeader(table: ServiceTable, options: RequireLeaderOptions
 
 function checked(handler: Handler, options: RequireLeaderOptions): Handler {
   const isRequired = ({ metadata }: CallContext) => metadata.get(METADATA_KEY) === "true";
-  const check = () => {
-    if (options.replica.status.leader === NONE) throw new StoreError("NoLeader");
-  };
+  const isRefused = (context: CallContext) => isRequired(context) && options.replica.status.leader === NONE;
+  const refuse = () => Promise.reject(new StoreError("NoLeader"));
   if (handler.kind === "unary") {
     const { call } = handler;
     return {
       kind: "unary",
-      call: async (request, context) => {
-        if (isRequired(context)) check();
-        return call(request, context);
-      },
+      call: (request, context) => (isRefused(context) ? refuse() : call(request, context)),
     };
   }
   const { call } = handler;
+  const led = whileLed(call, options);
   return {
     kind: "stream",
-    call: async (requests, respond, context) => {
-      if (!isRequired(context)) return call(requests, respond, context);
-      check();
-      return whileLed(call, options)(requests, respond, context);
-    },
+    call: (requests, respond, context) =>
+      isRefused(context) ? refuse() : (isRequired(context) ? led : call)(requests, respond, context),
   };
 }
 
 function whileLed(call: StreamHandler, { leaderLoss }: RequireLeaderOptions): StreamHandler {
-  return async (requests, respond, { metadata, peer, signal: outer }) => {
-    const controller = new AbortController();
-    const { signal } = controller;
-    const onAbort = () => controller.abort(outer.reason);
-    outer.addEventListener("abort", onAbort, { once: true });
-    if (outer.aborted) onAbort();
-    const forget = leaderLoss.onLost(() => controller.abort(new StoreError("NoLeader")));
+  return async (requests, respond, context) => {
+    const led = new StoppableCall(requests, context);
+    const forget = leaderLoss.onLost(() => led.stop(new StoreError("NoLeader")));
     try {
-      await call(untilOver(requests, signal), respond, { metadata, peer, signal });
+      await call(led, respond, led);
     } finally {
       forget();
-      outer.removeEventListener("abort", onAbort);
+      led.close();
     }
   };
-}
-
-/** The requests; throws the signal's reason when it is aborted, though no request comes. */
-async function* untilOver(
-  requests: AsyncIterable<Uint8Array>,
-  signal: AbortSignal,
-): AsyncGenerator<Uint8Array> {
-  const iterator = requests[Symbol.asyncIterator]();
-  try {
-    for (;;) {
-      const next = await untilAborted(iterator.next(), { signal });
-      if (next.done === true) return;
-      yield next.value;
-    }
-  } finally {
-    // Not awaited: it may stand at a request that never comes.
-    iterator.return?.()?.catch(() => undefined);
-  }
 }

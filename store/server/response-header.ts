@@ -8,8 +8,6 @@ const HEADER_TAG = 0x0a;
 /** Key bytes of ResponseHeader.revision and raft_term (fields 3 and 4, varints). */
 const REVISION_KEY = 3 << 3;
 const RAFT_TERM_KEY = 4 << 3;
-/** A header is two 64-bit ids, a revision and a term, at most 11 bytes each: its length fits one byte. */
-const LENGTH_OFFSET = 1;
 
 /** Puts the response header in front of answers whose other fields are marshalled already (rpc.proto ResponseHeader). */
 export class ResponseHeaders {
@@ -25,16 +23,13 @@ export class ResponseHeaders {
 
   /** The header field with `revision` and today's term, and `body` behind it, in a buffer of the caller's. */
   before(revision: number, body: Uint8Array = EMPTY): Buffer {
-    const changing = new BinaryWriter();
-    if (revision !== 0) changing.uint32(REVISION_KEY).int64(revision);
-    changing.uint32(RAFT_TERM_KEY).uint64(this.#replica.status.term);
-    const tail = changing.finish();
-    const message = Buffer.allocUnsafe(2 + this.#ids.length + tail.length + body.length);
-    message[0] = HEADER_TAG;
-    message[LENGTH_OFFSET] = this.#ids.length + tail.length;
-    this.#ids.copy(message, 2);
-    tail.copy(message, 2 + this.#ids.length);
-    message.set(body, message.length - body.length);
-    return message;
+    return this.begin(revision).raw(body).finish();
+  }
+
+  /** A writer that holds the header field. The caller adds the other fields. */
+  begin(revision: number): BinaryWriter {
+    const writer = new BinaryWriter().uint32(HEADER_TAG).fork().raw(this.#ids);
+    if (revision !== 0) writer.uint32(REVISION_KEY).int64(revision);
+    return writer.uint32(RAFT_TERM_KEY).uint64(this.#replica.status.term).join();
   }
 }

@@ -2,6 +2,9 @@ import type { Clock } from "../../base/clock.ts";
 import { type Later, systemLater } from "../../base/later.ts";
 import { runSlice } from "../../base/steps.ts";
 
+/** A put needs about six turns of the event loop, and waits for a slice in each of them. */
+const SLICE_MS = 2;
+
 /**
  * Shares the event loop between pieces of long work: one slice a turn, first come first served, whatever their number, so
  * that a hundred large reads delay a heartbeat as little as one does.
@@ -26,7 +29,7 @@ export class Turns {
   ): Promise<Result> {
     try {
       for (;;) {
-        const last = runSlice(steps, this.#clock);
+        const last = runSlice(steps, this.#clock, SLICE_MS);
         if (last.done === true) return last.value;
         await this.next();
         options.signal.throwIfAborted();

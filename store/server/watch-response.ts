@@ -1,5 +1,4 @@
-import { BinaryWriter, varintBytes } from "../proto/binary-writer.ts";
-import { encodeMessages } from "../proto/encode-messages.ts";
+import { varintBytes } from "../proto/binary-writer.ts";
 import type { EventBatch } from "../watch/types.ts";
 import type { ResponseHeaders } from "./response-header.ts";
 
@@ -22,16 +21,25 @@ export interface WatchNotice {
 
 /** A marshalled WatchResponse, spliced from events that are marshalled already. The result is the caller's. */
 export function encodeWatchResponse(headers: ResponseHeaders, notice: WatchNotice): Buffer {
-  const fields = new BinaryWriter();
+  const fields = headers.begin(notice.revision);
   if (notice.watchId !== 0) fields.uint32(2 << 3).int64(notice.watchId);
   if (notice.created === true) fields.uint32(3 << 3).bool(true);
   if (notice.canceled === true) fields.uint32(4 << 3).bool(true);
   if (notice.compactRevision !== undefined) fields.uint32(5 << 3).int64(notice.compactRevision);
   if (notice.cancelReason !== undefined) fields.uint32((6 << 3) | 2).string(notice.cancelReason);
   if (notice.fragment === true) fields.uint32(7 << 3).bool(true);
-  const head = fields.finish();
-  if (notice.events === undefined || notice.events.length === 0) return headers.before(notice.revision, head);
-  return headers.before(notice.revision, Buffer.concat([head, encodeMessages(EVENTS_TAG, notice.events)]));
+  for (const event of notice.events ?? []) fields.uint32(EVENTS_TAG).bytes(event);
+  return fields.finish();
+}
+
+/** A response for each piece. It is marshalled when it is taken. */
+export function* encodeEvents(
+  headers: ResponseHeaders,
+  watchId: number,
+  pieces: Iterable<EventPiece>,
+): Generator<Buffer> {
+  for (const { revision, events, fragment } of pieces)
+    yield encodeWatchResponse(headers, { watchId, revision, events, fragment });
 }
 
 /** The part of a watcher's events that goes into one response. */

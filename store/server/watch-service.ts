@@ -1,10 +1,10 @@
-import { once } from "node:events";
 import type { Clock } from "../../base/clock.ts";
 import type { Random } from "../../base/random.ts";
+import { untilAborted } from "../../base/until-aborted.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { WatchHub } from "../watch/types.ts";
 import type { ResponseHeaders } from "./response-header.ts";
-import type { Handler, ServiceTable } from "./service.ts";
+import type { CallContext, Handler, ServiceTable } from "./service.ts";
 import type { StepPump } from "./step-pump.ts";
 import { WatchStream } from "./watch-stream.ts";
 
@@ -31,22 +31,17 @@ export function watchService(options: WatchServiceOptions): ServiceTable {
       "/etcdserverpb.Watch/Watch",
       {
         kind: "stream",
-        call: (requests, respond, { signal }) =>
-          new WatchStream(options, respond).serve(untilCancelled(requests, signal)),
+        call: (requests, respond, context) =>
+          new WatchStream(options, respond).serve(requests, () => cancelled(context)),
       },
     ],
   ]);
 }
 
 /**
- * The requests, and then nothing until the call is over, which throws the signal's reason: a client that has said all it
- * wants to say goes on receiving events (as in etcd; grpcurl ends its side at once).
+ * Throws the signal's reason when the call is over. A client that has said all it wants to say goes on receiving events
+ * (as in etcd; grpcurl ends its side at once).
  */
-async function* untilCancelled(
-  requests: AsyncIterable<Uint8Array>,
-  signal: AbortSignal,
-): AsyncGenerator<Uint8Array> {
-  yield* requests;
-  if (!signal.aborted) await once(signal, "abort");
-  throw signal.reason;
+function cancelled(context: CallContext): Promise<never> {
+  return untilAborted(Promise.withResolvers<never>().promise, context);
 }

@@ -4,7 +4,13 @@ import { type WatchCreateRequest, WatchCreateRequest_FilterType, WatchRequest } 
 import type { Watcher, WatchOutput, WatchSpec } from "../watch/types.ts";
 import { decodeRequest } from "./decode-request.ts";
 import { OutboundQueue } from "./outbound-queue.ts";
-import { cutIntoPieces, encodeWatchResponse, eventsBytes, type WatchNotice } from "./watch-response.ts";
+import {
+  cutIntoPieces,
+  encodeEvents,
+  encodeWatchResponse,
+  eventsBytes,
+  type WatchNotice,
+} from "./watch-response.ts";
 import type { WatchServiceOptions } from "./watch-service.ts";
 
 /** Stands for the whole stream in a response (etcd clientv3 InvalidWatchID). */
@@ -31,10 +37,10 @@ export class WatchStream {
   readonly #queue: OutboundQueue;
   readonly #entries = new Map<number, Entry>();
   /** Those for which the hub had something while the queue was full. */
-  readonly #refused = new Set<Entry>();
+  #refused: Set<Entry> | undefined;
   #nextId = 0;
-  #tellsProgress = false;
-  readonly #ended = new AbortController();
+  /** Ends the notices of progress. Undefined until a watcher asks for them. */
+  #progress: AbortController | undefined;
 
   constructor(options: WatchServiceOptions, respond: (message: Uint8Array) => Promise<void>) {
     this.#options = options;
@@ -45,21 +51,30 @@ export class WatchStream {
     });
   }
 
-  /** Serves until the client ends its side or the requests fail; all watchers are gone after it. */
-  async serve(requests: AsyncIterable<Uint8Array>): Promise<void> {
+  /** Serves until the requests fail, or until they and `linger` have ended. All watchers are gone after it. */
+  async serve(requests: AsyncIterable<Uint8Array>, linger?: () => Promise<void>): Promise<void> {
+    const iterator = requests[Symbol.asyncIterator]();
     try {
-      for await (const bytes of requests) {
-        // Answers to requests are queued too: a client that only asks and never reads is not read from either.
-        await this.#queue.room();
-        this.#handle(decodeRequest(WatchRequest, bytes));
-      }
+      // A `for await` would hold the last request, and the buffer around it, for as long as the stream is idle.
+      while (await iterator.next().then((next) => this.#take(next)));
+      await linger?.();
       this.#cancelAll();
       await this.#queue.drained();
     } finally {
-      this.#ended.abort();
+      this.#progress?.abort();
       this.#cancelAll();
       this.#queue.discard();
+      await iterator.return?.();
     }
+  }
+
+  /** False: there are no more requests. */
+  async #take(next: IteratorResult<Uint8Array>): Promise<boolean> {
+    if (next.done === true) return false;
+    // Answers to requests are queued too: a client that only asks and never reads is not read from either.
+    await this.#queue.room();
+    this.#handle(decodeRequest(WatchRequest, next.value));
+    return true;
   }
 
   #handle({ requestUnion: request }: WatchRequest): void {
@@ -118,13 +133,14 @@ export class WatchStream {
     const entry = this.#entries.get(watchId);
     if (entry === undefined) return;
     this.#entries.delete(watchId);
-    this.#refused.delete(entry);
+    this.#refused?.delete(entry);
     entry.watcher?.cancel();
     this.#notify({ watchId, canceled: true });
   }
 
   #offer(watchId: number, entry: Entry, output: WatchOutput): boolean {
     if (this.#queue.isFull) {
+      this.#refused ??= new Set();
       this.#refused.add(entry);
       return false;
     }
@@ -151,11 +167,8 @@ export class WatchStream {
     entry.quiet = false;
     this.#queue.put({
       bytes: batches.reduce((total, batch) => total + eventsBytes(batch.events), NOTICE_BYTES),
-      encode: function* () {
-        for (const piece of cutIntoPieces(batches, { bytesMax: responseBytesMax, fragment })) {
-          yield encodeWatchResponse(headers, { watchId, ...piece });
-        }
-      },
+      encode: () =>
+        encodeEvents(headers, watchId, cutIntoPieces(batches, { bytesMax: responseBytesMax, fragment })),
     });
   }
 
@@ -165,7 +178,7 @@ export class WatchStream {
     const { revision = replica.state.revision } = notice;
     this.#queue.put({
       bytes: NOTICE_BYTES,
-      encode: () => [encodeWatchResponse(headers, { ...notice, revision })],
+      encode: () => [encodeWatchResponse(headers, { revision, ...notice })],
     });
   }
 
@@ -177,16 +190,15 @@ export class WatchStream {
   }
 
   #startProgress(): void {
-    if (this.#tellsProgress) return;
-    this.#tellsProgress = true;
-    void this.#runProgress();
+    if (this.#progress !== undefined) return;
+    this.#progress = new AbortController();
+    void this.#runProgress(this.#progress.signal);
   }
 
-  async #runProgress(): Promise<void> {
+  async #runProgress(signal: AbortSignal): Promise<void> {
     const { clock, random, progressIntervalMs } = this.#options;
     // Up to a tenth later, so that streams opened together (after a restart) do not all speak together.
     const intervalMs = progressIntervalMs * (1 + random.next() / 10);
-    const { signal } = this.#ended;
     while (!signal.aborted) {
       await sleepUnlessAborted(clock, intervalMs, { signal });
       if (signal.aborted) return;
@@ -198,9 +210,9 @@ export class WatchStream {
   }
 
   #resumeRefused(): void {
-    if (this.#refused.size === 0) return;
-    const refused = [...this.#refused];
-    this.#refused.clear();
+    const refused = this.#refused;
+    if (refused === undefined) return;
+    this.#refused = undefined;
     for (const { watcher } of refused) watcher?.resume();
     this.#options.catchUp.kick();
   }
@@ -208,7 +220,7 @@ export class WatchStream {
   #cancelAll(): void {
     for (const { watcher } of this.#entries.values()) watcher?.cancel();
     this.#entries.clear();
-    this.#refused.clear();
+    this.#refused = undefined;
   }
 }
 

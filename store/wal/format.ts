@@ -25,8 +25,8 @@ export function hex32(value: number): string {
 
 /** A safe integer as 64 bits, little-endian. */
 export function writeSafeUint64(target: Buffer, value: number, at: number): void {
-  invariant(Number.isSafeInteger(value) && value >= 0, `${value} is a safe unsigned integer`);
-  target.writeUInt32LE(value % 2 ** 32, at);
+  if (!Number.isSafeInteger(value) || value < 0) invariant(false, `${value} is a safe unsigned integer`);
+  target.writeUInt32LE(value >>> 0, at);
   target.writeUInt32LE(Math.floor(value / 2 ** 32), at + 4);
 }
 

@@ -39,7 +39,7 @@ export class EncodedChange {
 
   #encode(previous: Uint8Array | undefined): Buffer {
     const { kind, key, revision, record } = this.change;
-    // Before the writer takes the scratch that the other one needs.
+    // Before the writer takes the slab that the other one needs.
     const keyValue = kind === "delete" ? deletedKeyValue(key, revision) : record;
     const writer = new BinaryWriter();
     if (kind === "delete") writer.uint32(TYPE_TAG).int32(TYPE_DELETE);

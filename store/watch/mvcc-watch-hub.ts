@@ -1,7 +1,7 @@
 import { invariant } from "../../base/invariant.ts";
-import { type KeyRange, keyRange } from "../mvcc/key-range.ts";
 import type { Change } from "../mvcc/types.ts";
-import { EncodedChange, TargetEvents, type Wanted } from "./event-encoding.ts";
+import { EncodedChange, TargetEvents } from "./event-encoding.ts";
+import { HubWatcher, type WatcherHost } from "./hub-watcher.ts";
 import { type Target, TargetSet } from "./target-set.ts";
 import type { EventBatch, History, Watcher, WatchHub, WatchOutlet, WatchOutput, WatchSpec } from "./types.ts";
 
@@ -13,24 +13,6 @@ const STEP_WATCHERS_MAX = 250;
 const WATCHERS_A_STEP = 500;
 /** Changes matched with watchers between two yields: a few milliseconds. */
 const CHANGES_A_STEP = 500;
-
-/** One watcher. `nextRevision` is the first whose events it has not been given; exact unless it is synced. */
-class HubWatcher {
-  readonly range: KeyRange;
-  readonly startRevision: number;
-  readonly wanted: Wanted;
-  readonly outlet: WatchOutlet;
-  nextRevision: number;
-  isOver = false;
-
-  constructor(spec: WatchSpec, outlet: WatchOutlet, newestRevision: number) {
-    this.range = keyRange(spec.key, spec.rangeEnd);
-    this.startRevision = spec.startRevision;
-    this.wanted = spec;
-    this.outlet = outlet;
-    this.nextRevision = spec.startRevision > 0 ? spec.startRevision : newestRevision + 1;
-  }
-}
 
 /**
  * The watchers of one member, in three groups (etcd mvcc/watchable_store.go): synced ones are told of each revision as it
@@ -51,6 +33,14 @@ export class MvccWatchHub implements WatchHub {
   /** Its history is being replaced: nobody is synced, nobody catches up. */
   #isSuspended = false;
   #onBehind: () => void = () => undefined;
+  readonly #host: WatcherHost = {
+    revision: () => this.#history.revision,
+    isSynced: (watcher) => !this.#isTelling && this.#synced.has(watcher),
+    resume: (watcher) => {
+      if (this.#slow.delete(watcher)) this.#place(watcher);
+    },
+    end: (watcher) => this.#end(watcher),
+  };
 
   constructor(history: History) {
     this.#history = history;
@@ -62,20 +52,9 @@ export class MvccWatchHub implements WatchHub {
   }
 
   watch(spec: WatchSpec, outlet: WatchOutlet): Watcher {
-    const watcher = new HubWatcher(spec, outlet, this.#history.revision);
+    const watcher = new HubWatcher(spec, outlet, this.#host);
     this.#place(watcher);
-    const isSynced = () =>
-      !this.#isTelling && this.#synced.has(watcher) && watcher.startRevision <= this.#history.revision;
-    return {
-      resume: () => {
-        if (this.#slow.delete(watcher)) this.#place(watcher);
-      },
-      get synced() {
-        return isSynced();
-      },
-      tellProgress: () => isSynced() && outlet.offer({ kind: "progress", revision: this.#history.revision }),
-      cancel: () => this.#end(watcher),
-    };
+    return watcher;
   }
 
   /**

@@ -1,0 +1,49 @@
+import { type KeyRange, keyRange } from "../mvcc/key-range.ts";
+import type { Wanted } from "./event-encoding.ts";
+import type { Watcher, WatchOutlet, WatchSpec } from "./types.ts";
+
+/** What a watcher asks of its hub. All watchers share one. */
+export interface WatcherHost {
+  revision(): number;
+  isSynced(watcher: HubWatcher): boolean;
+  resume(watcher: HubWatcher): void;
+  end(watcher: HubWatcher): void;
+}
+
+/** One watcher. It keeps nothing of its spec's buffers, which are views of what a socket has read. */
+export class HubWatcher implements Watcher {
+  readonly range: KeyRange;
+  readonly wanted: Wanted;
+  readonly outlet: WatchOutlet;
+  /** The first revision whose events it has not been given; exact unless it is synced. */
+  nextRevision: number;
+  isOver = false;
+  readonly #startRevision: number;
+  readonly #host: WatcherHost;
+
+  constructor(spec: WatchSpec, outlet: WatchOutlet, host: WatcherHost) {
+    const { prevKv, noPut, noDelete, startRevision } = spec;
+    this.range = keyRange(spec.key, spec.rangeEnd);
+    this.wanted = { prevKv, noPut, noDelete };
+    this.outlet = outlet;
+    this.nextRevision = startRevision > 0 ? startRevision : host.revision() + 1;
+    this.#startRevision = startRevision;
+    this.#host = host;
+  }
+
+  get synced(): boolean {
+    return this.#host.isSynced(this) && this.#startRevision <= this.#host.revision();
+  }
+
+  resume(): void {
+    this.#host.resume(this);
+  }
+
+  tellProgress(): boolean {
+    return this.synced && this.outlet.offer({ kind: "progress", revision: this.#host.revision() });
+  }
+
+  cancel(): void {
+    this.#host.end(this);
+  }
+}
