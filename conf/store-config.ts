@@ -75,7 +75,14 @@ export const storeFlagsSchema = z.strictObject({
     .describe("Size of a request in bytes that is still accepted."),
   "max-concurrent-streams": goInteger(1, MAX_UINT32)
     .default(MAX_UINT32)
-    .describe("Calls that one client connection may have open."),
+    .describe(
+      "Calls that one client connection may have open. The default means 65536 with --grpc-transport own.",
+    ),
+  "grpc-transport": oneOf("own", "grpc-js")
+    .default("own")
+    .describe(
+      "What serves gRPC: the store's own HTTP/2, or the slower library @grpc/grpc-js. etcd has no such flag.",
+    ),
   "grpc-keepalive-interval": goDuration
     .default(2 * 3_600_000)
     .describe("How long a client connection is silent before it is pinged; 0: never."),

@@ -2,7 +2,7 @@ import type { GrpcCode } from "../proto/errors.ts";
 
 /**
  * Services know nothing of the transport: a table from method path to handler, over marshalled messages. An adapter
- * (grpc-js today) carries the table; another adapter changes no handler.
+ * (grpc-adapter.ts) carries the table; another adapter changes no handler.
  */
 export type ServiceTable = ReadonlyMap<string, Handler>;
 

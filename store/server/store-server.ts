@@ -14,7 +14,8 @@ import { autoCompactionPolicy } from "./auto-compaction-policy.ts";
 import { bootstrapConfig } from "./bootstrap-config.ts";
 import { callMember } from "./call-member.ts";
 import { checkInitialCorruption } from "./corruption-check-initial.ts";
-import { GrpcAdapter } from "./grpc-adapter.ts";
+import { OwnAdapter } from "./grpc/own-adapter.ts";
+import type { GrpcAdapter, GrpcAdapterClass } from "./grpc-adapter.ts";
 import { HttpEndpoints, listenError } from "./http-endpoints.ts";
 import { lookUp } from "./look-up.ts";
 import { measuredDisk } from "./measured-disk.ts";
@@ -45,6 +46,7 @@ interface Parts {
   readonly metrics: StoreMetrics;
   readonly member: OpenedMember;
   readonly calls: PeerCalls;
+  readonly Adapter: GrpcAdapterClass;
 }
 
 /** Between two tries to find out whether there is a leader, on top of what a try waits. */
@@ -62,7 +64,7 @@ export class StoreServer implements AsyncDisposable {
   readonly #compacting: Promise<void>;
   #closed: Promise<void> | undefined;
 
-  private constructor(options: StoreServerOptions, { metrics, member, calls }: Parts) {
+  private constructor(options: StoreServerOptions, { metrics, member, calls, Adapter }: Parts) {
     const { settings, clock, logger } = options;
     const { flags } = settings;
     const { replica, transport } = member;
@@ -94,7 +96,7 @@ export class StoreServer implements AsyncDisposable {
       pendingProposals: () => proposals.pending,
       countKeys: () => this.#services.countKeys(),
     });
-    this.#grpc = new GrpcAdapter({
+    this.#grpc = new Adapter({
       table,
       logger,
       requestBytesMax,
@@ -119,6 +121,7 @@ export class StoreServer implements AsyncDisposable {
   static async open(options: StoreServerOptions): Promise<StoreServer> {
     const { settings, clock } = options;
     const { flags } = settings;
+    const Adapter = await loadAdapter(settings);
     const metrics = new StoreMetrics();
     const calls = new PeerCalls();
     const bootstrap = bootstrapConfig(settings);
@@ -150,7 +153,7 @@ export class StoreServer implements AsyncDisposable {
       },
       disk: measuredDisk(options.disk, { clock, onSync: (seconds) => metrics.walSynced(seconds) }),
     });
-    const server = new StoreServer(options, { metrics, member, calls });
+    const server = new StoreServer(options, { metrics, member, calls, Adapter });
     try {
       for (const address of settings.peerAddresses)
         await bind(address, () => member.transport.listen(address));
@@ -212,6 +215,12 @@ export class StoreServer implements AsyncDisposable {
     await this.#services.close();
     await this.#member.close();
   }
+}
+
+/** The library is loaded only if it is asked for, because it costs memory and time at the start. */
+async function loadAdapter({ flags }: StoreSettings): Promise<GrpcAdapterClass> {
+  if (flags["grpc-transport"] === "own") return OwnAdapter;
+  return (await import("./grpc-js/grpc-js-adapter.ts")).GrpcJsAdapter;
 }
 
 /** etcd server/config ReqTimeout: for the disk, and for an election and the one that it takes to notice. */

@@ -3,7 +3,7 @@ import { importsOf, runtimeImportsOf, type SourceText } from "./source-text.ts";
 
 /** What stands lower may not import what stands higher; neighbours on one step may import each other. */
 const STORE_STEPS: readonly (readonly string[])[] = [
-  ["proto"],
+  ["proto", "http2"],
   ["raft"],
   ["wal", "snap", "backend"],
   ["mvcc", "lease", "auth", "membership"],
@@ -61,6 +61,11 @@ const PURE = [
   "base/glob.ts",
   "base/generation-name.ts",
   "conf/list-checks.ts",
+  "store/http2/connection.ts",
+  "store/http2/frame-reader.ts",
+  "store/http2/hpack-decoder.ts",
+  "store/http2/sender.ts",
+  "store/http2/watchdog.ts",
   "store/raft/",
   "store/membership/",
   "store/mvcc/",

@@ -1,0 +1,121 @@
+import type { Duplex } from "node:stream";
+import {
+  Connection,
+  type ConnectionHost,
+  type ConnectionOptions,
+  type RequestHandler,
+} from "./connection.ts";
+import type { FrameWriter } from "./frame-writer.ts";
+import { HTTP2_LIMITS } from "./http2-limits.ts";
+import { ConnectionError, ERROR } from "./protocol.ts";
+
+/** What all sockets of a server share. */
+export interface SocketOwner {
+  readonly options: ConnectionOptions & {
+    /** Is asked once for each connection. */
+    readonly handlerFor: (peer: string) => RequestHandler;
+    /** Gets a connection whose first bytes are a request of HTTP/1, and has to end it. */
+    readonly onHttp1: (socket: Duplex, first: Buffer) => void;
+    /** Hears why a connection was ended: a ConnectionError, or a bug. */
+    readonly onFailure: (peer: string, error: unknown) => void;
+  };
+  /** Asks for a later call of `flush()`. */
+  schedule(client: ClientSocket): void;
+  forget(client: ClientSocket): void;
+}
+
+const HTTP1_REQUEST = /^(?:GET|HEAD|POST|PUT|DELETE|OPTIONS|PATCH) /;
+const HTTP1_METHOD_BYTES_MAX = 8;
+
+/** Moves bytes between a socket and its {@link Connection}. */
+export class ClientSocket implements ConnectionHost {
+  readonly onRequest: RequestHandler;
+  readonly #owner: SocketOwner;
+  readonly #socket: Duplex;
+  readonly #peer: string;
+  readonly #connection: Connection;
+  #hasSpoken = false;
+  #isScheduled = false;
+  #overMs = 0;
+
+  constructor(socket: Duplex, peer: string, owner: SocketOwner) {
+    this.#owner = owner;
+    this.#socket = socket;
+    this.#peer = peer;
+    this.onRequest = owner.options.handlerFor(peer);
+    this.#connection = new Connection(this, owner.options);
+    const destroy = () => this.destroy();
+    socket.on("data", (chunk: Buffer) => this.#receive(chunk));
+    socket.on("drain", () => this.wake());
+    socket.on("end", destroy).on("error", destroy).on("close", destroy);
+  }
+
+  wake(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#owner.schedule(this);
+  }
+
+  /** Writes once, unless the socket is full. */
+  flush(writer: FrameWriter): void {
+    this.#isScheduled = false;
+    const socket = this.#socket;
+    if (!socket.writable || socket.writableNeedDrain) return;
+    this.#connection.writeTo(writer);
+    if (writer.length > 0) socket.write(writer.take());
+    // Reading goes on. A close with unread bytes would reset the connection, and the client could lose our last frames.
+    if (this.#connection.isOver) socket.end();
+  }
+
+  tick(ms: number): void {
+    if (this.#connection.isOver) {
+      this.#overMs += ms;
+      if (this.#overMs > HTTP2_LIMITS.lingerMs) this.destroy();
+      return;
+    }
+    try {
+      this.#connection.tick(ms);
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  drain(): void {
+    if (this.#hasSpoken) this.#connection.drain();
+    else this.destroy();
+  }
+
+  /** Idempotent. */
+  destroy(): void {
+    this.#socket.destroy();
+    this.#connection.close();
+    this.#owner.forget(this);
+  }
+
+  #receive(chunk: Buffer): void {
+    if (!this.#hasSpoken) this.#chooseProtocol(chunk);
+    try {
+      if (this.#connection.receive(chunk) <= HTTP2_LIMITS.framesPerTurn) return;
+      this.#socket.pause();
+      setImmediate(() => this.#socket.resume());
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  /** The server is silent until here, so the first bytes can choose another protocol. */
+  #chooseProtocol(first: Buffer): void {
+    this.#hasSpoken = true;
+    if (HTTP1_REQUEST.test(first.toString("latin1", 0, HTTP1_METHOD_BYTES_MAX))) {
+      this.#connection.close();
+      this.#owner.options.onHttp1(this.#socket, first);
+    } else this.#connection.greet();
+  }
+
+  #fail(error: unknown): void {
+    this.#owner.options.onFailure(this.#peer, error);
+    this.#connection.close(
+      error instanceof ConnectionError ? error : new ConnectionError(ERROR.internal, "Internal error"),
+    );
+  }
+}

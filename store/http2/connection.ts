@@ -1,0 +1,262 @@
+import {
+  goAway,
+  PING,
+  pingAck,
+  readSettings,
+  SETTINGS_ACK,
+  serverSettings,
+  windowUpdate,
+} from "./control-frames.ts";
+import { type Frame, type FrameHandler, FrameReader } from "./frame-reader.ts";
+import type { FrameWriter } from "./frame-writer.ts";
+import { HpackDecoder } from "./hpack-decoder.ts";
+import { HTTP2_LIMITS } from "./http2-limits.ts";
+import {
+  ConnectionError,
+  DEFAULT_WINDOW_BYTES,
+  ERROR,
+  type ErrorCode,
+  FLAG,
+  FRAME,
+  NO_BYTES,
+  readUint31,
+  SETTING,
+  type Span,
+} from "./protocol.ts";
+import type { RequestHead } from "./request-head.ts";
+import { Sender } from "./sender.ts";
+import type { Stream, StreamListener } from "./stream.ts";
+import { type Keepalive, Watchdog } from "./watchdog.ts";
+
+export interface ConnectionOptions {
+  readonly streamsMax: number;
+  readonly keepalive: Keepalive;
+}
+
+/** Begins to answer a request. It needs no listener if it has ended the stream. */
+export type RequestHandler = (stream: Stream, head: RequestHead) => StreamListener | undefined;
+
+export interface ConnectionHost {
+  readonly onRequest: RequestHandler;
+  /** Asks for a later call of `writeTo()`. */
+  wake(): void;
+}
+
+const NO_DATA: Span = { bytes: NO_BYTES, start: 0, end: 0 };
+/** A new initial window touches every stream. This many of them cost about as much as a frame. */
+const STREAMS_PER_WASTED_FRAME = 256;
+
+/** The server's side of one HTTP/2 connection (RFC 9113). Bytes and ticks go in, and bytes come out. It does no I/O. */
+export class Connection implements FrameHandler {
+  readonly #host: ConnectionHost;
+  readonly #streamsMax: number;
+  readonly #reader = new FrameReader();
+  readonly #hpack = new HpackDecoder();
+  readonly #sender: Sender;
+  readonly #watchdog: Watchdog;
+  #state: "greeting" | "open" | "draining" | "closed" = "greeting";
+  #greetingMs = 0;
+  #lastStreamId = 0;
+  #lastAcceptedId = 0;
+  /** Streams above this one were opened after the last tick. */
+  #lastOldId = 0;
+  /** DATA that the connection's window has not got back yet. */
+  #receivedBytes = 0;
+
+  constructor(host: ConnectionHost, options: ConnectionOptions) {
+    this.#host = host;
+    this.#streamsMax = options.streamsMax;
+    this.#sender = new Sender(host);
+    this.#watchdog = new Watchdog(options.keepalive);
+  }
+
+  /** True if the next write is the last one. */
+  get isOver(): boolean {
+    return this.#state === "closed" || (this.#state === "draining" && this.#sender.streams.size === 0);
+  }
+
+  /** Sends the server's preface. */
+  greet(): void {
+    this.#sender.send(serverSettings(this.#streamsMax));
+    this.#sender.send(
+      windowUpdate({ streamId: 0, bytes: HTTP2_LIMITS.connectionWindowBytes - DEFAULT_WINDOW_BYTES }),
+    );
+  }
+
+  /** Takes the chunk over, and returns the number of its frames. Throws ConnectionError, which is for `close()`. */
+  receive(chunk: Buffer): number {
+    if (this.isOver) return 0;
+    this.#watchdog.heard();
+    const frames = this.#reader.read(chunk, this);
+    if (this.#sender.waitingControlFrames > HTTP2_LIMITS.controlFrames) {
+      throw new ConnectionError(ERROR.enhanceYourCalm, "The client does not read our control frames");
+    }
+    return frames;
+  }
+
+  writeTo(writer: FrameWriter): void {
+    this.#watchdog.sent(this.#sender.writeTo(writer));
+  }
+
+  /** Lets time pass. Throws ConnectionError, which is for `close()`. */
+  tick(ms: number): void {
+    if (this.#state === "greeting") {
+      this.#greetingMs += ms;
+      if (this.#greetingMs < HTTP2_LIMITS.handshakeMs) return;
+      throw new ConnectionError(ERROR.none, "The client sent no settings");
+    }
+    this.#lastOldId = this.#lastStreamId;
+    this.#hpack.dropCache();
+    let unsentBytes = 0;
+    for (const stream of this.#sender.streams.values()) unsentBytes += stream.unsentBytes;
+    if (this.#watchdog.tick({ ms, unsentBytes })) this.#sender.send(PING);
+  }
+
+  /** Takes no new streams, and tells the open ones to end. The client learns which calls it may safely try elsewhere. */
+  drain(): void {
+    if (this.#state === "closed" || this.#state === "draining") return;
+    this.#state = "draining";
+    this.#sender.send(goAway(this.#lastAcceptedId, { code: ERROR.none, message: "" }));
+    for (const stream of this.#sender.streams.values()) stream.listener?.onStop();
+  }
+
+  /** Ends all streams at once. The client is told of the error, if there is one. Idempotent. */
+  close(error?: ConnectionError): void {
+    if (this.#state === "closed") return;
+    this.#state = "closed";
+    for (const stream of this.#sender.streams.values()) this.#sender.close(stream);
+    if (error !== undefined) this.#sender.send(goAway(this.#lastAcceptedId, error));
+  }
+
+  onFrame(frame: Frame): void {
+    const { type } = frame;
+    if (this.#state === "greeting") {
+      if (type !== FRAME.settings)
+        throw new ConnectionError(ERROR.protocol, "The first frame is not SETTINGS");
+      this.#state = "open";
+    }
+    if (type === FRAME.data) this.#onData(frame);
+    else if (type === FRAME.headers) this.#onHeaders(frame);
+    else if (type === FRAME.windowUpdate) this.#onWindowUpdate(frame);
+    else if (type === FRAME.reset) this.#onReset(frame);
+    else this.#onOther(frame);
+  }
+
+  #onHeaders(frame: Frame): void {
+    const block = this.#hpack.decode(frame);
+    const { streamId } = frame;
+    const isLast = (frame.flags & FLAG.endStream) !== 0;
+    if (streamId > this.#lastStreamId) {
+      this.#lastStreamId = streamId;
+      if (block.kind === "request") this.#open(streamId, block, isLast);
+      else this.#refuse(streamId, ERROR.protocol);
+      return;
+    }
+    const stream = this.#streamOf(frame);
+    if (stream === undefined) {
+      if (!this.#sender.mayHaveReset(streamId))
+        throw new ConnectionError(ERROR.streamClosed, `Stream ${streamId} is closed`);
+      this.#watchdog.wasted();
+    } else if (stream.hasRequestEnded) this.#refuse(streamId, ERROR.streamClosed);
+    else if (block.kind === "trailers" && isLast) this.#deliver(stream, NO_DATA, true);
+    else this.#refuse(streamId, ERROR.protocol);
+  }
+
+  #open(streamId: number, head: RequestHead, isLast: boolean): void {
+    if (this.#state !== "open" || this.#sender.streams.size >= this.#streamsMax || this.#watchdog.isStalled) {
+      this.#refuse(streamId, ERROR.refusedStream);
+      return;
+    }
+    this.#lastAcceptedId = streamId;
+    const stream = this.#sender.open(streamId);
+    stream.expectedBytes = head.contentLength;
+    stream.listener = this.#host.onRequest(stream, head);
+    if (isLast) this.#deliver(stream, NO_DATA, true);
+  }
+
+  #onData(frame: Frame): void {
+    const stream = this.#streamOf(frame);
+    const { streamId, length } = frame;
+    const isLast = (frame.flags & FLAG.endStream) !== 0;
+    if (frame.start === frame.end && !isLast) this.#watchdog.wasted();
+    // The DATA of a closed stream counts too. Otherwise the window would shrink with each cancelled call.
+    this.#receivedBytes += length;
+    if (this.#receivedBytes >= HTTP2_LIMITS.connectionWindowBytes / 2) {
+      this.#sender.send(windowUpdate({ streamId: 0, bytes: this.#receivedBytes }));
+      this.#receivedBytes = 0;
+    }
+    if (stream === undefined && this.#sender.mayHaveReset(streamId)) return;
+    if (stream === undefined || stream.hasRequestEnded) this.#refuse(streamId, ERROR.streamClosed);
+    else if (length > stream.receiveWindow) this.#refuse(streamId, ERROR.flowControl);
+    else {
+      stream.receiveWindow -= length;
+      this.#deliver(stream, frame, isLast);
+    }
+  }
+
+  #deliver(stream: Stream, data: Span, isLast: boolean): void {
+    if (stream.expectedBytes !== undefined) {
+      stream.expectedBytes -= data.end - data.start;
+      if (stream.expectedBytes < 0 || (isLast && stream.expectedBytes > 0)) {
+        this.#refuse(stream.id, ERROR.protocol);
+        return;
+      }
+    }
+    stream.hasRequestEnded = isLast;
+    // A client may write all of its request before it reads the answer.
+    if (stream.hasAnswerEnded) stream.askForMore();
+    else stream.listener?.onData(data, isLast);
+  }
+
+  #onWindowUpdate(frame: Frame): void {
+    const bytes = readUint31(frame.bytes, frame.start);
+    if (frame.streamId === 0) {
+      if (bytes === 0) throw new ConnectionError(ERROR.protocol, "A window grows by 0 bytes");
+      this.#sender.growWindow(bytes);
+      return;
+    }
+    const stream = this.#streamOf(frame);
+    if (stream === undefined) return;
+    if (bytes === 0) this.#refuse(stream.id, ERROR.protocol);
+    else if (!this.#sender.growStreamWindow(stream, bytes)) this.#refuse(stream.id, ERROR.flowControl);
+  }
+
+  #onReset(frame: Frame): void {
+    const stream = this.#streamOf(frame);
+    if (stream === undefined) return;
+    this.#sender.close(stream);
+    // Only a rapid reset counts (CVE-2023-44487). A proxy may end any number of older watches at once.
+    if (stream.id > this.#lastOldId) this.#watchdog.wasted();
+    if (this.isOver) this.#host.wake();
+  }
+
+  /** PRIORITY, GOAWAY and unknown frames need nothing from us. A client that goes away closes the socket itself. */
+  #onOther(frame: Frame): void {
+    this.#watchdog.wasted();
+    if ((frame.flags & FLAG.ack) !== 0) return;
+    if (frame.type === FRAME.ping) this.#sender.send(pingAck(frame));
+    if (frame.type === FRAME.settings) this.#onSettings(readSettings(frame));
+  }
+
+  #onSettings(settings: ReadonlyMap<number, number>): void {
+    const windowBytes = settings.get(SETTING.initialWindowSize);
+    if (windowBytes !== undefined) {
+      this.#watchdog.wasted(Math.floor(this.#sender.streams.size / STREAMS_PER_WASTED_FRAME));
+      this.#sender.setInitialWindow(windowBytes);
+    }
+    if (settings.has(SETTING.headerTableSize)) this.#sender.confirmTableSize();
+    this.#sender.send(SETTINGS_ACK);
+  }
+
+  /** Returns undefined for a closed stream. */
+  #streamOf({ streamId }: Frame): Stream | undefined {
+    if (streamId <= this.#lastStreamId && streamId % 2 === 1) return this.#sender.streams.get(streamId);
+    throw new ConnectionError(ERROR.protocol, `Stream ${streamId} was never opened`);
+  }
+
+  /** A reset that the client provokes counts like one that it sends (CVE-2025-8671). */
+  #refuse(streamId: number, code: ErrorCode): void {
+    this.#sender.reset(streamId, code);
+    this.#watchdog.wasted();
+  }
+}

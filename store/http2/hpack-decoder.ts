@@ -1,0 +1,159 @@
+import { STATIC_FIELDS } from "./hpack-tables.ts";
+import { HTTP2_LIMITS } from "./http2-limits.ts";
+import { decodeHuffman } from "./huffman.ts";
+import { ConnectionError, ERROR, type Span } from "./protocol.ts";
+import { checkedField, type Field, type HeaderBlock, headerBlockOf } from "./request-head.ts";
+
+const STATIC_TABLE = STATIC_FIELDS.map(([name, value]) => checkedField(name, value));
+/** The default of SETTINGS_HEADER_TABLE_SIZE. */
+const TABLE_BYTES_MAX = 4096;
+const CACHED_BLOCKS_MAX = 8;
+const CACHED_BLOCK_BYTES_MAX = 256;
+
+/**
+ * Unpacks the header blocks of one connection (RFC 7541). A client sends the same few bytes for each call of a method. They
+ * mean the same until the dynamic table changes, so their meaning is cached until then.
+ */
+export class HpackDecoder {
+  /** The oldest field is first. */
+  readonly #table: Field[] = [];
+  #tableBytes = 0;
+  #tableBytesMax = TABLE_BYTES_MAX;
+  #cache: { readonly packed: string; readonly block: HeaderBlock }[] | undefined;
+
+  /** Every block has to pass here in order, also that of a refused stream. Throws ConnectionError. */
+  decode(span: Span): HeaderBlock {
+    this.#cache ??= [];
+    const cache = this.#cache;
+    for (const { packed, block } of cache) if (isSame(packed, span)) return block;
+    const block = headerBlockOf(this.#fields(new BlockReader(span)));
+    const isTableSame = this.#cache === cache;
+    if (isTableSame && span.end - span.start <= CACHED_BLOCK_BYTES_MAX) {
+      if (cache.length === CACHED_BLOCKS_MAX) cache.shift();
+      cache.push({ packed: span.bytes.toString("latin1", span.start, span.end), block });
+    }
+    return block;
+  }
+
+  dropCache(): void {
+    this.#cache = undefined;
+  }
+
+  #fields(reader: BlockReader): Field[] {
+    // RFC 7541 §4.2: a block may begin with the least size since the last block, and then the final size.
+    for (let count = 0; count < 2 && reader.hasMore && reader.first >> 5 === 1; count += 1) {
+      this.#tableBytesMax = reader.integer(5);
+      if (this.#tableBytesMax > TABLE_BYTES_MAX) throw unreadable("its table is too large");
+      this.#tableChanged();
+    }
+    const fields: Field[] = [];
+    let bytes = 0;
+    while (reader.hasMore) {
+      const field = this.#field(reader);
+      bytes += sizeOf(field);
+      if (bytes > HTTP2_LIMITS.headerBytes) {
+        throw new ConnectionError(
+          ERROR.enhanceYourCalm,
+          `The headers unpack to more than ${HTTP2_LIMITS.headerBytes} bytes`,
+        );
+      }
+      fields.push(field);
+    }
+    return fields;
+  }
+
+  /** RFC 7541 §6. */
+  #field(reader: BlockReader): Field {
+    const { first } = reader;
+    if (first >= 0x80) return this.#lookUp(reader.integer(7));
+    if (first >> 5 === 1) throw unreadable("a table size is out of place");
+    const isIndexed = first >= 0x40;
+    const index = reader.integer(isIndexed ? 6 : 4);
+    const field = checkedField(index === 0 ? reader.text() : this.#lookUp(index).name, reader.text());
+    if (isIndexed) {
+      this.#table.push(field);
+      this.#tableBytes += sizeOf(field);
+      this.#tableChanged();
+    }
+    return field;
+  }
+
+  #lookUp(index: number): Field {
+    const age = index - STATIC_TABLE.length;
+    const field = age > 0 ? this.#table[this.#table.length - age] : STATIC_TABLE[index - 1];
+    if (field === undefined) throw unreadable(`the table has no index ${index}`);
+    return field;
+  }
+
+  #tableChanged(): void {
+    this.dropCache();
+    while (this.#tableBytes > this.#tableBytesMax) {
+      this.#tableBytes -= sizeOf(this.#table[0]!);
+      this.#table.shift();
+    }
+  }
+}
+
+/** The integers and texts of one block (RFC 7541 §5). */
+class BlockReader {
+  readonly #bytes: Buffer;
+  readonly #end: number;
+  #at: number;
+
+  constructor({ bytes, start, end }: Span) {
+    this.#bytes = bytes;
+    this.#at = start;
+    this.#end = end;
+  }
+
+  get hasMore(): boolean {
+    return this.#at < this.#end;
+  }
+
+  /** The next byte, which stays unread. */
+  get first(): number {
+    if (!this.hasMore) throw unreadable("it ends in a field");
+    return this.#bytes[this.#at]!;
+  }
+
+  integer(prefixBits: number): number {
+    const mask = (1 << prefixBits) - 1;
+    let value = this.first & mask;
+    this.#at += 1;
+    if (value < mask) return value;
+    for (let shift = 0; shift < 28; shift += 7) {
+      const byte = this.first;
+      this.#at += 1;
+      value += (byte & 0x7f) << shift;
+      if (byte < 0x80) return value;
+    }
+    throw unreadable("a number is too long");
+  }
+
+  text(): string {
+    const isHuffman = this.first >= 0x80;
+    const length = this.integer(7);
+    const start = this.#at;
+    const end = start + length;
+    if (end > this.#end) throw unreadable("it ends in a text");
+    this.#at = end;
+    return isHuffman
+      ? decodeHuffman({ bytes: this.#bytes, start, end })
+      : this.#bytes.toString("latin1", start, end);
+  }
+}
+
+function isSame(packed: string, { bytes, start, end }: Span): boolean {
+  if (packed.length !== end - start) return false;
+  for (let at = 0; at < packed.length; at += 1) if (packed.charCodeAt(at) !== bytes[start + at]) return false;
+  return true;
+}
+
+/** RFC 7541 §4.1. */
+function sizeOf({ name, value }: Field): number {
+  return name.length + value.length + 32;
+}
+
+function unreadable(why: string): ConnectionError {
+  return new ConnectionError(ERROR.compression, `Cannot unpack a header block: ${why}`);
+}

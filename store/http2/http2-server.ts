@@ -1,0 +1,63 @@
+import type { Duplex } from "node:stream";
+import { ClientSocket, type SocketOwner } from "./client-socket.ts";
+import { FrameWriter } from "./frame-writer.ts";
+import { HTTP2_LIMITS } from "./http2-limits.ts";
+
+const TICK_MS_MAX = 1_000;
+const TICK_MS_MIN = 50;
+
+/** Serves HTTP/2 on the sockets that it is given. They share one timer and one writer. */
+export class Http2Server implements SocketOwner {
+  readonly options: SocketOwner["options"];
+  readonly #clients = new Set<ClientSocket>();
+  readonly #writer = new FrameWriter();
+  readonly #scheduled: ClientSocket[] = [];
+  #ticker: NodeJS.Timeout | undefined;
+
+  constructor(options: SocketOwner["options"]) {
+    this.options = options;
+  }
+
+  /** Takes over any byte stream: a TCP socket, or a TLS socket whose ALPN chose "h2". */
+  accept(socket: Duplex, peer: string): void {
+    this.#clients.add(new ClientSocket(socket, peer, this));
+    this.#ticker ??= this.#startTicks();
+  }
+
+  /** Each connection takes no new streams, and ends after its last one. */
+  drain(): void {
+    for (const client of this.#clients) client.drain();
+  }
+
+  /** Ends all connections at once, whatever they have left to send. */
+  destroy(): void {
+    for (const client of this.#clients) client.destroy();
+  }
+
+  /** The write waits for the end of the turn, so it carries all answers of the turn. */
+  schedule(client: ClientSocket): void {
+    if (this.#scheduled.push(client) === 1) setImmediate(this.#flush);
+  }
+
+  forget(client: ClientSocket): void {
+    this.#clients.delete(client);
+    if (this.#clients.size > 0) return;
+    clearInterval(this.#ticker);
+    this.#ticker = undefined;
+  }
+
+  readonly #flush = (): void => {
+    const clients = this.#scheduled.splice(0, HTTP2_LIMITS.writesPerTurn);
+    if (this.#scheduled.length > 0) setImmediate(this.#flush);
+    for (const client of clients) client.flush(this.#writer);
+  };
+
+  #startTicks(): NodeJS.Timeout {
+    const { intervalMs, timeoutMs } = this.options.keepalive;
+    const wantedMs = intervalMs > 0 ? Math.min(intervalMs, timeoutMs, TICK_MS_MAX) : TICK_MS_MAX;
+    const ms = Math.max(TICK_MS_MIN, wantedMs);
+    return setInterval(() => {
+      for (const client of this.#clients) client.tick(ms);
+    }, ms);
+  }
+}

@@ -1,0 +1,228 @@
+import { type ControlFrame, resetFrame } from "./control-frames.ts";
+import type { FrameWriter } from "./frame-writer.ts";
+import { EMPTY_TABLE } from "./hpack-encoder.ts";
+import { HTTP2_LIMITS } from "./http2-limits.ts";
+import {
+  ConnectionError,
+  DEFAULT_WINDOW_BYTES,
+  ERROR,
+  type ErrorCode,
+  FLAG,
+  FRAME,
+  PAYLOAD_BYTES_MAX,
+  WINDOW_BYTES_MAX,
+} from "./protocol.ts";
+import { Stream, type StreamOwner } from "./stream.ts";
+
+/** Holds the open streams of a connection, and decides what leaves next. Streams take turns, one DATA frame each. */
+export class Sender implements StreamOwner {
+  readonly #host: { wake(): void };
+  readonly #streams = new Map<number, Stream>();
+  #control: ControlFrame[] | undefined;
+  #ready: Set<Stream> | undefined;
+  /** Streams that wait for the connection's window. One that waits for its own window is in no list. */
+  #starved: Set<Stream> | undefined;
+  #window = DEFAULT_WINDOW_BYTES;
+  #initialWindow = DEFAULT_WINDOW_BYTES;
+  #owesTableSize = false;
+  #highestResetId = 0;
+
+  constructor(host: { wake(): void }) {
+    this.#host = host;
+  }
+
+  get streams(): ReadonlyMap<number, Stream> {
+    return this.#streams;
+  }
+
+  get waitingControlFrames(): number {
+    return this.#control?.length ?? 0;
+  }
+
+  /** True if frames of this closed stream may have crossed a reset of ours (RFC 9113 §5.1). */
+  mayHaveReset(streamId: number): boolean {
+    return streamId <= this.#highestResetId;
+  }
+
+  open(id: number): Stream {
+    const stream = new Stream(id, this);
+    stream.sendWindow = this.#initialWindow;
+    this.#streams.set(id, stream);
+    return stream;
+  }
+
+  /** Forgets a stream, and sends nothing. */
+  close(stream: Stream): void {
+    this.#ready?.delete(stream);
+    this.#starved?.delete(stream);
+    this.#forget(stream);
+  }
+
+  reset(streamId: number, code: ErrorCode): void {
+    this.#highestResetId = Math.max(this.#highestResetId, streamId);
+    this.send(resetFrame(streamId, code));
+    const stream = this.#streams.get(streamId);
+    if (stream !== undefined) this.close(stream);
+  }
+
+  send(frame: ControlFrame): void {
+    this.#control ??= [];
+    this.#control.push(frame);
+    this.#host.wake();
+  }
+
+  schedule(stream: Stream): void {
+    if (this.#starved?.has(stream)) return;
+    this.#ready ??= new Set();
+    this.#ready.add(stream);
+    this.#host.wake();
+  }
+
+  /** The client has named a table size. The next header block must confirm one (RFC 7541 §4.2). */
+  confirmTableSize(): void {
+    this.#owesTableSize = true;
+  }
+
+  /** Throws ConnectionError. */
+  growWindow(bytes: number): void {
+    this.#window += bytes;
+    if (this.#window > WINDOW_BYTES_MAX) throw windowTooLarge();
+    if (this.#starved !== undefined) this.#host.wake();
+  }
+
+  /** Returns false if the window is too large now. */
+  growStreamWindow(stream: Stream, bytes: number): boolean {
+    stream.sendWindow += bytes;
+    if (stream.unsentBytes > 0) this.schedule(stream);
+    return stream.sendWindow <= WINDOW_BYTES_MAX;
+  }
+
+  /** Moves the window of every stream, also below 0 (RFC 9113 §6.9.2). Throws ConnectionError. */
+  setInitialWindow(bytes: number): void {
+    const change = bytes - this.#initialWindow;
+    this.#initialWindow = bytes;
+    for (const stream of this.#streams.values())
+      if (!this.growStreamWindow(stream, change)) throw windowTooLarge();
+  }
+
+  /** Lays out one write, and wakes the host again if more can leave. Returns the number of DATA frames. */
+  writeTo(writer: FrameWriter): number {
+    this.#writeControl(writer);
+    let frames = 0;
+    if (this.#starved !== undefined) {
+      for (const stream of this.#starved) {
+        if (this.#window === 0 || isFull(writer)) break;
+        this.#starved.delete(stream);
+        frames += this.#takeTurn(stream, writer);
+      }
+      if (this.#starved.size === 0) this.#starved = undefined;
+    }
+    while (this.#ready !== undefined && !isFull(writer)) frames += this.#writeRound(this.#ready, writer);
+    this.#writeControl(writer);
+    if (isFull(writer)) this.#host.wake();
+    return frames;
+  }
+
+  #writeRound(round: Set<Stream>, writer: FrameWriter): number {
+    let frames = 0;
+    // A stream that has more to send goes to the end of the set, and the loop meets it again.
+    for (const stream of round) {
+      if (isFull(writer)) return frames;
+      round.delete(stream);
+      frames += this.#takeTurn(stream, writer);
+    }
+    this.#ready = undefined;
+    return frames;
+  }
+
+  #writeControl(writer: FrameWriter): void {
+    if (this.#control === undefined) return;
+    for (const frame of this.#control) {
+      writer.begin(frame, frame.payload.length);
+      writer.append(frame.payload);
+    }
+    this.#control = undefined;
+  }
+
+  /** Returns the number of DATA frames. */
+  #takeTurn(stream: Stream, writer: FrameWriter): number {
+    if (stream.head !== undefined) this.#writeHeaders(stream, stream.head, 0, writer);
+    stream.head = undefined;
+    const length = Math.max(
+      0,
+      Math.min(stream.unsentBytes, stream.sendWindow, this.#window, PAYLOAD_BYTES_MAX),
+    );
+    const isLast = stream.hasAnswerEnded && length === stream.unsentBytes;
+    const flags = isLast && stream.trailers === undefined ? FLAG.endStream : 0;
+    if (length > 0 || flags !== 0) {
+      writer.begin({ type: FRAME.data, flags, streamId: stream.id }, length);
+      moveBody(stream, length, writer);
+      this.#window -= length;
+    }
+    if (isLast) this.#finish(stream, writer);
+    else this.#awaitTurn(stream);
+    return length > 0 ? 1 : 0;
+  }
+
+  #awaitTurn(stream: Stream): void {
+    if (stream.unsentBytes === 0) {
+      stream.body = undefined;
+      stream.listener?.onRoom();
+    } else if (this.#window === 0) {
+      this.#starved ??= new Set();
+      this.#starved.add(stream);
+    } else if (stream.sendWindow > 0) this.schedule(stream);
+  }
+
+  #finish(stream: Stream, writer: FrameWriter): void {
+    if (stream.trailers !== undefined) this.#writeHeaders(stream, stream.trailers, FLAG.endStream, writer);
+    if (stream.hasRequestEnded) this.#forget(stream);
+    // RFC 9113 §8.1: the client learns that the rest of its request is not needed.
+    else this.reset(stream.id, ERROR.none);
+  }
+
+  #writeHeaders(stream: Stream, block: Uint8Array, flags: number, writer: FrameWriter): void {
+    const payload = this.#owesTableSize ? Buffer.concat([EMPTY_TABLE, block]) : block;
+    this.#owesTableSize = false;
+    writer.begin(
+      { type: FRAME.headers, flags: flags | FLAG.endHeaders, streamId: stream.id },
+      payload.length,
+    );
+    writer.append(payload);
+  }
+
+  #forget(stream: Stream): void {
+    const { listener } = stream;
+    this.#streams.delete(stream.id);
+    stream.isClosed = true;
+    stream.body = undefined;
+    stream.listener = undefined;
+    listener?.onClose();
+  }
+}
+
+function moveBody(stream: Stream, length: number, writer: FrameWriter): void {
+  const { body = [] } = stream;
+  let whole = 0;
+  for (let left = length; left > 0; whole += 1) {
+    const part = body[whole]!;
+    if (part.length > left) {
+      writer.append(part.subarray(0, left));
+      body[whole] = part.subarray(left);
+      break;
+    }
+    writer.append(part);
+    left -= part.length;
+  }
+  stream.unsentBytes -= length;
+  stream.sendWindow -= length;
+  if (stream.unsentBytes > 0) body.splice(0, whole);
+}
+
+function isFull(writer: FrameWriter): boolean {
+  return writer.length >= HTTP2_LIMITS.writeBytes;
+}
+
+function windowTooLarge(): ConnectionError {
+  return new ConnectionError(ERROR.flowControl, `A window has more than ${WINDOW_BYTES_MAX} bytes`);
+}

@@ -1,0 +1,82 @@
+import { invariant } from "../../../base/invariant.ts";
+import type { StreamHandler } from "../service.ts";
+import type { Call, Exchange } from "./call.ts";
+
+const HAS_ROOM = Promise.resolve();
+
+/** Runs a stream's handler, and is the iterator of its requests. A generator would cost each idle watch much more memory. */
+export class StreamExchange implements Exchange, AsyncIterableIterator<Uint8Array> {
+  readonly #call: Call;
+  #reader: PromiseWithResolvers<IteratorResult<Uint8Array>> | undefined;
+  #room: PromiseWithResolvers<void> | undefined;
+  #isUnpacking = false;
+
+  constructor(call: Call) {
+    this.#call = call;
+  }
+
+  /** Never rejects. */
+  async run(handle: StreamHandler): Promise<void> {
+    try {
+      await handle(this, (message) => this.#respond(message), this.#call.context);
+      this.#call.succeed("stream");
+    } catch (error) {
+      this.#call.fail("stream", error);
+    }
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  /** Rejects with the signal's reason when the call is over. */
+  next(): Promise<IteratorResult<Uint8Array>> {
+    const { signal } = this.#call.context;
+    if (signal.aborted) return Promise.reject(signal.reason);
+    invariant(this.#reader === undefined, "a handler reads one request at a time");
+    const reader = Promise.withResolvers<IteratorResult<Uint8Array>>();
+    this.#reader = reader;
+    this.onRequestBytes();
+    return reader.promise;
+  }
+
+  onRequestBytes(): void {
+    if (this.#reader === undefined || this.#isUnpacking) return;
+    const call = this.#call;
+    if (!call.wantMessage()) {
+      if (call.stream.hasRequestEnded) this.#give({ done: true, value: undefined });
+    } else if (call.inbox.isCompressed) {
+      this.#isUnpacking = true;
+      call.unpack((value) => this.#give({ done: false, value }));
+    } else this.#give({ done: false, value: call.inbox.take() });
+  }
+
+  onRoom(): void {
+    this.#room?.resolve();
+    this.#room = undefined;
+  }
+
+  onAbort(reason: unknown): void {
+    this.#reader?.reject(reason);
+    this.#room?.reject(reason);
+    this.#reader = undefined;
+    this.#room = undefined;
+  }
+
+  #give(result: IteratorResult<Uint8Array>): void {
+    this.#reader?.resolve(result);
+    this.#reader = undefined;
+    this.#isUnpacking = false;
+  }
+
+  #respond(message: Uint8Array): Promise<void> {
+    const call = this.#call;
+    const { signal } = call.context;
+    if (signal.aborted) return Promise.reject(signal.reason);
+    call.send(message);
+    // After the end, a writer waits for the abort. Otherwise its loop would never let the event loop turn.
+    if (!call.stream.isFull && !call.isOver) return HAS_ROOM;
+    this.#room ??= Promise.withResolvers();
+    return this.#room.promise;
+  }
+}
