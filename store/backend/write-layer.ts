@@ -29,48 +29,62 @@ export class WriteLayer {
 }
 
 /**
- * A map that can be walked in key order. Almost every write appends (revisions grow), so the order is a list that is
- * pushed to, and sorted again only when it is asked for after an insertion elsewhere.
+ * A map that can be walked in key order. Almost every write appends (revisions grow), and then it is two lists without a hash
+ * table. The table is made at the first write elsewhere.
  */
 export class SortedWrites {
-  readonly #writes = new Map<string, Write>();
+  /** Both in the order of the first write to each key. */
   readonly #keys: string[] = [];
-  #lastKey = "";
-  #sorted = true;
-
-  get size(): number {
-    return this.#keys.length;
-  }
+  readonly #writes: Write[] = [];
+  /** Undefined while the keys ascend. */
+  #places: Map<string, number> | undefined;
+  #sorted: string[] = [];
 
   get(key: string): Write | undefined {
-    return this.#writes.get(key);
+    const at = this.#places === undefined ? firstAtOrAbove(this.#keys, key) : this.#places.get(key);
+    return at !== undefined && this.#keys[at] === key ? this.#writes[at] : undefined;
   }
 
   set(key: string, write: Write): void {
-    this.#writes.set(key, write);
-    if (this.#writes.size === this.#keys.length) return;
-    this.#keys.push(key);
-    if (key < this.#lastKey) this.#sorted = false;
-    else this.#lastKey = key;
+    const at = this.#placeFor(key);
+    this.#keys[at] = key;
+    this.#writes[at] = write;
   }
 
-  entries(): Iterable<[string, Write]> {
-    return this.#writes;
+  *entries(): Generator<[string, Write]> {
+    for (let at = 0; at < this.#keys.length; at++) yield [this.#keys[at] as string, this.#writes[at] as Write];
   }
 
   /** Keys in order, and the position of the first one at or above `from`; the list is the layer's own. */
   from(from: string): { readonly keys: readonly string[]; readonly start: number } {
-    if (!this.#sorted) {
-      this.#keys.sort(compareLatin1);
-      this.#sorted = true;
+    if (this.#places !== undefined && this.#sorted.length < this.#keys.length) {
+      this.#sorted = this.#sorted.concat(this.#keys.slice(this.#sorted.length)).sort(compareLatin1);
     }
-    let low = 0;
-    let high = this.#keys.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#keys[middle] as string) < from) low = middle + 1;
-      else high = middle;
-    }
-    return { keys: this.#keys, start: low };
+    const keys = this.#places === undefined ? this.#keys : this.#sorted;
+    return { keys, start: firstAtOrAbove(keys, from) };
   }
+
+  #placeFor(key: string): number {
+    const end = this.#keys.length;
+    if (this.#places === undefined) {
+      const last = this.#keys.at(-1);
+      if (last === undefined || key > last) return end;
+      if (key === last) return end - 1;
+      this.#places = new Map(this.#keys.map((known, at) => [known, at]));
+    }
+    const at = this.#places.get(key);
+    if (at === undefined) this.#places.set(key, end);
+    return at ?? end;
+  }
+}
+
+function firstAtOrAbove(keys: readonly string[], key: string): number {
+  let low = 0;
+  let high = keys.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((keys[middle] as string) < key) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }

@@ -7,6 +7,8 @@ import { PendingCall } from "./pending-call.ts";
 /** "notLeader": this member does not lead as the proposal asks for. */
 type SendOutcome = ProposeOutcome | "notLeader";
 
+const RENEWAL_ADDS_MIN = 2048;
+
 interface Waiting {
   readonly call: PendingCall<ApplyOutcome>;
   readonly sinceMs: number;
@@ -17,8 +19,9 @@ interface Waiting {
 /** The callers of propose, by request id, until their entry is applied. */
 export class WaitingProposals {
   /** In the order of adding, which is that of deadlines. */
-  readonly #calls = new Map<bigint, Waiting>();
+  #calls = new Map<bigint, Waiting>();
   #unsent = 0;
+  #addsUntilRenewal = RENEWAL_ADDS_MIN;
 
   get size(): number {
     return this.#calls.size;
@@ -37,7 +40,7 @@ export class WaitingProposals {
       readonly signal: AbortSignal;
     },
   ): Promise<ApplyOutcome> {
-    if (this.#calls.has(requestId)) invariant(false, `request id ${requestId} is used once`);
+    if (--this.#addsUntilRenewal === 0) this.#renewMap();
     const { deadlineMs, signal } = options;
     const call = new PendingCall<ApplyOutcome>({
       deadlineMs,
@@ -45,7 +48,8 @@ export class WaitingProposals {
       onAbort: () => this.#forget(requestId),
     });
     const waiting = { call, sinceMs: options.nowMs, send: options.send };
-    this.#calls.set(requestId, waiting);
+    const { size } = this.#calls;
+    if (this.#calls.set(requestId, waiting).size === size) invariant(false, `request id ${requestId} is used once`);
     this.#unsent += 1;
     if (this.#unsent === 1) this.#send(requestId, waiting);
     return call.promise;
@@ -81,6 +85,15 @@ export class WaitingProposals {
 
   rejectAll(error: StoreError): void {
     for (const requestId of [...this.#calls.keys()]) this.#forget(requestId)?.reject(error);
+  }
+
+  /**
+   * V8 puts each new table of an old Map into the old generation, and a table that was left keeps its entries until a full
+   * collection. So every finished call would be copied twice and grow old. A young Map does not do that.
+   */
+  #renewMap(): void {
+    this.#calls = new Map(this.#calls);
+    this.#addsUntilRenewal = Math.max(RENEWAL_ADDS_MIN, 2 * this.#calls.size);
   }
 
   /** False when it stays unsent. */
