@@ -5,8 +5,7 @@ export class PendingCall<T> {
   readonly deadlineMs: number;
   readonly #signal: AbortSignal;
   readonly #onAbort: () => void;
-  readonly #resolve: (value: T) => void;
-  readonly #reject: (reason: unknown) => void;
+  readonly #settlers = Promise.withResolvers<T>();
 
   /** `onAbort` runs when the signal ends the wait, so that the owner forgets the call. */
   constructor(options: {
@@ -14,26 +13,24 @@ export class PendingCall<T> {
     readonly signal: AbortSignal;
     readonly onAbort: () => void;
   }) {
-    const { promise, resolve, reject } = Promise.withResolvers<T>();
-    this.promise = promise;
-    this.deadlineMs = options.deadlineMs;
-    this.#resolve = resolve;
-    this.#reject = reject;
-    this.#signal = options.signal;
+    const { deadlineMs, signal, onAbort } = options;
+    this.promise = this.#settlers.promise;
+    this.deadlineMs = deadlineMs;
+    this.#signal = signal;
     this.#onAbort = () => {
-      reject(options.signal.reason);
-      options.onAbort();
+      this.reject(signal.reason);
+      onAbort();
     };
-    this.#signal.addEventListener("abort", this.#onAbort, { once: true });
+    this.#signal.addEventListener("abort", this.#onAbort);
   }
 
   resolve(value: T): void {
     this.#signal.removeEventListener("abort", this.#onAbort);
-    this.#resolve(value);
+    this.#settlers.resolve(value);
   }
 
   reject(reason: unknown): void {
     this.#signal.removeEventListener("abort", this.#onAbort);
-    this.#reject(reason);
+    this.#settlers.reject(reason);
   }
 }

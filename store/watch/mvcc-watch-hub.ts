@@ -13,6 +13,10 @@ const STEP_WATCHERS_MAX = 250;
 const WATCHERS_A_STEP = 500;
 /** Changes matched with watchers between two yields: a few milliseconds. */
 const CHANGES_A_STEP = 500;
+/** A generator that has ended can be shared. */
+const NO_STEPS = (function* (): Generator<undefined, void> {
+  yield* [];
+})();
 
 /**
  * The watchers of one member, in three groups (etcd mvcc/watchable_store.go): synced ones are told of each revision as it
@@ -62,13 +66,16 @@ export class MvccWatchHub implements WatchHub {
    * steps, before the last of which there is no other revision. A watcher that becomes synced meanwhile asks for later ones,
    * or has read this one from history.
    */
-  *notify(changes: readonly Change[]): Generator<undefined, void> {
+  notify(changes: readonly Change[]): Generator<undefined, void> {
     const revision = changes[0]?.revision;
-    if (revision === undefined) return;
+    if (revision === undefined) return NO_STEPS;
     const isNext = revision === this.#notifiedRevision + 1 && revision === this.#history.revision;
     if (!isNext) invariant(false, `revision ${revision} follows ${this.#notifiedRevision} and is the newest`);
     this.#notifiedRevision = revision;
-    if (this.#synced.size === 0) return;
+    return this.#synced.size === 0 ? NO_STEPS : this.#tell(revision, changes);
+  }
+
+  *#tell(revision: number, changes: readonly Change[]): Generator<undefined, void> {
     this.#isTelling = true;
     for (const [target, events] of yield* this.#match(this.#synced, changes)) {
       const outputs = new Map<EventBatch, WatchOutput>();
