@@ -19,6 +19,8 @@ export const HTTP2_LIMITS = {
   stalledBytes: 64 * MIB,
   stalledRefuseMs: 2_000,
   stalledCloseMs: 30_000,
+  /** Above this a connection gets no new streams, even if it takes some bytes. */
+  connectionUnsentBytes: 1024 * MIB,
   /** The answers in one write to a socket. A connection gets one write a turn. */
   writeBytes: 256 * KIB,
   /** Acknowledgements, resets and window updates that wait for the socket. */

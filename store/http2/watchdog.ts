@@ -19,14 +19,15 @@ export class Watchdog {
   #silentMs = 0;
   #sincePingMs: number | undefined;
   #stalledMs = 0;
+  #isOverloaded = false;
 
   constructor(keepalive: Keepalive) {
     this.#keepalive = keepalive;
   }
 
-  /** True while the client should get no new streams, because it takes none of many answers. */
+  /** True while the client should get no new streams, because too many answers wait for it. */
   get isStalled(): boolean {
-    return this.#stalledMs >= HTTP2_LIMITS.stalledRefuseMs;
+    return this.#isOverloaded || this.#stalledMs >= HTTP2_LIMITS.stalledRefuseMs;
   }
 
   heard(): void {
@@ -51,6 +52,7 @@ export class Watchdog {
   /** Returns true if a ping is due. Throws ConnectionError if the connection is to end. */
   tick({ ms, unsentBytes }: { readonly ms: number; readonly unsentBytes: number }): boolean {
     this.#refill(Math.ceil((ms * HTTP2_LIMITS.wastedFramesPerSecond) / 1_000));
+    this.#isOverloaded = unsentBytes > HTTP2_LIMITS.connectionUnsentBytes;
     this.#stalledMs = unsentBytes > HTTP2_LIMITS.stalledBytes ? this.#stalledMs + ms : 0;
     if (this.#stalledMs >= HTTP2_LIMITS.stalledCloseMs) {
       throw new ConnectionError(

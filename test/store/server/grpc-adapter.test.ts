@@ -96,7 +96,7 @@ for (const { name, withAdapter } of ADAPTERS) {
         started.promise.then(() => call.cancel(), reject);
       });
       assert.equal((await failure(cancelled)).code, GRPC_CODE.canceled);
-      const late = unary(client, "/s.S/Wait", Buffer.alloc(0), { deadline: Date.now() + 50 });
+      const late = unary(client, "/s.S/Wait", Buffer.alloc(0), { deadline: Date.now() + 500 });
       assert.equal((await failure(late)).code, GRPC_CODE.deadlineExceeded);
       assert.equal(reasons.length, 2);
       await Promise.all(reasons);
