@@ -21,7 +21,7 @@ export const benchmark: Benchmark = async (setting) => {
   const crowd = async (cluster: Cluster) => {
     using client = await LeanClient.connect((await cluster.leader()).port);
     await client.call("KV/Put", putOf(KEY, Buffer.alloc(256, "v")));
-    const put = await warm(cluster, [...CROWD, ...PUT], 30_000);
+    const put = await warm(cluster, [...CROWD, ...PUT], 60_000);
     const range = await warm(cluster, [...CROWD, ...RANGE], 30_000);
     const renew = await warm(cluster, [...CROWD, "lease-keepalive"], 30_000);
     return {

@@ -44,10 +44,10 @@ async function sendFile(
   await using file = await open(path);
   const hash = createHash("sha256");
   let remaining = (await file.stat()).size;
+  const piece = Buffer.allocUnsafe(PIECE_BYTES);
   while (remaining > 0) {
     signal.throwIfAborted();
-    const piece = Buffer.allocUnsafe(Math.min(PIECE_BYTES, remaining));
-    const { bytesRead } = await file.read(piece, 0, piece.length);
+    const { bytesRead } = await file.read(piece, 0, Math.min(PIECE_BYTES, remaining));
     if (bytesRead === 0)
       throw new Error(`Cannot send snapshot: ${remaining} bytes missing at the file's end`);
     const blob = piece.subarray(0, bytesRead);
