@@ -71,7 +71,7 @@ async function measure(cluster: Cluster, size: number) {
   await killed;
   await member.start();
   const startMs = performance.now();
-  await Promise.all(agents.map((agent) => agent.join(member.port)));
+  await Promise.all(agents.map((agent) => agent.comeBack(member.port)));
   return {
     kilobytes,
     ownMs: own.sort((a, b) => a - b)[Math.ceil(OWN_PUTS * 0.99) - 1]!,

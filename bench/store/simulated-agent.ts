@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   Compare_CompareTarget,
   LeaseGrantRequest,
@@ -15,6 +16,8 @@ import { rangeOf } from "./lean-load.ts";
 const LEASE_TTL_SECONDS = 30;
 const RENEW_MS = 10_000;
 const JITTER = 0.2;
+const RETRY_MS = 250;
+const TRIES_MAX = 10;
 const STATUS = Buffer.alloc(600, "s");
 
 /**
@@ -46,6 +49,19 @@ export class SimulatedAgent implements Disposable {
       this.#showStatus(),
     ]);
     this.#renewing = setInterval(() => void this.#renew(), RENEW_MS * (1 - JITTER * Math.random())).unref();
+  }
+
+  /** In a crowd the kernel may reset a connection, and the store may refuse a write. Then the agent tries again. */
+  async comeBack(port: number): Promise<void> {
+    for (let tries = 1; ; tries += 1) {
+      try {
+        return await this.join(port);
+      } catch (error) {
+        this[Symbol.dispose]();
+        if (tries === TRIES_MAX) throw error;
+        await sleep(RETRY_MS);
+      }
+    }
   }
 
   /** Opens a stream, and then reads the keys. */

@@ -52,7 +52,8 @@ export class SortedWrites {
   }
 
   *entries(): Generator<[string, Write]> {
-    for (let at = 0; at < this.#keys.length; at++) yield [this.#keys[at] as string, this.#writes[at] as Write];
+    for (let at = 0; at < this.#keys.length; at++)
+      yield [this.#keys[at] as string, this.#writes[at] as Write];
   }
 
   /** Keys in order, and the position of the first one at or above `from`; the list is the layer's own. */

@@ -49,7 +49,8 @@ export class WaitingProposals {
     });
     const waiting = { call, sinceMs: options.nowMs, send: options.send };
     const { size } = this.#calls;
-    if (this.#calls.set(requestId, waiting).size === size) invariant(false, `request id ${requestId} is used once`);
+    if (this.#calls.set(requestId, waiting).size === size)
+      invariant(false, `request id ${requestId} is used once`);
     this.#unsent += 1;
     if (this.#unsent === 1) this.#send(requestId, waiting);
     return call.promise;
