@@ -107,8 +107,7 @@ export class Connection implements FrameHandler {
     }
     this.#lastOldId = this.#lastStreamId;
     this.#hpack.dropCache();
-    let unsentBytes = 0;
-    for (const stream of this.#sender.streams.values()) unsentBytes += stream.unsentBytes;
+    const { unsentBytes } = this.#sender.streams;
     if (this.#watchdog.tick({ ms, unsentBytes })) this.#sender.send(PING);
   }
 

@@ -12,12 +12,13 @@ import {
   PAYLOAD_BYTES_MAX,
   WINDOW_BYTES_MAX,
 } from "./protocol.ts";
+import { OpenStreams } from "./open-streams.ts";
 import { Stream, type StreamOwner } from "./stream.ts";
 
 /** Holds the open streams of a connection, and decides what leaves next. Streams take turns, one DATA frame each. */
 export class Sender implements StreamOwner {
   readonly #host: { wake(): void };
-  readonly #streams = new Map<number, Stream>();
+  readonly #streams = new OpenStreams();
   #control: ControlFrame[] | undefined;
   #ready: Set<Stream> | undefined;
   /** Streams that wait for the connection's window. One that waits for its own window is in no list. */
@@ -31,7 +32,7 @@ export class Sender implements StreamOwner {
     this.#host = host;
   }
 
-  get streams(): ReadonlyMap<number, Stream> {
+  get streams(): Omit<OpenStreams, "add" | "close"> {
     return this.#streams;
   }
 
@@ -47,7 +48,7 @@ export class Sender implements StreamOwner {
   open(id: number): Stream {
     const stream = new Stream(id, this);
     stream.sendWindow = this.#initialWindow;
-    this.#streams.set(id, stream);
+    this.#streams.add(stream);
     return stream;
   }
 
@@ -193,8 +194,7 @@ export class Sender implements StreamOwner {
 
   #forget(stream: Stream): void {
     const { listener } = stream;
-    this.#streams.delete(stream.id);
-    stream.isClosed = true;
+    this.#streams.close(stream);
     stream.body = undefined;
     stream.listener = undefined;
     listener?.onClose();
