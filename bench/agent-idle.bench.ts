@@ -1,0 +1,73 @@
+// Agents with little to do: one quiet file, 10,000 quiet files, and steady work. They run side by side, because each needs a minute
+// to show all that it does now and then. BENCH_SECONDS=2400 makes the run longer.
+import { costOver } from "./footprint/cost.ts";
+import { type Load, makeLogs } from "./footprint/logs.ts";
+import { openStage, type Stage } from "./footprint/stage.ts";
+import { agentUnder, BARE_NAME, bareUnder, type Times } from "./footprint/under-load.ts";
+import type { Benchmark, Row } from "./runner/row.ts";
+import { inTurns } from "./runner/turns.ts";
+import { usageOf } from "./runner/usage.ts";
+
+const STEADY: Load = { files: 55, linesPerSecond: 3_000, linesPerWrite: 1, rotateSeconds: 300 };
+const CPU = "% of a core";
+
+export const benchmark: Benchmark = async (setting) => {
+  const times: Times = setting.isQuick
+    ? { warmSeconds: 1, seconds: 2 }
+    : { warmSeconds: LOOK_IDLE_AFTER_MS / 1000, seconds: Number(process.env.BENCH_SECONDS ?? 60) };
+  if (!(times.seconds > 0)) throw new Error("Expected BENCH_SECONDS to be a number above 0");
+  await using stage = await openStage(setting);
+  const { ours } = await inTurns(
+    { ours: () => round(stage, times, setting.isQuick ? 300 : 10_000) },
+    setting,
+  );
+  const steady = "3,000 lines a second in 55 files that rotate";
+  const rows: readonly Omit<Row, "better">[] = [
+    { work: "start, until the config runs", unit: "s", ours: ours.startSeconds, goal: { figure: 0.4 } },
+    { work: "idle agent: memory", unit: "MB", ours: ours.idleMb, goal: { figure: 80 } },
+    { work: "idle agent: CPU", unit: CPU, ours: ours.idleCpu, goal: { figure: 0.2 } },
+    { work: "idle agent after a scrape of its metrics: memory", unit: "MB", ours: ours.scrapedMb },
+    { work: "10,000 quiet files: memory", unit: "MB", ours: ours.quietMb, goal: { figure: 150 } },
+    { work: "10,000 quiet files: CPU", unit: CPU, ours: ours.quietCpu, goal: { figure: 1 } },
+    {
+      work: `${steady}: CPU`,
+      unit: CPU,
+      ours: ours.steadyCpu,
+      goal: { figure: 1 },
+      wall: { name: BARE_NAME, figure: ours.bareCpu },
+    },
+    { work: `${steady}: memory`, unit: "MB", ours: ours.steadyMb },
+    { work: `${steady}: growth in the last ${times.seconds / 2} s`, unit: "MB", ours: ours.grownMb },
+  ];
+  return rows.map((row) => ({ ...row, better: "less" }));
+};
+
+async function round(stage: Stage, times: Times, quietFiles: number) {
+  await using one = await stage.startAgent((logs) => makeLogs(logs, 1));
+  await one.shipped(1);
+  await using many = await stage.startAgent((logs) => makeLogs(logs, quietFiles));
+  await many.shipped(quietFiles);
+  const whenWarm = async (pid: number) => {
+    await costOver(pid, { seconds: times.warmSeconds });
+    return costOver(pid, times);
+  };
+  const [idle, quiet, steady, bareCpu] = await Promise.all([
+    whenWarm(one.pid),
+    whenWarm(many.pid),
+    agentUnder(STEADY, stage, times),
+    bareUnder(STEADY, times.warmSeconds),
+  ]);
+  await one.scrape();
+  return {
+    startSeconds: one.startSeconds,
+    idleMb: idle.residentMb,
+    idleCpu: idle.corePercent,
+    scrapedMb: usageOf(one.pid).residentMb,
+    quietMb: quiet.residentMb,
+    quietCpu: quiet.corePercent,
+    steadyMb: steady.residentMb,
+    steadyCpu: steady.corePercent,
+    grownMb: steady.grownMb,
+    bareCpu,
+  };
+}

@@ -1,0 +1,42 @@
+// Agents with many files at work: the first lines of more files than may be open, and a thousand files that all grow.
+import { type Load, makeLogs } from "./footprint/logs.ts";
+import { openStage, type Stage } from "./footprint/stage.ts";
+import { agentUnder, BARE_NAME, bareUnder } from "./footprint/under-load.ts";
+import type { Benchmark, Row } from "./runner/row.ts";
+import { inTurns } from "./runner/turns.ts";
+import { usageOf } from "./runner/usage.ts";
+
+const BUSY: Load = { files: 1_000, linesPerSecond: 100_000, linesPerWrite: 10 };
+
+export const benchmark: Benchmark = async (setting) => {
+  const times = setting.isQuick ? { warmSeconds: 1, seconds: 1 } : { warmSeconds: 4, seconds: 6 };
+  await using stage = await openStage(setting);
+  const round = async () => ({
+    ...(await firstLines(stage, setting.isQuick ? 500 : 50_000)),
+    ...(await agentUnder(BUSY, stage, times)),
+    bareCpu: await bareUnder(BUSY, times.seconds / 2),
+  });
+  const { ours } = await inTurns({ ours: round }, setting);
+  const first = "first lines of 50,000 files under one glob";
+  const busy = "1,000 files with 100 lines a second each";
+  const rows: readonly Omit<Row, "better">[] = [
+    { work: first, unit: "s", ours: ours.seconds, goal: { figure: 10 } },
+    { work: `${first}: CPU`, unit: "s", ours: ours.cpuSeconds },
+    { work: `${first}: peak memory`, unit: "MB", ours: ours.peakMb },
+    {
+      work: `${busy}: CPU`,
+      unit: "% of a core",
+      ours: ours.corePercent,
+      wall: { name: BARE_NAME, figure: ours.bareCpu },
+    },
+    { work: `${busy}: memory`, unit: "MB", ours: ours.residentMb },
+  ];
+  return rows.map((row) => ({ ...row, better: "less" }));
+};
+
+async function firstLines(stage: Stage, files: number) {
+  await using agent = await stage.startAgent((logs) => makeLogs(logs, files));
+  const seconds = await agent.shipped(files);
+  const { cpuSeconds, peakMb } = usageOf(agent.pid);
+  return { seconds, cpuSeconds, peakMb };
+}

@@ -1,0 +1,90 @@
+import assert from "node:assert/strict";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { startKafka, uniqueTopic, withAdmin } from "../../test/support/kafka.ts";
+import { eventually, freePort, startProcess, temporaryFolder } from "../../test/support/process.ts";
+import { openClient, startLogstore } from "../../test/support/scene.ts";
+import type { Setting } from "../runner/row.ts";
+
+const WAIT_MAX_MS = 180_000;
+const PARTITIONS = 4;
+
+/** A store and a broker, for any number of agents. */
+export interface Stage extends AsyncDisposable {
+  /** `fill` makes the files that are there before the agent. The agent has the default config, and ships `*.log` of that folder. */
+  startAgent(fill: (logs: string) => void): Promise<StagedAgent>;
+}
+
+export interface StagedAgent extends AsyncDisposable {
+  readonly pid: number;
+  readonly logs: string;
+  /** From the start of the process until its log says that it is ready. */
+  readonly startSeconds: number;
+  /** Waits until the broker has exactly so many lines. Gives the seconds since the start of the process. */
+  shipped(lines: number): Promise<number>;
+  scrape(): Promise<string>;
+}
+
+export async function openStage(setting: Setting): Promise<Stage> {
+  const [node, ...args] = await setting.command("logagent");
+  await using parts = new AsyncDisposableStack();
+  const kafka = parts.use(await startKafka());
+  const store = parts.use(await startLogstore());
+  const client = parts.use(openClient(store.endpoint));
+  const startAgent: Stage["startAgent"] = async (fill) => {
+    const folder = temporaryFolder("footprint");
+    const logs = join(folder, "logs");
+    const topic = uniqueTopic("footprint");
+    mkdirSync(logs);
+    fill(logs);
+    await kafka.createTopic(topic, { partitions: PARTITIONS });
+    await client.put(
+      `/logagent/${topic}/collect_config`,
+      JSON.stringify([{ path: `${logs}/*.log`, topic }]),
+      { signal: AbortSignal.timeout(WAIT_MAX_MS) },
+    );
+    const config = {
+      ip: topic,
+      store: { endpoints: [store.endpoint] },
+      sink: { brokers: kafka.brokers },
+      dataDir: join(folder, "data"),
+      allow: [`${logs}/**`],
+      http: `127.0.0.1:${await freePort()}`,
+    };
+    writeFileSync(join(folder, "agent.yaml"), JSON.stringify(config));
+    const beganAtMs = Date.now();
+    const agent = await startProcess(node, [...args, "run", "--config", join(folder, "agent.yaml")]);
+    const ready = JSON.parse(await agent.waitForLine("agent is ready")) as { readonly time: string };
+    return {
+      pid: agent.pid,
+      logs,
+      startSeconds: (Date.parse(ready.time) - beganAtMs) / 1000,
+      shipped: async (lines) => {
+        await untilTopicHas(kafka.brokers, topic, lines);
+        return (Date.now() - beganAtMs) / 1000;
+      },
+      scrape: async () => (await fetch(`http://${config.http}/metrics`)).text(),
+      [Symbol.asyncDispose]: async () => {
+        await agent.stop();
+        rmSync(folder, { recursive: true });
+      },
+    };
+  };
+  const running = parts.move();
+  return { startAgent, [Symbol.asyncDispose]: () => running.disposeAsync() };
+}
+
+function untilTopicHas(brokers: readonly string[], topic: string, lines: number): Promise<void> {
+  return withAdmin(brokers, (admin) =>
+    eventually(
+      async () => {
+        const offsets = await admin.fetchTopicOffsets(topic);
+        assert.equal(
+          offsets.reduce((sum, { high }) => sum + Number(high), 0),
+          lines,
+        );
+      },
+      { timeoutMs: WAIT_MAX_MS, intervalMs: 200 },
+    ),
+  );
+}

@@ -1,0 +1,49 @@
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { startProcess, temporaryFolder } from "../../test/support/process.ts";
+import { type Cost, costOver } from "./cost.ts";
+import { type Load, makeLogs, writeLogs } from "./logs.ts";
+import type { Stage } from "./stage.ts";
+
+export const BARE_NAME = "Node that only reads and compresses";
+/** The bare reader ends by itself this long after its measurement. */
+const OVERTIME_SECONDS = 60;
+
+export interface Times {
+  readonly warmSeconds: number;
+  readonly seconds: number;
+}
+
+/** What an agent takes while its files are written. Fails unless the broker gets as many lines as were written. */
+export async function agentUnder(
+  load: Load,
+  stage: Stage,
+  { warmSeconds, seconds }: Times,
+): Promise<Cost & { readonly grownMb: number }> {
+  await using agent = await stage.startAgent((logs) => makeLogs(logs, load.files));
+  await agent.shipped(load.files);
+  const writing = writeLogs(agent.logs, load, warmSeconds + seconds);
+  await costOver(agent.pid, { seconds: warmSeconds });
+  const first = await costOver(agent.pid, { seconds: seconds / 2 });
+  const { corePercent, residentMb } = await costOver(agent.pid, { seconds: seconds / 2 });
+  await agent.shipped(load.files + (await writing));
+  return {
+    corePercent: (first.corePercent + corePercent) / 2,
+    residentMb,
+    grownMb: residentMb - first.residentMb,
+  };
+}
+
+/** The per cent of a core that bare-reader.ts takes for the same lines, without rotation. */
+export async function bareUnder(load: Load, seconds: number): Promise<number> {
+  const logs = temporaryFolder("bare");
+  makeLogs(logs, load.files);
+  const args = [join(import.meta.dirname, "bare-reader.ts"), logs, `${seconds + OVERTIME_SECONDS}`];
+  await using reader = await startProcess(process.execPath, args, { readyLine: "reading" });
+  const [{ corePercent }] = await Promise.all([
+    costOver(reader.pid, { seconds }),
+    writeLogs(logs, { ...load, rotateSeconds: Number.POSITIVE_INFINITY }, seconds),
+  ]);
+  rmSync(logs, { recursive: true });
+  return corePercent;
+}
