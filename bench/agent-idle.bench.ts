@@ -1,3 +1,5 @@
+import { LOOK_IDLE_AFTER_MS } from "../logagent/source/following/following.ts";
+
 // Agents with little to do: one quiet file, 10,000 quiet files, and steady work. They run side by side, because each needs a minute
 // to show all that it does now and then. BENCH_SECONDS=2400 makes the run longer.
 import { costOver } from "./footprint/cost.ts";

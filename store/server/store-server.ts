@@ -172,6 +172,8 @@ export class StoreServer implements AsyncDisposable {
   async listen(settings: StoreSettings): Promise<readonly BoundAddress[]> {
     const bound: BoundAddress[] = [];
     for (const address of settings.clientAddresses) {
+      // `localhost` and 127.0.0.1 are two URLs, and one address.
+      if (bound.some(({ host, port }) => host === address.host && port === address.port)) continue;
       bound.push(await bind(address, () => this.#grpc.listen(hostPortText(address))));
     }
     for (const address of settings.httpAddresses) {

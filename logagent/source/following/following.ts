@@ -21,7 +21,7 @@ import { isOverdue, nextForRotated } from "./rotation.ts";
 export const LOOK_MS = 250;
 /** The same for a file that has not grown for LOOK_IDLE_AFTER_MS. */
 export const LOOK_IDLE_MS = 1_000;
-const LOOK_IDLE_AFTER_MS = 30_000;
+export const LOOK_IDLE_AFTER_MS = 30_000;
 
 /** Follows the open files of a task: looks at them, ships what they grow by, and closes them when they are done. */
 export class Following {

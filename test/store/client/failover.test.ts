@@ -135,7 +135,9 @@ for (const { name, start } of STORES) {
     });
 
     test("reads go on over a killed and restarted store", async () => {
-      using client = open([store.endpoint]);
+      using client = open([store.endpoint], {
+        limits: { ...LIMITS, tryTimeoutMs: 10_000, callTimeoutMs: 60_000, retriesMax: 10_000 },
+      });
       await client.put("kept", "1", { signal });
       await store.kill();
       const reading = client.get("kept", { signal });

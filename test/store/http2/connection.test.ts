@@ -135,6 +135,15 @@ test("Call drops an answer that is unsent at its deadline", async ({ mock }) => 
   assert.deepEqual(resetsOf(await send()), [[1, ERROR.cancel]]);
 });
 
+test("Call sets no timer for a deadline that Node's timers would take for 1 ms", async ({ mock }) => {
+  const timers = mock.method(globalThis, "setTimeout");
+  const { send } = connectionBed();
+  const frames = await send(
+    request(1, Buffer.concat([ECHO, encodeHeaders({ "grpc-timeout": "99999999H" })]), TEXT),
+  );
+  assert.deepEqual([bodyOf(frames, 1), timers.mock.callCount()], [message(TEXT), 0]);
+});
+
 test("Call does not take a request that ends inside a message for a whole one", async () => {
   for (const method of [ECHO, ECHOES]) {
     const { send, handled } = connectionBed();

@@ -15,7 +15,7 @@ import {
 import { startLogstore } from "../../compat/logstore.ts";
 import { RawClient } from "../../compat/raw-client.ts";
 import { etcdProgram } from "../../support/etcd.ts";
-import { freePort, run, spawnBin, startProcess, temporaryFolder } from "../../support/process.ts";
+import { eventually, freePort, run, spawnBin, startProcess, temporaryFolder } from "../../support/process.ts";
 
 const BIN = path.resolve(import.meta.dirname, "../../../store/bin.js");
 const PUT = [PutRequest, PutResponse] as const;
@@ -71,6 +71,22 @@ test("logstore listens on several addresses, IPv6 too where there is one, on por
   }
 });
 
+test("logstore serves when two client URLs name one address", async () => {
+  const port = await freePort();
+  await using _store = await spawnBin(
+    "logstore",
+    [
+      `--data-dir=${temporaryFolder("twice")}/d`,
+      `--listen-client-urls=http://localhost:${port},http://127.0.0.1:${port}`,
+      "--advertise-client-urls=http://a:1",
+      "--listen-peer-urls=http://127.0.0.1:0",
+    ],
+    { readyLine: "ready to serve client requests" },
+  );
+  using client = new RawClient(`http://127.0.0.1:${port}`);
+  assert.deepEqual((await client.call("KV/Range", RANGE, { key: Buffer.from("k") })).kvs, []);
+});
+
 for (const signal of ["SIGTERM", "SIGINT"] as const) {
   test(`logstore ends with exit code 0 on ${signal}, under load and with a watch open, and keeps what it acknowledged`, async () => {
     const folder = temporaryFolder("stop");
@@ -92,7 +108,7 @@ for (const signal of ["SIGTERM", "SIGINT"] as const) {
           }
         }
       });
-      await sleep(300);
+      await eventually(() => assert.ok(acknowledged.length > 50), { timeoutMs: 60_000 });
       process.kill(store.process.pid, signal);
       assert.deepEqual(await store.process.exited, { code: 0, signal: null });
       await Promise.all(writers);
