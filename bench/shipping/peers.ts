@@ -44,7 +44,8 @@ export const SHIPPERS: Readonly<Record<string, Shipper>> = {
     });
   },
   "syslog-ng": async (job) => {
-    const env = await fromDebian();
+    const found = await fromDebian();
+    const env = { ...found, LD_LIBRARY_PATH: `${found.LD_LIBRARY_PATH}:${modulesIn(found, "syslog-ng")}` };
     const config = configFile(
       job,
       `@version: current
