@@ -1,4 +1,4 @@
-import { LOOK_IDLE_AFTER_MS } from "../logagent/source/following/following.ts";
+import { LOOK_IDLE_AFTER_MS } from "../logagent/source/held/look-times.ts";
 
 // Agents with little to do: one quiet file, 10,000 quiet files, and steady work. They run side by side, because each needs a minute
 // to show all that it does now and then. BENCH_SECONDS=2400 makes the run longer.

@@ -13,7 +13,8 @@ import { lastGoodFile } from "./config/last-good.ts";
 import { DataFolder } from "./data-folder.ts";
 import { FleetMember } from "./identity/fleet-member.ts";
 import { linuxMachine } from "./identity/linux-machine.ts";
-import { garbageCollector } from "./memory/heap.ts";
+import { giveMemoryBack } from "./memory/give-back.ts";
+import { garbageCollector, ownHeap } from "./memory/heap.ts";
 import { fullReadingBytes, memoryLimitBytes } from "./memory/limit-bytes.ts";
 import { MemoryLimit } from "./memory/memory-limit.ts";
 import { openSupervisor } from "./open-supervisor.ts";
@@ -102,7 +103,12 @@ export async function runAgent(config: AgentConfig, log: Logger, signals: AgentS
 
   const failed = new AbortController();
   const signal = AbortSignal.any([signals.stop, sinkGone.signal, failed.signal]);
-  const loops = [member.run(signal), folder.guard(signal), http?.retry(signal)];
+  const loops = [
+    member.run(signal),
+    folder.guard(signal),
+    http?.retry(signal),
+    giveMemoryBack({ ...ownHeap, clock }, signal),
+  ];
   try {
     await Promise.all(loops);
     sinkGone.signal.throwIfAborted();

@@ -3,7 +3,7 @@
 import { openSync, readdirSync, readSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { LOOK_MS } from "../../logagent/source/following/following.ts";
+import { LOOK_MS } from "../../logagent/source/held/look-times.ts";
 
 const ROUND_BYTES_MAX = 16 * 1024 * 1024;
 

@@ -66,7 +66,9 @@ export function addAccount(to: FileAccount, other: FileAccount): void {
 
 /** The figures that are not 0. */
 export function shortAccount<Account extends FileAccount>(account: Account): Partial<Account> {
-  return Object.fromEntries(Object.entries(account).filter(([, value]) => value !== 0)) as Partial<Account>;
+  const short: Partial<Account> = {};
+  for (const figure in account) if (account[figure] !== 0) short[figure] = account[figure];
+  return short;
 }
 
 const NOTHING: FileAccount = {

@@ -61,12 +61,12 @@ function linesOf(lines: readonly string[]): Buffer {
 }
 
 function encodeRecord(record: CheckpointRecord): string {
-  const { dev, ino, birthtimeNs, ...rest } = record;
+  const { dev, ino, birthtimeNs } = record;
   const seen = Math.min(record.seen, toldTo(record));
   // A later life that sees the rest of it counts it then.
   const account = shortAccount({ ...record.account, seen: record.account.seen - (record.seen - seen) });
   return JSON.stringify({
-    ...rest,
+    ...record,
     seen,
     account,
     dev: `${dev}`,

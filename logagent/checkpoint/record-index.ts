@@ -4,7 +4,8 @@ import { identityOf, isParted } from "./record.ts";
 /** Records by what they are asked for. */
 export class RecordIndex {
   readonly #byId = new Map<string, CheckpointRecord>();
-  readonly #byInode = new Map<bigint, Set<CheckpointRecord>>();
+  /** Nearly every inode has one record, and a set would take three times the memory. */
+  readonly #byInode = new Map<bigint, readonly CheckpointRecord[]>();
   readonly #byEntry = new Map<string, Set<CheckpointRecord>>();
 
   /** In the order in which they were added. */
@@ -18,7 +19,7 @@ export class RecordIndex {
 
   /** Records of this inode and birth time, those of the same device first. */
   find(identity: FileIdentity): readonly CheckpointRecord[] {
-    const found = [...(this.#byInode.get(identity.ino) ?? [])].filter(
+    const found = (this.#byInode.get(identity.ino) ?? []).filter(
       (record) => record.birthtimeNs === identity.birthtimeNs && !isParted(record),
     );
     return found.sort((a, b) => Number(b.dev === identity.dev) - Number(a.dev === identity.dev));
@@ -26,14 +27,14 @@ export class RecordIndex {
 
   add(record: CheckpointRecord): void {
     this.#byId.set(record.id, record);
-    addTo(this.#byInode, record.ino, record);
+    this.#addToInode(record);
     addTo(this.#byEntry, record.entry, record);
   }
 
   /** `find` leaves out those that are replaced. */
   setReplaced(record: CheckpointRecord, isReplaced: boolean): void {
-    if (isReplaced) removeFrom(this.#byInode, record.ino, record);
-    else if (this.#byId.has(record.id)) addTo(this.#byInode, record.ino, record);
+    if (isReplaced) this.#removeFromInode(record);
+    else if (this.#byId.has(record.id)) this.#addToInode(record);
   }
 
   reidentify(record: CheckpointRecord, file: FileIdentity): void {
@@ -53,7 +54,7 @@ export class RecordIndex {
   /** False: it was not there. */
   remove(record: CheckpointRecord): boolean {
     const wasThere = this.#byId.delete(record.id);
-    removeFrom(this.#byInode, record.ino, record);
+    this.#removeFromInode(record);
     removeFrom(this.#byEntry, record.entry, record);
     return wasThere;
   }
@@ -62,6 +63,17 @@ export class RecordIndex {
     removeFrom(this.#byEntry, record.entry, record);
     record.entry = entryPath;
     if (this.#byId.has(record.id)) addTo(this.#byEntry, record.entry, record);
+  }
+
+  #addToInode(record: CheckpointRecord): void {
+    const same = this.#byInode.get(record.ino) ?? [];
+    if (!same.includes(record)) this.#byInode.set(record.ino, same.concat(record));
+  }
+
+  #removeFromInode(record: CheckpointRecord): void {
+    const others = this.#byInode.get(record.ino)?.filter((other) => other !== record) ?? [];
+    if (others.length === 0) this.#byInode.delete(record.ino);
+    else this.#byInode.set(record.ino, others);
   }
 }
 

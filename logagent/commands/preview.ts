@@ -11,7 +11,7 @@ import type { Variables } from "../../conf/variables-in-text.ts";
 import { forgetfulDisk } from "../checkpoint/forgetful-disk.ts";
 import { variablesOf } from "../config/entry-checks.ts";
 import { SourceContext } from "../source/context/source-context.ts";
-import { LOOK_MS } from "../source/following/following.ts";
+import { LOOK_MS } from "../source/held/look-times.ts";
 import { TailSource } from "../source/tail-source.ts";
 import { dryDeps } from "./dry-run.ts";
 import { loadConfig } from "./load-config.ts";

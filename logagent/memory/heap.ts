@@ -1,5 +1,6 @@
-import { setFlagsFromString } from "node:v8";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import type { GiveBackDeps } from "./give-back.ts";
 
 /**
  * What V8 does with garbage goes by what the machine has, not by a limit of ours: it lets the young generation grow to a
@@ -18,7 +19,17 @@ export function keepHeapSmall(): void {
 }
 
 /** V8's own, which Node hides unless it is asked to show it. */
-export function garbageCollector(): () => void {
+export function garbageCollector(): NodeJS.GCFunction {
   setFlagsFromString("--expose-gc");
-  return runInNewContext("gc") as () => void;
+  return runInNewContext("gc") as NodeJS.GCFunction;
 }
+
+export const ownHeap: Omit<GiveBackDeps, "clock"> = {
+  cpuMs: () => {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1000;
+  },
+  heapBytes: () => getHeapStatistics().total_physical_size,
+  // Only this kind of collection moves objects together and returns the free pages to the kernel.
+  pack: () => garbageCollector()({ type: "major", execution: "sync", flavor: "last-resort" }),
+};

@@ -69,7 +69,9 @@ export class WrittenFiles implements OwnFiles {
   }
 
   whatIs(path: string, file: FileIdentity): string | undefined {
-    const isStream = (one: Stream) => one.key === keyOf(file) || withRotated(path).includes(one.path ?? "");
+    const isStream = (one: Stream) =>
+      one.key === keyOf(file) ||
+      (one.path !== undefined && path.startsWith(one.path) && withRotated(path).includes(one.path));
     const stream = this.#streams.find(isStream);
     if (stream !== undefined) return stream.what;
     return this.#isData(path) ? "in this agent's data folder" : this.#whoseOutput(path);

@@ -2,12 +2,13 @@ import { errorCode, errorMessage } from "../../base/errors.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
 import { FINAL_FLUSH } from "../framing/types.ts";
 import type { SourceContext } from "./context/source-context.ts";
-import type { Hint } from "./disk/folder-hints.ts";
+import type { FolderHints, Hint } from "./disk/folder-hints.ts";
 import type { Backlog } from "./following/backlog.ts";
 import { backlogOf } from "./following/backlog.ts";
 import { closeFile } from "./following/closing.ts";
-import { Following, LOOK_MS } from "./following/following.ts";
+import { Following } from "./following/following.ts";
 import { HeldFiles } from "./held/held-files.ts";
+import { nextLookMs } from "./held/look-times.ts";
 import type { TailedFile } from "./held/tailed-file.ts";
 import type { Generation } from "./lanes/generation.ts";
 import { Shipping } from "./reading/shipping.ts";
@@ -23,10 +24,12 @@ export class TailSource {
   readonly #held: HeldFiles;
   readonly #scanner: Scanner;
   readonly #following: Following;
+  readonly #watches: Pick<FolderHints, "silentSinceMs"> | undefined;
   #withoutFilesSinceMs: number | undefined;
   readonly #stopping = new AbortController();
 
-  constructor(context: SourceContext) {
+  constructor(context: SourceContext, watches?: Pick<FolderHints, "silentSinceMs">) {
+    this.#watches = watches;
     this.#context = context;
     this.#shipping = new Shipping(context);
     this.#held = new HeldFiles(context);
@@ -77,12 +80,17 @@ export class TailSource {
    */
   get dueMs(): number {
     const isBusy = this.#shipping.topicTurns.isShipping || this.#context.settling.ledgers.size > 0;
-    const busyMs = isBusy ? this.#following.lookedAtMs + LOOK_MS : Number.POSITIVE_INFINITY;
-    return Math.min(this.#context.timing.nextMs, this.#held.looks.firstMs, busyMs);
+    const { lookedAtMs } = this.#following;
+    const busyMs = isBusy ? nextLookMs({ grownAtMs: lookedAtMs }, lookedAtMs) : Number.POSITIVE_INFINITY;
+    return Math.min(this.#context.timing.nextMs, this.#held.looks.firstMs, this.#held.quiet.dueMs, busyMs);
   }
 
-  /** Something happened in a folder. True when it may concern this entry: the next poll looks, or scans, and is due. */
+  /**
+   * Something happened in a folder. True when it may concern this entry: the next poll looks, or scans, and is due.
+   * A write does not hurry a crowded task, whose next round of looks is near.
+   */
   hint(hint: Hint): boolean {
+    const isCrowded = this.#context.deps.clock.monotonicMs() < this.#following.crowdedUntilMs;
     let isOurs = hint.kind === "names";
     if (hint.kind !== "names") {
       for (const file of this.#held.at(hint.path)) {
@@ -94,7 +102,7 @@ export class TailSource {
     if (hint.kind === "name")
       isOurs ||= this.#withoutFilesSinceMs !== undefined || this.#scanner.survey.pattern.mayMatch(hint.path);
     if (isOurs && hint.kind !== "content") this.#context.timing.hurry();
-    return isOurs;
+    return isOurs && !(isCrowded && hint.kind === "content");
   }
 
   /** Scans and looks as far as it is time for that, and starts shipping what there is. */
@@ -103,7 +111,9 @@ export class TailSource {
       if (this.#context.deps.clock.monotonicMs() >= this.#context.timing.nextMs) await this.#scan();
     } finally {
       // Whatever keeps new files from being found, those that are held are read on.
+      if (this.#context.deps.clock.monotonicMs() >= this.#held.quiet.dueMs) await this.#sweep();
       await this.#following.look();
+      if (this.#scanner.hasRoomForMany) this.#context.timing.skipRest();
     }
   }
 
@@ -145,6 +155,11 @@ export class TailSource {
     const { deps, settling } = this.#context;
     deps.sink.letGo?.({ topics: this.topics, files: settling.dispensable() });
     settling.close();
+  }
+
+  #sweep(): Promise<void> {
+    const { isPlain, folders } = this.#scanner.survey;
+    return this.#held.quiet.sweepDue(isPlain ? this.#watches?.silentSinceMs(folders) : undefined);
   }
 
   #count(isCounted: (generation: Generation) => boolean): number {

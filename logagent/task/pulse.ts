@@ -93,7 +93,7 @@ export class Pulse {
     this.#nap = new AbortController();
     this.#napEndsMs = nowMs + napMs;
     try {
-      await this.#clock.sleep(napMs, { signal: this.#nap.signal });
+      await this.#clock.sleep(Math.ceil(napMs), { signal: this.#nap.signal });
     } catch (error) {
       if (error !== NAP_OVER) throw error;
     } finally {

@@ -30,7 +30,7 @@ class RunningTailTask implements TailTask, PulseMember, HintTarget {
     this.entry = entry;
     deps.claims.add(entry);
     this.#context = new SourceContext(entry, deps);
-    this.#source = new TailSource(this.#context);
+    this.#source = new TailSource(this.#context, pulse.hints);
     this.#pulse = pulse;
     pulse.join(this);
   }

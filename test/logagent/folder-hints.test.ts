@@ -37,6 +37,32 @@ async function untilTold(told: readonly Hint[]): Promise<void> {
 }
 
 suite("FolderHints", () => {
+  test("an event of another folder ends the silence, because the kernel's queue may have overflowed", async () => {
+    await watched(async ({ folder, hints, told }) => {
+      await watched(async ({ folder: calm }) => {
+        const target = { hint: () => undefined };
+        hints.watch(target, [calm]);
+        const sinceMs = hints.silentSinceMs([calm]) ?? Number.NaN;
+        appendFileSync(join(folder, "app.log"), "1\n");
+        await untilTold(told);
+        assert.ok((hints.silentSinceMs([calm]) ?? 0) > sinceMs);
+        hints.forget(target);
+      });
+    });
+  });
+
+  test("a folder is silent only while it is watched, and until its first event", async () => {
+    await watched(async ({ folder, hints, told }) => {
+      const sinceMs = hints.silentSinceMs([folder]) ?? Number.NaN;
+      assert.equal(hints.silentSinceMs([folder, tmpdir()]), undefined);
+      appendFileSync(join(folder, "app.log"), "1\n");
+      await untilTold(told);
+      assert.equal(hints.silentSinceMs([folder]), undefined);
+      hints.watchAgain();
+      assert.ok((hints.silentSinceMs([folder]) ?? 0) > sinceMs);
+    });
+  });
+
   test("a rotation right after a write is told, though the write has ended the watch", async () => {
     await watched(async ({ folder, hints, told }) => {
       appendFileSync(join(folder, "app.log"), "1\n");

@@ -17,7 +17,7 @@ import { inodesIn } from "../../logagent/checkpoint/inodes-in.ts";
 import { SCAN_MIN_MS, SCAN_MS, ScanTiming } from "../../logagent/source/context/scan-timing.ts";
 import { findFiles, type WalkOptions } from "../../logagent/source/disk/find-files.ts";
 import { MountTable } from "../../logagent/source/disk/mount-table.ts";
-import { LOOK_MS } from "../../logagent/source/following/following.ts";
+import { LOOK_MS } from "../../logagent/source/held/look-times.ts";
 import { SMALL_CHUNK_BYTES } from "../../logagent/source/shared/chunk-pool.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
 

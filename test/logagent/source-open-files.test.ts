@@ -9,6 +9,7 @@ import {
   OpenFiles,
   ROOM_INTERVAL_MS,
   TURN_MS,
+  TURN_PER_FILE_MS,
   whoGives,
 } from "../../logagent/source/shared/open-files.ts";
 
@@ -125,7 +126,7 @@ suite("OpenFiles", () => {
   test("tells as many to give way as wait, once, and no more at one time than its limit", () => {
     const files = Array.from(
       { length: 2 * LEAVING_AT_ONCE_MAX },
-      (_, i) => new Held(`f${i}`, { kind: "idle", sinceMs: i }),
+      (_, i) => new Held(`f${i}`, { kind: "lingering", sinceMs: i }),
     );
     const openFiles = new OpenFiles(files.length);
     holdAll(openFiles, files);
@@ -137,6 +138,29 @@ suite("OpenFiles", () => {
     for (let i = 3; i < 3 * LEAVING_AT_ONCE_MAX; i += 1) openFiles.mayOpen(`w${i}`, ROOM_INTERVAL_MS);
     openFiles.makeRoom(2 * ROOM_INTERVAL_MS);
     assert.equal(leaving(files).length, 3 + LEAVING_AT_ONCE_MAX);
+  });
+
+  test("tells any number of idle files to give way at one time", () => {
+    const files = Array.from(
+      { length: 2 * LEAVING_AT_ONCE_MAX },
+      (_, i) => new Held(`f${i}`, { kind: "idle", sinceMs: i }),
+    );
+    const openFiles = new OpenFiles(files.length);
+    holdAll(openFiles, files);
+    for (const { key } of files) openFiles.mayOpen(`after ${key}`, 0);
+    openFiles.makeRoom(0);
+    assert.equal(leaving(files).length, files.length);
+  });
+
+  test("gives thousands of busy files a longer turn, so that each is read before it is closed", () => {
+    const files = Array.from({ length: 3_000 }, (_, i) => new Held(`f${i}`, { kind: "busy", sinceMs: 0 }));
+    const openFiles = new OpenFiles(files.length);
+    holdAll(openFiles, files);
+    openFiles.mayOpen("w", 0);
+    openFiles.makeRoom(TURN_MS);
+    assert.deepEqual(leaving(files), []);
+    openFiles.makeRoom(files.length * TURN_PER_FILE_MS);
+    assert.deepEqual(leaving(files), ["f0"]);
   });
 
   test("tells others when the first do not come to it", () => {

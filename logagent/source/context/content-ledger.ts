@@ -141,6 +141,8 @@ export class ContentLedger implements ShippedFile {
 
   #wakeWhenSettled(): void {
     if (!this.isSettled) return;
+    // This frees the room that `shift` leaves behind.
+    this.#pending.length = 0;
     for (const resolve of this.#waiters.splice(0)) resolve();
   }
 }

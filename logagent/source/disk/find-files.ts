@@ -29,6 +29,8 @@ export interface FoundFiles {
   readonly refusals: readonly string[];
   /** The folders that were read, and would show a new file. */
   readonly folders: readonly string[];
+  /** The listings of these folders alone gave the paths. No symbolic link and no literal name had a part. */
+  readonly isListed: boolean;
 }
 
 export interface WalkOptions {
@@ -57,6 +59,7 @@ export async function findFiles(globs: readonly Glob[], options: WalkOptions): P
     problems: [...walk.problems],
     refusals: [...walk.refusals],
     folders: [...walk.folders],
+    isListed: walk.isListed,
   };
 }
 
@@ -69,6 +72,7 @@ class Walk {
   readonly problems = new Set<string>();
   readonly refusals = new Set<string>();
   readonly folders = new Set<string>();
+  isListed = true;
   readonly #signal: AbortSignal;
   readonly #mounts: MountTable;
   readonly #excluded: ExcludedPaths | undefined;
@@ -86,6 +90,7 @@ class Walk {
   }
 
   addLiteral(path: string): void {
+    this.isListed = false;
     if (this.#excluded?.has(path) === true) return;
     const refusal = this.#mounts.refusalBehind(path);
     if (refusal !== undefined) this.#refuse(path, refusal);
@@ -129,6 +134,7 @@ class Walk {
     if (entry === undefined && this.#excluded?.has(path) === true) return;
     // A literal name may be a link too.
     const isPlain = entry !== undefined && !entry.isSymbolicLink();
+    this.isListed &&= isPlain;
     const refusal = isPlain ? this.#mounts.refusalAt(path) : this.#mounts.refusalBehind(path);
     if (refusal !== undefined) this.#refuse(path, refusal);
     else if (this.paths.size < this.#filesMax) this.paths.add(path);
@@ -218,6 +224,7 @@ class Walk {
 
   #isLinkToFolder(entry: Dirent, path: string): boolean {
     if (!entry.isSymbolicLink()) return false;
+    this.isListed = false;
     // `descend` reports the refusal.
     if (this.#mounts.refusalBehind(path) !== undefined) return true;
     try {

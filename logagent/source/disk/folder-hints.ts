@@ -3,7 +3,9 @@ import { join } from "node:path";
 import type { Clock } from "../../../base/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log.ts";
+import { keyOf } from "../../checkpoint/record.ts";
 import { KERNEL_TICK_MS } from "./kernel-tick.ts";
+import { statOf } from "./stat-of.ts";
 
 /** One task watches at most this many folders. Changes in the others are noticed one tick later. */
 export const WATCHED_FOLDERS_MAX = 64;
@@ -27,10 +29,12 @@ interface Folder {
   watcher: FSWatcher | undefined;
   /** The kernel's time of the last added or removed name. Undefined: the time is not reliable. */
   changedAtNs: bigint | undefined;
+  /** Which folder the watch is on, and since when in monotonic milliseconds. */
+  watched?: { readonly key: string; readonly sinceMs: number };
 }
 
 /**
- * Watches folders for all tasks of an agent. The kernel's events are only hints: nothing depends on them. A watch ends at its first
+ * Watches folders for all tasks of an agent. The kernel's events are only hints: no line depends on them. A watch ends at its first
  * event, and `watchAgain` restarts it. So a busy file costs one event per beat, not one per write. The folder's modification time
  * covers the pause between two watches, so added or removed names are never missed.
  */
@@ -42,6 +46,8 @@ export class FolderHints {
   /** Folders whose watch has ended with an event. */
   readonly #ended = new Set<string>();
   #isWarned = false;
+  /** All watches share one queue in the kernel. So events of any folder may have crowded out those of another. */
+  #lastEventAtMs = 0;
 
   constructor(options: { readonly clock: Clock; readonly logger: Logger }) {
     this.#clock = options.clock;
@@ -81,6 +87,19 @@ export class FolderHints {
     this.#ended.clear();
   }
 
+  /** Since when all these folders are watched and no folder had an event, in monotonic milliseconds. Undefined: they are not. */
+  silentSinceMs(paths: readonly string[]): number | undefined {
+    let sinceMs: number | undefined;
+    for (const path of paths) {
+      const { watcher, watched } = this.#folders.get(path) ?? {};
+      // A link or a mount may have put another folder at the path.
+      const stats = watcher === undefined ? undefined : statOf(path);
+      if (stats === undefined || keyOf(stats) !== watched?.key) return undefined;
+      sinceMs = Math.max(sinceMs ?? this.#lastEventAtMs, watched.sinceMs);
+    }
+    return sinceMs;
+  }
+
   #leave(target: HintTarget, path: string): void {
     const folder = this.#folders.get(path);
     if (folder === undefined) return;
@@ -115,13 +134,15 @@ export class FolderHints {
 
   #end(path: string, folder: Folder, watcher: FSWatcher): void {
     watcher.close();
+    this.#lastEventAtMs = this.#clock.monotonicMs();
     if (folder.watcher !== watcher) return;
     folder.watcher = undefined;
     this.#ended.add(path);
   }
 
   #lookForNames(path: string, folder: Folder): void {
-    const { mtimeNs, mtimeMs } = statSync(path, { bigint: true });
+    const { mtimeNs, mtimeMs, dev, ino } = statSync(path, { bigint: true });
+    folder.watched = { key: keyOf({ dev, ino }), sinceMs: this.#clock.monotonicMs() };
     if (mtimeNs !== folder.changedAtNs) this.#tell(folder, { kind: "names" });
     const isSettled = this.#clock.wallMs() - Number(mtimeMs) >= KERNEL_TICK_MS;
     folder.changedAtNs = isSettled ? mtimeNs : undefined;

@@ -40,7 +40,7 @@ export interface MountRefusal {
  */
 export class MountTable {
   readonly #clock: Pick<Clock, "monotonicMs">;
-  readonly #allowsNetwork: boolean;
+  readonly allowsNetwork: boolean;
   readonly #read: () => string;
   #text = "";
   #mounts: ReadonlyMap<string, Mount> = new Map();
@@ -56,7 +56,7 @@ export class MountTable {
     } = {},
   ) {
     this.#clock = options.clock ?? systemClock;
-    this.#allowsNetwork = options.allowsNetwork ?? false;
+    this.allowsNetwork = options.allowsNetwork ?? false;
     this.#read = options.read ?? readMountInfo;
   }
 
@@ -85,7 +85,7 @@ export class MountTable {
   /** Checks any other path. Follows its links one by one, but never into a refused mount. */
   refusalBehind(path: string): MountRefusal | undefined {
     const asItIs = this.refusal(path);
-    if (asItIs !== undefined || !this.#hasNetwork || this.#allowsNetwork) return asItIs;
+    if (asItIs !== undefined || !this.#hasNetwork || this.allowsNetwork) return asItIs;
     let at = "/";
     let links = 0;
     for (let rest = namesOf(path); rest.length > 0; ) {
@@ -120,7 +120,7 @@ export class MountTable {
         why: `the kernel makes it up (${type} at ${at}), expected a file that is stored`,
       };
     }
-    if (this.#allowsNetwork || !isNetwork(type)) return undefined;
+    if (this.allowsNetwork || !isNetwork(type)) return undefined;
     return {
       kind: "network",
       why:

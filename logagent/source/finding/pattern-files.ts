@@ -25,6 +25,8 @@ export interface FoundByPattern {
   readonly folders: readonly string[];
   /** False: a folder could not be read, or a limit was reached. */
   readonly isComplete: boolean;
+  /** The files are local, and have names only in `folders`. So these folders show every change. */
+  readonly isPlain: boolean;
 }
 
 /** Finds the files of an entry by their names, and says what keeps it from finding more. */
@@ -63,7 +65,9 @@ export class PatternFiles {
     const slips = misspelled === undefined ? [] : [`Cannot find a file: ${misspelled}`];
     const sentences = [...found.problems, ...found.refusals, ...slips];
     this.#context.problems.replace("folder: ", new Map(sentences.map((sentence) => [sentence, sentence])));
-    return { present, folders: found.folders, isComplete: found.problems.length === 0 };
+    const isPlain =
+      found.isListed && !mounts.allowsNetwork && present.values().every(({ stats }) => stats.nlink === 1n);
+    return { present, isPlain, folders: found.folders, isComplete: found.problems.length === 0 };
   }
 
   /** Which files are at these paths, but for those that other entries ship. */

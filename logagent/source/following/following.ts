@@ -6,9 +6,12 @@ import { topicOfFile } from "../../rules/file-texts.ts";
 import { flushDue, timeoutsOfFile } from "../../rules/flush-due.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { HeldFiles } from "../held/held-files.ts";
+import { LOOK_MS, nextLookMs } from "../held/look-times.ts";
+import { IN_FULL_MS } from "../held/quiet-files.ts";
 import type { Shipment } from "../held/tailed-file.ts";
 import { TailedFile } from "../held/tailed-file.ts";
 import { followContent, replaceContent, takeReplacement } from "../losses/content-change.ts";
+import { IDLE_MS } from "../losses/overwritten.ts";
 import { readFailed, readWorked } from "../losses/read-trouble.ts";
 import { rememberUnread } from "../losses/unread.ts";
 import type { ShipOptions } from "../reading/ship-file.ts";
@@ -17,21 +20,21 @@ import type { Shipping } from "../reading/shipping.ts";
 import { closeFile, giveUp, stepAside } from "./closing.ts";
 import { isOverdue, nextForRotated } from "./rotation.ts";
 
-/** How often an open file is looked at. */
-export const LOOK_MS = 250;
-/** The same for a file that has not grown for LOOK_IDLE_AFTER_MS. */
-export const LOOK_IDLE_MS = 1_000;
-export const LOOK_IDLE_AFTER_MS = 30_000;
+/** A task is crowded while one round of looks finds so many files with new bytes. */
+export const CROWD_FILES_MIN = 16;
 
 /** Follows the open files of a task: looks at them, ships what they grow by, and closes them when they are done. */
 export class Following {
   /** Monotonic milliseconds. */
   lookedAtMs = 0;
+  /** Until then an early look at one file gains little, and costs a batch of its own. */
+  crowdedUntilMs = 0;
   readonly #context: SourceContext;
   readonly #held: HeldFiles;
   readonly #shipping: Shipping;
   /** The task stops. */
   readonly #signal: AbortSignal;
+  readonly #seriesSlice: Slice;
   readonly #running = new Set<Promise<void>>();
   readonly #warnedLate = new WeakSet<TailedFile>();
 
@@ -40,6 +43,7 @@ export class Following {
     this.#held = held;
     this.#shipping = shipping;
     this.#signal = signal;
+    this.#seriesSlice = new Slice(held.context.deps.clock);
   }
 
   /** Looks at the files that are due, and touches no others: a task may hold thousands. */
@@ -52,15 +56,18 @@ export class Following {
     if (this.#signal.aborted) return;
     openFiles.makeRoom(nowMs);
     this.#freeDisk();
+    let grown = 0;
     for (const file of looks.due(nowMs)) {
       if (this.#signal.aborted) return;
       if (looks.isDue(file, nowMs)) this.#follow(file, nowMs);
+      if (file.grownAtMs === nowMs) grown += 1;
       // A shipment that has begun goes on first, so that its chunk is free for the next file.
       if (file.shipment !== undefined) await Promise.resolve();
       if (!slice.isOver) continue;
       await slice.giveTurn();
       nowMs = clock.monotonicMs();
     }
+    if (grown >= CROWD_FILES_MIN) this.crowdedUntilMs = nowMs + 2 * LOOK_MS;
     this.#shipping.topicTurns.free(nowMs);
     this.#context.settling.dropSettled();
   }
@@ -91,15 +98,27 @@ export class Following {
       else if (isReadable) this.#moveOn(file, nowMs);
       else if (isOverdue(file, nowMs)) this.#drain(file, nowMs);
       if (file.hasUnread || file.shipment !== undefined) return;
+      if (this.#held.isWide && file.isQuiet) this.#leaveToSweeps(file, nowMs);
     }
+  }
+
+  #leaveToSweeps(file: TailedFile, nowMs: number): void {
+    const { looks, series, quiet } = this.#held;
+    if (looks.isDue(file, nowMs) || series.isWaiting(file)) return;
+    quiet.add(file, nowMs);
+    const fullMs = nextLookMs(file, nowMs) + IN_FULL_MS;
+    file.lookAt(file.usage === "idle" ? fullMs : Math.min(fullMs, file.grownAtMs + IDLE_MS));
   }
 
   /** False: the file can't be read. */
   #lookAt(file: TailedFile, nowMs: number): boolean {
     const context = this.#context;
+    this.#held.quiet.delete(file);
     try {
       const look = file.look(nowMs);
-      file.lookAt(nowMs + (nowMs - file.grownAtMs > LOOK_IDLE_AFTER_MS ? LOOK_IDLE_MS : LOOK_MS));
+      file.lookAt(nextLookMs(file, nowMs));
+      // A write may tell that the file before it has ended.
+      if (file.size !== look.sizeBefore) this.#held.quiet.wake(this.#held.series.before(file));
       context.deps.deletedFiles.note(file);
       followContent(file, look, context);
     } catch (error) {
@@ -216,7 +235,9 @@ export class Following {
     if (this.#held.looks.isDue(file, 0)) return;
     const next = this.#nextInSeries(file);
     if (next === undefined) return;
-    await nextTurn();
+    // With one file for each turn of the event loop, the looks at those that wait would take nearly all the time.
+    if (!this.#held.isWide) await nextTurn();
+    else if (this.#seriesSlice.isOver) await this.#seriesSlice.giveTurn();
     const isHeld = this.#held.files.get(next.generation) === next;
     if (isHeld && !this.#signal.aborted) this.#follow(next, this.#context.deps.clock.monotonicMs());
   }

@@ -7,6 +7,7 @@ import { presentPath } from "../disk/open-file.ts";
 import type { Generation } from "../lanes/generation.ts";
 import { Lanes } from "../lanes/lanes.ts";
 import { LooksDue } from "./looks-due.ts";
+import { QuietFiles, WIDE_FILES_MIN } from "./quiet-files.ts";
 import { Series } from "./series.ts";
 import { TailedFile } from "./tailed-file.ts";
 
@@ -15,15 +16,27 @@ export class HeldFiles {
   readonly context: SourceContext;
   readonly lanes = new Lanes();
   readonly looks = new LooksDue<TailedFile>();
+  readonly quiet: QuietFiles;
   readonly series = new Series(this.lanes);
   readonly #files = new Map<Generation, TailedFile>();
 
   /** By the content that each is shipping. */
   readonly #shippers = new Map<CheckpointRecord, TailedFile>();
   #unpacked = 0;
+  #changes = 0;
 
   constructor(context: SourceContext) {
     this.context = context;
+    this.quiet = new QuietFiles(context.deps.clock);
+  }
+
+  get isWide(): boolean {
+    return this.#files.size >= WIDE_FILES_MIN;
+  }
+
+  /** Goes up whenever a file is opened or closed. */
+  get changes(): number {
+    return this.#changes;
   }
 
   get files(): ReadonlyMap<Generation, TailedFile> {
@@ -84,6 +97,7 @@ export class HeldFiles {
     if (isUnpacked) claims.takeContent(record, context);
     else claims.take(record, context);
     this.#unpacked += Number(isUnpacked);
+    this.#changes += 1;
     this.#files.set(generation, file);
     this.#shippers.set(record, file);
     this.series.add(file, topicOfFile(context.entry, record.path));
@@ -109,6 +123,8 @@ export class HeldFiles {
     claims.release(file.isUnpacked ? file.record.id : keyOf(file.recordOnDisk), context);
     context.settling.add(file.cursor.ledger);
     this.#unpacked -= Number(file.isUnpacked);
+    this.#changes += 1;
+    this.quiet.delete(file);
     this.#files.delete(file.generation);
     this.#shippers.delete(file.record);
     this.series.remove(file);

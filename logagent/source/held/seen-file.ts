@@ -74,6 +74,21 @@ export class SeenFile {
     return this.#paddedTo;
   }
 
+  /** Will size or times show the next write? */
+  get showsChanges(): boolean {
+    return !this.#isFresh && this.#paddedTo === undefined;
+  }
+
+  /** Would a look find another size or other times, or fail? */
+  hasChanged(): boolean {
+    try {
+      const { size, mtimeMs, ctimeMs, nlink } = fstatSync(this.fd);
+      return size !== this.#fileSize || mtimeMs !== this.#mtimeMs || ctimeMs !== this.#ctimeMs || nlink === 0;
+    } catch {
+      return true;
+    }
+  }
+
   /** The stamp shows later whether the closed file has changed. */
   stamp(): FileStamp {
     const { size, mtimeNs, ctimeNs, birthtimeNs } = fstatSync(this.fd, { bigint: true });

@@ -98,6 +98,14 @@ export class Series {
     breakRing(member);
   }
 
+  before(file: TailedFile): TailedFile | undefined {
+    return this.#members.get(file)?.before?.file;
+  }
+
+  isWaiting(file: TailedFile): boolean {
+    return this.#members.get(file)?.isWaiting === true;
+  }
+
   mayRead(file: TailedFile): boolean {
     const member = this.#members.get(file);
     if (member?.isWaiting !== true) return true;

@@ -86,6 +86,11 @@ export class TailedFile extends SeenFile implements DescriptorHolder {
     return this.cursor.offset >= this.size && this.cursor.ledger.isSettled;
   }
 
+  /** Is it a live file with which nothing is to be done until it changes? */
+  get isQuiet(): boolean {
+    return this.showsChanges && this.generation.isHeld && this.hold.kind === "idle";
+  }
+
   /** The bytes of `record` up to here will be delivered, whatever happens to the file. */
   get deliverableTo(): number {
     return Math.max(this.cursor.ledger.sentTo, this.shipment?.chunkTo ?? 0);

@@ -39,5 +39,6 @@ export interface Sighting {
 
 /** Tells a file from all others, and from an earlier one with the same inode number. */
 export function fileKeyOf({ dev, ino, birthtimeNs }: FileIdentity): string {
-  return `${dev}:${ino}:${birthtimeNs}`;
+  // A template would keep each of its parts alive, for each file.
+  return [dev, ino, birthtimeNs].join(":");
 }

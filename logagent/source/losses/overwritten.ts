@@ -8,7 +8,7 @@ import { isNoise } from "../identity/noise.ts";
 /** A rotated file that is quiet for this long has no bytes that a look has missed. */
 export const ROTATE_QUIET_MS = 2_000;
 /** The same for a live file. Some programs truncate a log when its name comes round, a day or a week later. */
-const IDLE_MS = 3_600_000;
+export const IDLE_MS = 3_600_000;
 
 /** After a look that found the content as it was. */
 export function usageOf(file: TailedFile, nowMs: number): Usage {

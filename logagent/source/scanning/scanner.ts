@@ -22,6 +22,8 @@ export const UNPACKED_MAX = 64;
 const VISITS_MAX = 1_000;
 /** A lane whose files keep changing their names is put off for so many scans in a row. */
 const UNSURE_SCANS_MAX = 8;
+/** A scan that can open so many waiting files needs no rest before it. */
+const MANY_FILES = 256;
 
 interface Options {
   readonly signal: AbortSignal;
@@ -35,6 +37,8 @@ export class Scanner {
   /** By lane: in how many scans in a row it was unsure. */
   #unsureScans: ReadonlyMap<string, number> = new Map();
   #visitsLeft = 0;
+  /** Files for which the last scan got no descriptor. */
+  #turnedAway = 0;
   #isMarked = false;
 
   constructor(held: HeldFiles) {
@@ -48,9 +52,16 @@ export class Scanner {
     return this.#unsureScans.values().some((scans) => scans <= UNSURE_SCANS_MAX);
   }
 
+  /** Is there room now for the many files that wait, or at least half of all room? */
+  get hasRoomForMany(): boolean {
+    const { limit, free } = this.#context.deps.openFiles;
+    return Math.min(this.#turnedAway, free) >= MANY_FILES && free >= Math.min(this.#turnedAway, limit / 2);
+  }
+
   /** Rejects with the signal's reason. */
   async scan(options: Options): Promise<void> {
     const { entry, deps, timing, settling } = this.#context;
+    this.#turnedAway = 0;
     settling.dropSettled();
     for (const left of deps.leftFiles?.takeFor(entry.path) ?? []) openLeft(left, this.#held);
     const plan = await this.survey.take(options);
@@ -145,8 +156,11 @@ export class Scanner {
       !isInFlight &&
       held.lanes.of(generation).mayOpen(generation) &&
       (!isPacked || held.unpacked < UNPACKED_MAX)
-    )
-      return openFiles.hasRoomFor(1) || openFiles.mayOpen(key, clock.monotonicMs());
+    ) {
+      const hasTurn = openFiles.hasRoomFor(1) || openFiles.mayOpen(key, clock.monotonicMs());
+      if (!hasTurn) this.#turnedAway += 1;
+      return hasTurn;
+    }
     openFiles.withdraw(key);
     return false;
   }

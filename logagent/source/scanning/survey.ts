@@ -19,6 +19,7 @@ import { planLane } from "../lanes/plan.ts";
 import type { Sighting } from "../lanes/sighting.ts";
 import { enterRelatives } from "./enter-relatives.ts";
 import { enterSightings } from "./enter-sightings.ts";
+import { SameNames } from "./same-names.ts";
 
 /** A look at the disk, and what is to be done about it. */
 export interface ScanPlan {
@@ -36,6 +37,9 @@ export class Survey {
   readonly pattern: PatternFiles;
   /** The folders that would show a new file, as of the last look. */
   folders: readonly string[] = [];
+  /** Do these folders show every change of the files? */
+  isPlain = false;
+  readonly #sameNames: SameNames;
   readonly #context: SourceContext;
   readonly #held: HeldFiles;
   readonly #lookingSince: LookingSince;
@@ -46,6 +50,7 @@ export class Survey {
   constructor(held: HeldFiles) {
     this.#context = held.context;
     this.#held = held;
+    this.#sameNames = new SameNames(held);
     this.pattern = new PatternFiles(held.context);
     this.#lookingSince = new LookingSince(held.context);
   }
@@ -55,15 +60,24 @@ export class Survey {
     const held = this.#held;
     const { clock } = this.#context.deps;
     const atMs = clock.wallMs();
-    const { present, folders, isComplete } = await this.pattern.look(options);
-    this.folders = folders;
     const look: Look = {
       sightings: new Map(),
       relatives: [],
       unsureLanes: new Set(),
       packedLanes: new Set(),
     };
-    if (!this.#isSearchDue && this.#isSteady(present)) return { look, steps: [], hasSearched: false, atMs };
+    const nothingNew = { look, steps: [], hasSearched: false, atMs };
+    const stamp = this.isPlain ? this.#sameNames.stampOf(this.folders) : undefined;
+    if (this.#sameNames.holds(stamp) && (await this.#needsNoSearch(atMs))) return nothingNew;
+    this.#sameNames.remember(undefined);
+    const { present, folders, isComplete, isPlain } = await this.pattern.look(options);
+    this.folders = folders;
+    this.isPlain = isPlain;
+    const isSteady = this.#isSteady(present);
+    if (isSteady && !this.#isSearchDue) {
+      this.#sameNames.remember(stamp);
+      return nothingNew;
+    }
     await renewIdentities(present, held, options);
     const slice = new Slice(clock);
     for (const [key, file] of present) {
@@ -73,6 +87,8 @@ export class Survey {
     const hasSearched = this.#isSearchDue || this.#differsFromLanes(look);
     if (hasSearched) await this.#search(look, { atMs, gapOf: (facts) => this.#gapOf(facts), ...options });
     const lanes = await enterSightings(look, held, { ...options, hasSearched, isComplete });
+    held.quiet.review();
+    if (isSteady && lanes.size === 0) this.#sameNames.remember(stamp);
     const circumstances: Circumstances = {
       entry: this.#context.entry,
       monotonicMs: clock.monotonicMs(),
@@ -85,6 +101,16 @@ export class Survey {
       hasSearched,
       atMs,
     };
+  }
+
+  /** While the names are the same. Only a search that is due by time alone can be replaced. */
+  async #needsNoSearch(atMs: number): Promise<boolean> {
+    const { timing, deps } = this.#context;
+    if (!this.#isSearchDue) return true;
+    if (timing.nextSearchMs === 0 || !(await this.#sameNames.standsInForSearch(atMs))) return false;
+    timing.nextSearchMs = deps.clock.monotonicMs() + SEARCH_MS;
+    this.#searchedAtMs = atMs;
+    return true;
   }
 
   get #isSearchDue(): boolean {

@@ -1,6 +1,8 @@
 /** A file that is still busy after this time gives its descriptor to the file that has waited longest. */
 export const TURN_MS = 2_000;
-/** Files that are told to give way at one time. */
+/** With thousands of open files a turn is this long for each of them. Else they would be closed before their first read. */
+export const TURN_PER_FILE_MS = 2;
+/** Files that are told to give way at one time, not counting idle ones: those lose nothing. */
 export const LEAVING_AT_ONCE_MAX = 256;
 /** The minimum time between two searches for held files that can be closed. */
 export const ROOM_INTERVAL_MS = 250;
@@ -65,6 +67,11 @@ export class OpenFiles {
 
   get held(): number {
     return this.#held.size;
+  }
+
+  /** Descriptors that are neither held nor reserved. */
+  get free(): number {
+    return this.#limit - this.#held.size - this.#granted;
   }
 
   get waiting(): number {
@@ -133,14 +140,18 @@ export class OpenFiles {
       if (givesWaySinceMs !== undefined && nowMs - givesWaySinceMs < TURN_MS) count -= 1;
     }
     const staying = [...this.#held].filter((file) => file.givesWaySinceMs === undefined);
-    for (const file of whoGives(staying, { count: Math.min(count, LEAVING_AT_ONCE_MAX), nowMs })) {
+    const turnMs = Math.max(TURN_MS, this.#held.size * TURN_PER_FILE_MS);
+    let others = 0;
+    for (const file of whoGives(staying, { count, nowMs, turnMs })) {
+      if (file.hold.kind !== "idle") others += 1;
+      if (others > LEAVING_AT_ONCE_MAX) return;
       file.givesWaySinceMs = nowMs;
     }
   }
 
   #grant(nowMs: number): void {
-    let free = this.#limit - this.#held.size - this.#granted;
-    if (free <= 0) return;
+    let { free } = this;
+    if (free <= 0 || this.#granted === this.#queue.size) return;
     for (const waiter of this.#queue.values()) {
       if (free <= 0) return;
       if (waiter.grantedAtMs !== undefined || !isAsking(waiter, nowMs)) continue;
@@ -166,27 +177,31 @@ export class OpenFiles {
  */
 export function whoGives<File extends Pick<DescriptorHolder, "hold">>(
   files: Iterable<File>,
-  { count, nowMs }: { readonly count: number; readonly nowMs: number },
+  {
+    count,
+    nowMs,
+    turnMs = TURN_MS,
+  }: { readonly count: number; readonly turnMs?: number; readonly nowMs: number },
 ): File[] {
   if (count <= 0) return [];
   const leaving = [...files].flatMap((file) => {
     const { hold } = file;
-    const rank = rankOf(hold, nowMs);
+    const rank = rankOf(hold, nowMs - turnMs);
     return rank === undefined || hold.kind === "bound" ? [] : [{ file, rank, sinceMs: hold.sinceMs }];
   });
   leaving.sort((a, b) => a.rank - b.rank || a.sinceMs - b.sinceMs);
   return leaving.slice(0, count).map(({ file }) => file);
 }
 
-/** Undefined: the file stays open. */
-function rankOf(hold: HoldState, nowMs: number): number | undefined {
+/** Undefined: the file stays open. A busy file has had its turn if it was opened by `openedByMs`. */
+function rankOf(hold: HoldState, openedByMs: number): number | undefined {
   switch (hold.kind) {
     case "idle":
       return 0;
     case "lingering":
       return 1;
     case "busy":
-      return nowMs - hold.sinceMs >= TURN_MS ? 2 : undefined;
+      return hold.sinceMs <= openedByMs ? 2 : undefined;
     case "bound":
       return undefined;
     default:

@@ -1,0 +1,121 @@
+import assert from "node:assert/strict";
+import { appendFileSync, copyFileSync, linkSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { suite, test } from "node:test";
+import { SCAN_MS, SEARCH_MS } from "../../logagent/source/context/scan-timing.ts";
+import { FOLDER_SETTLED_MS, foldersStamp } from "../../logagent/source/disk/folders-stamp.ts";
+import { KERNEL_TICK_MS } from "../../logagent/source/disk/kernel-tick.ts";
+import { statOf } from "../../logagent/source/disk/stat-of.ts";
+import { PatternFiles } from "../../logagent/source/finding/pattern-files.ts";
+import { CROWD_FILES_MIN } from "../../logagent/source/following/following.ts";
+import { LOOK_IDLE_AFTER_MS, LOOK_IDLE_MS, LOOK_MS } from "../../logagent/source/held/look-times.ts";
+import { IN_FULL_MS, SWEEP_SILENT_MS, WIDE_FILES_MIN } from "../../logagent/source/held/quiet-files.ts";
+import { SeenFile } from "../../logagent/source/held/seen-file.ts";
+import { TailSource } from "../../logagent/source/tail-source.ts";
+import { eventually } from "../support/process.ts";
+import { type Running, SourceBed } from "../support/source-bed.ts";
+
+/** A watch that loses every event. */
+const DEAF = { silentSinceMs: () => 0 };
+
+/** A wide task that has shipped all, and has come to rest. */
+async function startWide(bed: SourceBed, watches?: typeof DEAF): Promise<Running & AsyncDisposable> {
+  for (let file = 0; file <= WIDE_FILES_MIN; file += 1)
+    writeFileSync(bed.path(`f${file}x.log`), `first of ${file}\n`);
+  // The test's clock runs ahead, so the kernel's has to leave the tick of these writes.
+  bed.clock.wallOffsetMs = Date.now();
+  await eventually(() => assert.ok(Date.now() > bed.clock.wallOffsetMs + 2 * KERNEL_TICK_MS));
+  const { context } = bed.start({ path: bed.path("*.log") });
+  const running = { context, source: new TailSource(context, watches) };
+  await bed.run(running, 5_000);
+  assert.ok(bed.sink.arrived.splice(0).length > WIDE_FILES_MIN);
+  return { ...running, [Symbol.asyncDispose]: () => bed.stop(running) };
+}
+
+suite("a wide task", () => {
+  test("leaves quiet files alone, but notes that they are there, and checks all in full now and then", async ({
+    mock,
+  }) => {
+    await using bed = await SourceBed.open();
+    await using running = await startWide(bed, DEAF);
+    const scans = mock.method(PatternFiles.prototype, "look").mock;
+    const looks = mock.method(SeenFile.prototype, "look").mock;
+    const stats = mock.method(SeenFile.prototype, "hasChanged").mock;
+    await bed.run(running, 2 * SEARCH_MS);
+    assert.deepEqual([scans.callCount(), looks.callCount()], [0, 0]);
+    assert.ok(stats.callCount() <= 3 * running.source.openFiles);
+    for (const { seenAtMs } of bed.checkpoints.records())
+      assert.ok(bed.clock.wallMs() - seenAtMs <= SEARCH_MS);
+    await bed.run(running, IN_FULL_MS);
+    assert.deepEqual([scans.callCount(), looks.callCount()], [1, running.source.openFiles]);
+  });
+
+  test("without a watch sees a write as soon as any task", async () => {
+    await using bed = await SourceBed.open();
+    await using running = await startWide(bed);
+    appendFileSync(bed.path("f1x.log"), "soon\n");
+    await bed.run(running, LOOK_MS);
+    assert.deepEqual(bed.sink.lines(), ["soon"]);
+    await bed.run(running, LOOK_IDLE_AFTER_MS);
+    appendFileSync(bed.path("f2x.log"), "late\n");
+    await bed.run(running, LOOK_IDLE_MS);
+    assert.deepEqual(bed.sink.lines(), ["soon", "late"]);
+  });
+
+  const rotations = { "no rotation": undefined, "a rename": renameSync, copytruncate: copyFileSync };
+  for (const [name, rotate] of Object.entries(rotations)) {
+    test(`ships each line in order when all events are lost, with ${name}`, async () => {
+      await using bed = await SourceBed.open();
+      await using running = await startWide(bed, DEAF);
+      const path = bed.path("f7x.log");
+      appendFileSync(path, "before\n");
+      rotate?.(path, `${path}.1`);
+      writeFileSync(path, "after\n", { flag: rotate === undefined ? "a" : "w" });
+      await bed.run(running, SWEEP_SILENT_MS);
+      assert.deepEqual(bed.sink.lines(), ["before", "after"]);
+      assert.deepEqual(bed.checkpoints.newestLosses, []);
+    });
+  }
+
+  test("finds a new file at the next scan without an event", async () => {
+    await using bed = await SourceBed.open();
+    await using running = await startWide(bed, DEAF);
+    writeFileSync(bed.path("new.log"), "new\n");
+    await bed.run(running, SCAN_MS);
+    assert.deepEqual(bed.sink.lines(), ["new"]);
+  });
+
+  for (const link of [linkSync, symlinkSync]) {
+    test(`does not trust a watch for a file that is written in another folder: ${link.name}`, async () => {
+      await using bed = await SourceBed.open({ allow: ["/**"] });
+      const far = join(bed.folder, "far");
+      writeFileSync(far, "first\n");
+      link(far, bed.path("link.log"));
+      await using running = await startWide(bed, DEAF);
+      appendFileSync(far, "far\n");
+      await bed.run(running, LOOK_MS);
+      assert.deepEqual(bed.sink.lines(), ["far"]);
+    });
+  }
+
+  test("is hurried by a write only while few files grow, and by a new name always", async () => {
+    await using bed = await SourceBed.open();
+    await using running = await startWide(bed);
+    const path = bed.path("f0x.log");
+    for (let file = 0; file < CROWD_FILES_MIN; file += 1) appendFileSync(bed.path(`f${file}x.log`), "more\n");
+    await bed.run(running, LOOK_MS);
+    assert.equal(running.source.hint({ kind: "content", path }), false);
+    assert.equal(running.source.hint({ kind: "name", path }), true);
+    await bed.run(running, 2 * LOOK_MS);
+    assert.equal(running.source.hint({ kind: "content", path }), true);
+  });
+});
+
+test("foldersStamp() gives none for a folder that is missing, or has just changed", async () => {
+  await using bed = await SourceBed.open();
+  const folder = bed.path("");
+  const settledMs = Number(statOf(folder)?.ctimeMs) + FOLDER_SETTLED_MS;
+  assert.notEqual(foldersStamp([folder], settledMs), undefined);
+  assert.equal(foldersStamp([folder], settledMs - 1), undefined);
+  assert.equal(foldersStamp([folder, bed.path("missing")], settledMs), undefined);
+});
