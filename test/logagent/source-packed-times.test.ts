@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { PackedTimes } from "../../logagent/source/compressed/packed-times.ts";
-import { endedNs, mayBeMadeOf, mayBeMadeOfGone } from "../../logagent/source/compressed/packed-times.ts";
+import { endedNs, timesFitFile, timesFitRecord } from "../../logagent/source/compressed/packed-times.ts";
 
 const SECOND_NS = 1_000_000_000n;
 const HOUR_NS = 3600n * SECOND_NS;
@@ -27,9 +27,9 @@ suite("the times of a compressed file", () => {
     ["deleted after that", BY_LIBRARY, { mtimeNs: ONE, nlink: 0n, ctimeNs: THREE + SECOND_NS }, true],
     ["deleted before it was born", BY_LIBRARY, { mtimeNs: ONE, nlink: 0n, ctimeNs: TWO }, false],
   ] as const) {
-    test(`mayBeMadeOf() a file ${what}: ${isMade}`, () => {
+    test(`timesFitFile() a file ${what}: ${isMade}`, () => {
       const { hasGrown, ...times } = { hasGrown: false, nlink: 1n, ctimeNs: TWO, ...file };
-      assert.equal(mayBeMadeOf(packed, times, { hasGrown }), isMade);
+      assert.equal(timesFitFile(packed, times, { hasGrown }), isMade);
     });
   }
 
@@ -39,14 +39,14 @@ suite("the times of a compressed file", () => {
     ["seen long before, and grown since", BY_GZIP, ONE - HOUR_NS / 2n, true, true],
     ["seen whole at any time, when nothing is handed on", BY_LIBRARY, ONE, false, true],
   ] as const) {
-    test(`mayBeMadeOfGone() a file ${what}: ${isMade}`, () => {
+    test(`timesFitRecord() a file ${what}: ${isMade}`, () => {
       const record = { birthtimeNs: 0n, seenAtMs: Number(seenNs / 1_000_000n) };
-      assert.equal(mayBeMadeOfGone(packed, record, { hasMore }), isMade);
+      assert.equal(timesFitRecord(packed, record, { hasMore }), isMade);
     });
   }
 
-  test("mayBeMadeOfGone() never a file that was born later", () => {
+  test("timesFitRecord() never a file that was born later", () => {
     const record = { birthtimeNs: TWO, seenAtMs: Number(THREE / 1_000_000n) };
-    assert.equal(mayBeMadeOfGone(BY_GZIP, record, { hasMore: true }), false);
+    assert.equal(timesFitRecord(BY_GZIP, record, { hasMore: true }), false);
   });
 });

@@ -12,11 +12,8 @@ import { suite, test } from "node:test";
 import { CodedError } from "../../base/errors.ts";
 import { SEARCH_MS } from "../../logagent/source/context/scan-timing.ts";
 import { followPaths } from "../../logagent/source/follow-paths.ts";
-import {
-  READ_RETRY_MAX_MS,
-  READ_RETRY_MS,
-  ROTATE_WAIT_MAX_MS,
-} from "../../logagent/source/losses/read-trouble.ts";
+import { ROTATE_WAIT_MAX_MS } from "../../logagent/source/held/rotation-times.ts";
+import { READ_RETRY_MAX_MS, READ_RETRY_MS } from "../../logagent/source/losses/read-trouble.ts";
 import { watchFs } from "../model/watched-fs.ts";
 import { checkWritten } from "../model/written-accounts.ts";
 import { SourceBed } from "../support/source-bed.ts";

@@ -17,7 +17,7 @@ import { RECORD_KEEP_MS } from "../../logagent/checkpoint/long-gone.ts";
 import { identityOf } from "../../logagent/checkpoint/record.ts";
 import { SEARCH_MS } from "../../logagent/source/context/scan-timing.ts";
 import { openAgain } from "../../logagent/source/disk/open-file.ts";
-import { LINGER_MS } from "../../logagent/source/following/rotation.ts";
+import { LINGER_MS } from "../../logagent/source/held/rotation-times.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
 
 /** Ends the source and starts another on the checkpoints that the first one left. */

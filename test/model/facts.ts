@@ -14,7 +14,7 @@ export class Facts {
   readonly ids = new IdBook();
   /** That the agent has said. */
   readonly lossRecords: LossRecord[] = [];
-  /** The ids of the truncated contents whose copy the agent has found. No tool sees what came between copy and truncation. */
+  /** The ids of the contents that the agent has found in another file: a copy, a compressed file, or one with a new identity. */
   readonly copied: string[] = [];
   /** What happened, a line each. */
   readonly history: string[] = [];

@@ -119,7 +119,10 @@ export const FILE_OPERATIONS: Partial<Record<OpKind, FileOperation>> = {
     if (away.length === 0 || free.length === 0) return;
     const from = pick(away, op.a);
     const inode = world.at(from);
-    if (inode !== undefined) inode.content.isOdd = true;
+    if (inode !== undefined) {
+      inode.content.isOdd = true;
+      inode.wasMovedBack = true;
+    }
     world.rename(from, pick(free, op.b));
   },
   compress: (world, op) => withRotated(world, op, (path) => world.compress(path, op.b < 0.5 ? "gz" : "zst")),

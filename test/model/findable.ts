@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
 import type { CheckpointRecord } from "../../logagent/checkpoint/record.ts";
-import { KNOWN_BYTES_MIN } from "../../logagent/source/finding/made-of.ts";
+import { KNOWN_BYTES_MIN } from "../../logagent/source/copies/made-of.ts";
 import type { Content } from "./content.ts";
 import type { Facts } from "./facts.ts";
 

@@ -7,6 +7,8 @@ export interface Inode {
   birthNs: bigint;
   /** Its number before a copy-up. */
   formerIno?: bigint;
+  /** It has left a path of the entry, and was renamed to one again. */
+  wasMovedBack?: boolean;
   mtimeNs: bigint;
   ctimeNs: bigint;
   content: Content;

@@ -1,85 +1,76 @@
+import type { LossRecord } from "../../logagent/checkpoint/loss.ts";
 import { hold } from "../support/violation.ts";
 import type { Arrival } from "./arrivals.ts";
 import { ByteSet } from "./byte-set.ts";
 import type { Content } from "./content.ts";
+import {
+  isAboutPackedCopy,
+  isCopied,
+  isOverwrittenLate,
+  isSizeOfNext,
+  isSizeOfTwin,
+  mayBeStranger,
+  mistakenCopiesOf,
+} from "./exceptions.ts";
 import type { Facts } from "./facts.ts";
 import { ENOUGH } from "./plan.ts";
 
 /** At the end: every byte that there was is where the agent says it is. */
 export function checkEnd(facts: Facts): void {
-  const { contents } = facts.world;
-  for (const content of contents) {
-    if (!isPromised(content, facts)) continue;
-    const lost = lostOf(content, facts);
-    const gone = new ByteSet();
-    gone.addAll(content.settled);
-    gone.addAll(lost);
-    gone.addAll(content.held);
-    for (const next of content.unnoticedSuccessors(contents)) {
-      gone.addAll(next.settled);
-      gone.addAll(next.held);
-    }
-    for (const before of content.unnoticedPredecessors(contents)) gone.addAll(before.settled);
-    const isCopied = facts.copied.some((id) => facts.ids.mayBe(id, content));
-    // The copy may be of a later, shorter content with the same head, or its twin. No hash tells it from a copy that was made early.
-    const isAlike = (next: Content) =>
-      [next, next.firstTwin].some(
-        (one) => one?.inode === content.inode && one.number > content.number && one.isOdd,
-      );
-    const alike = isCopied ? contents.filter(isAlike) : [];
-    const isGrownCopy = (copy: Content) =>
-      copy.isCopy &&
-      alike.some(({ number }) => number < copy.number) &&
-      facts.copied.some((id) => facts.ids.mayBe(id, copy) && facts.ids.mayBe(id, content));
-    for (const next of [...alike, ...contents.filter(isGrownCopy)]) gone.addAll(next.settled);
-    const seenGap = gone.firstGap(content.seen);
-    hold("what was seen is settled, held or lost", seenGap === undefined, () => say(content, seenGap));
-    if (content.isCut) {
-      const isSettled = content.settled.firstGap(content.size) === undefined;
-      // A rotated file that had come to rest is not expected to grow right before it is shredded.
-      const isShreddedLate = content.isLate && content.inode.content.isNoise;
-      const isSaid =
-        isSettled ||
-        isShreddedLate ||
-        isCopied ||
-        content.isUnnoticed(contents) ||
-        gone.has(content.seen, Number.POSITIVE_INFINITY);
-      hold("what nobody saw go may be lost", isSaid, () => `${content}`);
-    }
-    if (content.isCut || content.missed) continue;
+  for (const content of facts.world.contents) if (isPromised(content, facts)) checkContent(content, facts);
+  for (const loss of facts.lossRecords) if (!isAboutPackedCopy(loss.file, facts)) checkLoss(loss, facts);
+}
+
+function checkContent(content: Content, facts: Facts): void {
+  const accounted = accountedFor(content, facts);
+  const seenGap = accounted.firstGap(content.seen);
+  hold("what was seen is settled, held or lost", seenGap === undefined, () => say(content, seenGap));
+  if (content.isCut) {
+    const isSaid =
+      content.settled.firstGap(content.size) === undefined ||
+      accounted.has(content.seen, Number.POSITIVE_INFINITY);
+    const isExcused =
+      isOverwrittenLate(content) || isCopied(content, facts) || content.isUnnoticed(facts.world.contents);
+    hold("what nobody saw go may be lost", isSaid || isExcused, () => `${content}`);
+  } else if (!content.missed) {
     const gap = unsettled(content);
     hold("what is there is settled", gap === undefined, () => say(content, gap));
   }
-  for (const loss of facts.lossRecords) {
-    const { ids } = facts;
-    // A packed copy of what was not acknowledged is read on under the id of the file or of the copy: the other one is said to be gone.
-    const isOfCopy = ({ isCopy, packedAt }: Content) => isCopy && packedAt !== undefined;
-    if (ids.ownersOf(loss.file, contents).some(isOfCopy)) continue;
-    const about = contents.filter(
-      (one) =>
-        ids.mayBe(loss.file, one) ||
-        ids.isUnsent(loss.file, one) ||
-        (one.isCopy && facts.copied.includes(loss.file)),
-    );
-    const isTrue = about.some((content) => content.isCut || content.unheld);
-    hold("what is lost is not there", isTrue, () => `${JSON.stringify(loss)} ${about.join(", ")}`);
-    const { to } = loss;
-    // Of a file that can't be read, only the size is known. That may be the size of its next content.
-    const isSizeOfNext = (content: Content) =>
-      contents.some(
-        (next) => next.inode === content.inode && next.unreadFrom !== undefined && next.size >= Number(to),
-      );
-    // A twin may have been taken for the copy of a content. Its lost bytes are then reported under that content's id.
-    const isSizeOfTwin = ({ firstTwin }: Content) =>
-      firstTwin !== undefined &&
-      contents.some((twin) => twin.firstTwin === firstTwin && twin.missed && twin.size >= Number(to));
-    const wasThere =
-      to === "unknown" ||
-      (facts.copied.includes(loss.file) && about.some(isSizeOfTwin)) ||
-      about.some(isSizeOfNext) ||
-      about.some((content) => content.size >= to || content.isCutAmid);
-    hold("what is lost was there", wasThere, () => `${JSON.stringify(loss)} ${about.join(", ")}`);
+}
+
+/** The bytes that are settled, held or in a loss record, also as those of a content that can't be told from this one. */
+function accountedFor(content: Content, facts: Facts): ByteSet {
+  const { contents } = facts.world;
+  const bytes = lostOf(content, facts);
+  for (const { settled, held } of [content, ...content.unnoticedSuccessors(contents)]) {
+    bytes.addAll(settled);
+    bytes.addAll(held);
   }
+  for (const { settled } of [...content.unnoticedPredecessors(contents), ...mistakenCopiesOf(content, facts)])
+    bytes.addAll(settled);
+  return bytes;
+}
+
+function checkLoss(loss: LossRecord, facts: Facts): void {
+  const { file, to } = loss;
+  const { ids, world } = facts;
+  const hasCopy = facts.copied.includes(file);
+  const about = world.contents.filter(
+    (one) => ids.mayBe(file, one) || ids.isUnsent(file, one) || (one.isCopy && hasCopy),
+  );
+  const told = () => `${JSON.stringify(loss)} ${about.join(", ")}`;
+  hold(
+    "what is lost is not there",
+    about.some(({ isCut, unheld }) => isCut || unheld),
+    told,
+  );
+  if (to === "unknown") return;
+  const hadIt = (one: Content) =>
+    one.size >= to ||
+    one.isCutAmid ||
+    isSizeOfNext(to, one, facts) ||
+    (hasCopy && isSizeOfTwin(to, one, facts));
+  hold("what is lost was there", about.some(hadIt), told);
 }
 
 /** Equal bytes do not make two files one: each is sent under an id of its own. Without births nothing tells them apart. */
@@ -138,10 +129,7 @@ export function checkOrderOfLanes({ plan }: Facts, arrivals: readonly Arrival[])
 
 /** Only what was at a path of the entry once is the agent's. */
 function isPromised(content: Content, facts: Facts): boolean {
-  if (content.isPacked || content.isNoise) return false;
-  // Without births, a new content in a file that has left its path may be a stranger's.
-  if (!facts.plan.hasBirthTimes && content.missed && content.hasMoved && !facts.ids.hasOwnId(content))
-    return false;
+  if (content.isPacked || content.isNoise || mayBeStranger(content, facts)) return false;
   return facts.matches(content.lane) || (content.seen > 0 && !content.isSibling);
 }
 

@@ -6,6 +6,7 @@ import { hold } from "../support/violation.ts";
 import { AgentLife } from "./agent-life.ts";
 import type { Arrivals } from "./arrivals.ts";
 import type { Content } from "./content.ts";
+import { looksRedacted } from "./exceptions.ts";
 import type { Facts } from "./facts.ts";
 import { IMAGE_BORN_NS } from "./file-operations.ts";
 import { noteMissed } from "./findable.ts";
@@ -146,9 +147,7 @@ export class Lives {
       // A copy that is shorter than what was sent of its original. The original's record answers for these bytes.
       const { content } = world.inodes.find(({ ino }) => ino === record.ino) ?? {};
       if (content === undefined) return;
-      // A rotated file went back to its path, was rewritten and was rotated again, all between two looks. A job that redacts it does the same.
-      const looksRedacted = content.isOdd && content.hasMoved;
-      if (!content.isCopy && content.firstTwin === undefined && !looksRedacted) return;
+      if (!content.isCopy && content.firstTwin === undefined && !looksRedacted(content)) return;
       content.noteSent(0, record.offset);
       content.noteSettled(0, record.offset);
     };

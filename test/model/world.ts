@@ -1,7 +1,8 @@
 import { constants } from "node:fs";
 import { dirname, join } from "node:path";
 import { gzipSync, zstdCompressSync } from "node:zlib";
-import { READ_RETRY_MAX_MS, ROTATE_WAIT_MAX_MS } from "../../logagent/source/losses/read-trouble.ts";
+import { ROTATE_WAIT_MAX_MS } from "../../logagent/source/held/rotation-times.ts";
+import { READ_RETRY_MAX_MS } from "../../logagent/source/losses/read-trouble.ts";
 import { Content } from "./content.ts";
 import { type Inode, isGone } from "./inode.ts";
 import { real } from "./watched-fs.ts";

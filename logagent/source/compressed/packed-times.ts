@@ -34,7 +34,7 @@ function isHandedOn({ birthtimeNs, mtimeNs }: PackedTimes): boolean {
  * Can the compressed file be a copy of `file`, which is still open or has a name? A program may write the same log each night,
  * so only the times tell its logs apart. `hasGrown`: the file was written to after the compression.
  */
-export function mayBeMadeOf(
+export function timesFitFile(
   packed: PackedTimes,
   file: { readonly mtimeNs: bigint; readonly ctimeNs: bigint; readonly nlink: bigint },
   { hasGrown }: { readonly hasGrown: boolean },
@@ -48,7 +48,7 @@ export function mayBeMadeOf(
 }
 
 /** Can it be a copy of a record's file, which is gone? `hasMore`: it has more bytes than were seen of that file. */
-export function mayBeMadeOfGone(
+export function timesFitRecord(
   packed: PackedTimes,
   { birthtimeNs, seenAtMs, writtenAtMs }: Pick<CheckpointRecord, "birthtimeNs" | "seenAtMs" | "writtenAtMs">,
   { hasMore }: { readonly hasMore: boolean },

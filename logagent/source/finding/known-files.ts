@@ -3,13 +3,13 @@ import { Slice } from "../../../base/slice.ts";
 import type { CheckpointRecord, FileIdentity } from "../../checkpoint/record.ts";
 import { isDone, isParted, lastingKeyOf } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
+import type { Whereabouts } from "../copies/made-of.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import type { Generation } from "../lanes/generation.ts";
 import type { Place, Sighting } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
 import type { FolderView } from "./folder-view.ts";
 import type { Look } from "./look.ts";
-import type { Whereabouts } from "./origins.ts";
 import type { Present } from "./pattern-files.ts";
 
 /** The sighting of a file that the pattern matches. Its lane follows from its history, and not from the name that matched. */

@@ -1,7 +1,7 @@
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
+import type { Origin } from "../copies/origins.ts";
 import type { Verdict } from "../lanes/evidence.ts";
 import type { NamedFile, Sighting } from "../lanes/sighting.ts";
-import type { Origin } from "./origins.ts";
 
 /** A file without a record that may have lines of a log. */
 export interface Relative extends NamedFile {

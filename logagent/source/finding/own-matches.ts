@@ -7,7 +7,7 @@ import { ownFileProblem } from "../disk/own-files.ts";
 export class OwnMatches {
   readonly #context: SourceContext;
   /** The keys of the matching files that may be read. */
-  readonly #cleared = new Set<string>();
+  readonly #readable = new Set<string>();
   #version = 0;
 
   constructor(context: SourceContext) {
@@ -21,22 +21,22 @@ export class OwnMatches {
   ): Promise<void> {
     const { own, clock } = this.#context.deps;
     if (own === undefined) return;
-    if (own.version !== this.#version) this.#cleared.clear();
+    if (own.version !== this.#version) this.#readable.clear();
     this.#version = own.version;
     const sentences = new Map<string, string>();
     const slice = new Slice(clock);
     for (const [key, { paths, stats }] of present) {
-      if (this.#cleared.has(key)) continue;
+      if (this.#readable.has(key)) continue;
       if (slice.isOver) await slice.giveTurn(options);
       const [problem] = paths.flatMap((path) => ownFileProblem({ path, stats }, own) ?? []);
-      if (problem === undefined) this.#cleared.add(key);
+      if (problem === undefined) this.#readable.add(key);
       else {
         present.delete(key);
         for (const path of paths) sentences.set(path, problem);
       }
     }
-    if (this.#cleared.size > present.size)
-      for (const key of this.#cleared) if (!present.has(key)) this.#cleared.delete(key);
+    if (this.#readable.size > present.size)
+      for (const key of this.#readable) if (!present.has(key)) this.#readable.delete(key);
     this.#context.ownPaths = new Set(sentences.keys());
     this.#context.problems.replace("own ", sentences);
   }

@@ -1,8 +1,11 @@
 import { dirname, join } from "node:path";
-import { isCompressedName, namesBefore, uncompressedPath } from "../../../base/generation-name.ts";
+import { isCompressedName, namesBefore } from "../../../base/generation-name.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { hasEndedInPlace, isParted, isUnjudged, lastingKeyOf, NO_BYTES } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
+import type { Whereabouts } from "../copies/made-of.ts";
+import type { Origin } from "../copies/origins.ts";
+import { BEING_MADE, CHANGING, Origins } from "../copies/origins.ts";
 import { bornNs } from "../disk/file-stamp.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { peek } from "../disk/open-file.ts";
@@ -17,14 +20,8 @@ import type { NamedFile, Sighting } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
 import type { FolderView, Namesake } from "./folder-view.ts";
 import type { Look, PathFacts, Relative } from "./look.ts";
-import type { Origin, Whereabouts } from "./origins.ts";
-import { BEING_MADE, CHANGING, Origins } from "./origins.ts";
 
 const NEW: Origin = { kind: "new", head: NO_BYTES };
-const WAS_LIVE: Verdict = {
-  kind: "generation",
-  why: "the entry matches the name that it had before it was compressed",
-};
 
 const NO_BIRTH: Verdict = {
   kind: "unclear",
@@ -43,20 +40,20 @@ type Found = NamedFile & Pick<Namesake, "name">;
 
 /** One search among the files that have no record. It adds what it finds to `look.relatives`. */
 export class Relatives {
-  readonly #parts: Parts;
-  readonly #origins: Origins;
+  readonly parts: Parts;
+  readonly origins: Origins;
   /** By {@link lastingKeyOf}: the files that a record names as its copy, or that this search has explained. */
   readonly #explained: Set<string>;
 
   constructor(parts: Parts, options: { readonly signal: AbortSignal }) {
-    this.#parts = parts;
-    this.#origins = new Origins(parts.context, parts.places, options);
+    this.parts = parts;
+    this.origins = new Origins(parts.context, parts.places, options);
     this.#explained = new Set([...parts.places.keys()].flatMap(({ packedAs }) => packedAs ?? []));
   }
 
   /** The files that are named like generations of a path. */
   async findNamedAfter(facts: PathFacts, isInGap: (file: NamedFile) => boolean): Promise<void> {
-    const { look, context } = this.#parts;
+    const { look, context } = this.parts;
     const { path: lane, live } = facts;
     const { known, unknown } = await this.#namesakesOf(facts);
     const countsOn = this.#countsOn(facts);
@@ -76,7 +73,7 @@ export class Relatives {
       if (origin.kind === "copy") known.push(file);
       if (mayBeNew && (origin.kind === "new" || origin.kind === "unreadable"))
         found.push({ ...file, origin });
-      else this.#add({ ...file, lane, origin, verdict: undefined });
+      else this.add({ ...file, lane, origin, verdict: undefined });
     }
     const isBelow = (path: string) => dirname(dirname(path)) === dirname(lane);
     const knownNames = known.map(({ path, name }) => ({ ...name, isBelow: isBelow(path) }));
@@ -93,66 +90,18 @@ export class Relatives {
       isLiveKnown: live?.record !== undefined,
       countsOn,
     });
-    for (const [at, suspect] of suspects.entries()) this.#add({ ...suspect, lane, verdict: verdicts[at] });
-    if (unknown.length + this.#origins.orphansAt(lane).length > 0 && this.#wasRotatedMeanwhile(facts))
+    for (const [at, suspect] of suspects.entries()) this.add({ ...suspect, lane, verdict: verdicts[at] });
+    if (unknown.length + this.origins.orphansAt(lane).length > 0 && this.#wasRotatedMeanwhile(facts))
       look.unsureLanes.add(lane);
     // Such a file must not begin a lane under its rotated name.
     if (look.unsureLanes.has(lane)) for (const { path } of unknown) look.unsureLanes.add(path);
   }
 
-  /**
-   * The other compressed files beside these paths. One may have the rest of a known content. Or it was written under a name of the
-   * pattern and compressed since the last search, as logs with a date in their name are.
-   */
-  async findOtherNames(searched: readonly string[], searchedAtMs: number): Promise<void> {
-    const { view, context, look } = this.#parts;
-    const folders = new Map<string, string[]>();
-    for (const path of searched) {
-      const orphans = this.#origins.orphansAt(path);
-      // An entry without wildcards has no other paths.
-      if (path !== context.entry.path && !folders.has(dirname(path))) folders.set(dirname(path), []);
-      for (const folder of orphans.length === 0 ? [] : await view.foldersFor(path, orphans))
-        if (folders.get(folder)?.push(path) === undefined) folders.set(folder, [path]);
-    }
-    for (const [folder, orphanLanes] of folders) {
-      const isSure = await this.#findCompressedIn(folder, {
-        hasOrphans: orphanLanes.length > 0,
-        searchedAtMs,
-      });
-      if (!isSure) for (const lane of orphanLanes) look.unsureLanes.add(lane);
-    }
-  }
-
-  /** False: one of them was renamed meanwhile, or is still being written. */
-  async #findCompressedIn(
-    folder: string,
-    { hasOrphans, searchedAtMs }: { readonly hasOrphans: boolean; readonly searchedAtMs: number },
-  ): Promise<boolean> {
-    const { view } = this.#parts;
-    const { compressed } = await view.names(folder);
-    const unknown = compressed.filter(
-      ({ path, identity }) =>
-        !this.#isKnown({ path, identity }) && (hasOrphans || this.#mayHaveBeenLive(path)),
-    );
-    const files = unknown.flatMap((one) => view.stat(one) ?? []).sort(byAge);
-    let isSure = files.length === unknown.length;
-    for (const file of files) {
-      const mayBeNew = this.#mayHaveBeenLive(file.path) && isBornSince(file, searchedAtMs);
-      if (!mayBeNew && !hasOrphans) continue;
-      const lane = uncompressedPath(file.path);
-      const origin = await this.#origins.of({ ...file, lane, mayBeNew });
-      isSure &&= origin.kind !== "changing";
-      if (mayBeNew || origin.kind === "copy")
-        this.#add({ ...file, lane, origin, verdict: mayBeNew ? WAS_LIVE : undefined });
-    }
-    return isSure;
-  }
-
   /** The names of a path's known generations, and the unknown files that are named like them, the oldest first. */
   async #namesakesOf(facts: PathFacts): Promise<{ known: Omit<Namesake, "identity">[]; unknown: Found[] }> {
-    const { look, view } = this.#parts;
+    const { look, view } = this.parts;
     const { path, records } = facts;
-    const wasCut = this.#origins.orphansAt(path).some(({ cutBy }) => cutBy !== undefined);
+    const wasCut = this.origins.orphansAt(path).some(({ cutBy }) => cutBy !== undefined);
     const own = new Set(
       records.flatMap((record) => [isParted(record) ? undefined : lastingKeyOf(record), record.packedAs]),
     );
@@ -165,14 +114,14 @@ export class Relatives {
       if (
         match?.place.kind === "live" &&
         match.lane !== namesake.path &&
-        (match.lane === path || this.#parts.context.deps.scans.mounts.linkTarget(match.lane) !== undefined)
+        (match.lane === path || this.parts.context.deps.scans.mounts.linkTarget(match.lane) !== undefined)
       )
         continue;
       if (isCompressedName(namesake.path)) look.packedLanes.add(path);
       if (name.mark !== "" && own.has(lastingKeyOf(identity))) known.push(namesake);
-      if (this.#isKnown(namesake) && !(wasCut && this.#isCopiedOver(match))) continue;
+      if (this.isKnown(namesake) && !(wasCut && this.#isCopiedOver(match))) continue;
       // `app.log.1.gz` belongs to `app.log`, also if the pattern has once found `app.log.1` as a log by itself.
-      if (name.mark === "" && this.#isGenerationName(path)) continue;
+      if (name.mark === "" && this.isGenerationName(path)) continue;
       const file = view.stat(namesake);
       if (file === undefined) look.unsureLanes.add(path);
       else unknown.push({ ...file, name });
@@ -185,13 +134,13 @@ export class Relatives {
     { path: lane, live }: PathFacts,
     { mayBeNew, older }: { readonly mayBeNew: boolean; readonly older: readonly Found[] },
   ): Promise<Origin> {
-    const orphans = this.#origins.orphansAt(lane);
+    const orphans = this.origins.orphansAt(lane);
     const isPacked = isCompressedName(file.path);
     const mustRead = isPacked
       ? mayBeNew || orphans.length > 0
-      : orphans.some((record) => this.#origins.mayHavePlainCopy(record));
+      : orphans.some((record) => this.origins.mayHavePlainCopy(record));
     const origin = mustRead
-      ? await this.#origins.of({
+      ? await this.origins.of({
           ...file,
           lane,
           mayBeNew,
@@ -200,7 +149,7 @@ export class Relatives {
         })
       : NEW;
     if (origin.kind !== "new" || isPacked || live?.record === undefined) return origin;
-    const { look, context } = this.#parts;
+    const { look, context } = this.parts;
     const isFresh =
       context.deps.clock.wallMs() - msOf(file.name.isAppended ? file.stats.ctimeNs : bornNs(file.stats)) <
       COPY_WAIT_MS;
@@ -212,7 +161,7 @@ export class Relatives {
   #mayBeOfBlank(file: NamedFile, lane: string): boolean {
     return (
       isCompressedName(file.path) &&
-      this.#origins
+      this.origins
         .orphansAt(lane)
         .some((record) => record.seen === 0 && isBornSince(file, lastAtPathMs(record)))
     );
@@ -220,7 +169,7 @@ export class Relatives {
 
   /** A copy is made before its file is truncated. So a first number that was written later is no copy, and neither is a known log. */
   #countsOn({ path, live }: PathFacts): boolean {
-    const first = this.#parts.paths.get(`${path}.1`)?.live;
+    const first = this.parts.paths.get(`${path}.1`)?.live;
     if (first === undefined || live === undefined) return false;
     return first.record !== undefined || first.place.stats.mtimeNs > live.place.stats.mtimeNs;
   }
@@ -231,7 +180,7 @@ export class Relatives {
     return (
       peek(
         place.path,
-        this.#parts.context.openLimits,
+        this.parts.context.openLimits,
         ({ fd }) => holdsShipped(fd, record) && holdsFurthest(fd, record),
       ) === false
     );
@@ -241,21 +190,11 @@ export class Relatives {
   #wasRotatedMeanwhile({ path, live }: PathFacts): boolean {
     const now = statOf(path);
     if (now?.isFile() !== true) return live !== undefined;
-    return live === undefined ? !this.#parts.look.sightings.has(fileKeyOf(now)) : live.key !== fileKeyOf(now);
+    return live === undefined ? !this.parts.look.sightings.has(fileKeyOf(now)) : live.key !== fileKeyOf(now);
   }
 
-  #mayHaveBeenLive(packedPath: string): boolean {
-    const { paths, context } = this.#parts;
-    const path = uncompressedPath(packedPath);
-    return (
-      context.deps.claims.ownerOf(path) === context.entry.path &&
-      !paths.has(path) &&
-      !this.#isGenerationName(path)
-    );
-  }
-
-  #isGenerationName(path: string): boolean {
-    return namesBefore(path).some(({ before }) => this.#parts.paths.has(join(dirname(path), before)));
+  isGenerationName(path: string): boolean {
+    return namesBefore(path).some(({ before }) => this.parts.paths.has(join(dirname(path), before)));
   }
 
   /** `cp app.log app.log.1` writes into the file of the last copy. */
@@ -264,28 +203,28 @@ export class Relatives {
     return (
       record !== undefined &&
       place?.kind === "moved" &&
-      this.#parts.places.get(record)?.kind === "moved" &&
+      this.parts.places.get(record)?.kind === "moved" &&
       isWrittenAgain(record, place.stats)
     );
   }
 
-  #isKnown({ path, identity }: Omit<Namesake, "name">): boolean {
+  isKnown({ path, identity }: Omit<Namesake, "name">): boolean {
     // Without births a compressed file may have the inode number of a deleted log.
     const needsPacked = identity.birthtimeNs === 0n && isCompressedName(path);
     const isItsRecord = (record: CheckpointRecord) =>
       !isUnjudged(record) && (!needsPacked || record.isPacked === true || record.path === path);
     return (
       this.#explained.has(lastingKeyOf(identity)) ||
-      this.#parts.context.deps.checkpoints.find(identity).some(isItsRecord)
+      this.parts.context.deps.checkpoints.find(identity).some(isItsRecord)
     );
   }
 
-  #add(relative: Relative): void {
+  add(relative: Relative): void {
     const { origin, verdict, lane, stats } = relative;
-    if (origin.kind === "changing") this.#parts.look.unsureLanes.add(lane);
+    if (origin.kind === "changing") this.parts.look.unsureLanes.add(lane);
     if (origin.kind !== "new" || verdict?.kind === "generation") this.#explained.add(lastingKeyOf(stats));
     const isUntraceable =
       verdict?.kind === "generation" && stats.birthtimeNs === 0n && isCompressedName(relative.path);
-    this.#parts.look.relatives.push(isUntraceable ? { ...relative, verdict: NO_BIRTH } : relative);
+    this.parts.look.relatives.push(isUntraceable ? { ...relative, verdict: NO_BIRTH } : relative);
   }
 }

@@ -206,7 +206,7 @@ function identityIfSame(
     const hasLostBirth = stats.ino === record.ino && (record.birthtimeNs === 0n || stats.birthtimeNs === 0n);
     const mount = context.deps.scans.mounts.mountOf(realPath);
     const mayBeRenumbered = isCopied || hasLostBirth || (mount !== undefined && mayRenumber(mount, record));
-    // A copy that keeps its times has a last write from before its birth.
+    // A copy that keeps its times has a last write from before its birth. A new birth may be earlier, if the clock was set back.
     const isWrittenAnew =
       record.birthtimeNs !== 0n &&
       stats.birthtimeNs !== 0n &&

@@ -6,6 +6,7 @@ import type { HeldFiles } from "../held/held-files.ts";
 import { FolderView } from "./folder-view.ts";
 import { locateRecords } from "./known-files.ts";
 import type { GapRule, Look, PathFacts } from "./look.ts";
+import { findOtherNames } from "./other-names.ts";
 import { Relatives } from "./relatives.ts";
 
 export interface SearchOptions {
@@ -41,7 +42,7 @@ export async function search(look: Look, held: HeldFiles, options: SearchOptions
     await relatives.findNamedAfter(facts, isInGap ?? (() => false));
     searched.push(facts.path);
   }
-  await relatives.findOtherNames(searched, options.searchedAtMs);
+  await findOtherNames(relatives, searched, options.searchedAtMs);
 }
 
 function pathsOf({ sightings }: Look, records: Iterable<CheckpointRecord>): ReadonlyMap<string, PathFacts> {

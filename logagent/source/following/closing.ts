@@ -21,6 +21,7 @@ export function closeFile(file: TailedFile, held: HeldFiles, stamp?: FileStamp):
   if (file.replacement !== undefined || file.isBehindCopies) file.generation.lastClose = undefined;
   takeReplacement(file, held);
   const { record } = file;
+  // Another file may have been at the path since a rotated one left it. Only a search may close that gap.
   if (file.generation.isLive && !file.isDeleted && statAt(record.path, file) !== undefined)
     checkpoints.note(record, { kind: "seen", atMs: clock.wallMs() });
   held.release(file);

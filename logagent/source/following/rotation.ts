@@ -1,10 +1,6 @@
+import { LINGER_MS, ROTATE_QUIET_MS, ROTATE_WAIT_MAX_MS } from "../held/rotation-times.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";
-import { ROTATE_QUIET_MS } from "../losses/overwritten.ts";
-import { ROTATE_WAIT_MAX_MS } from "../losses/read-trouble.ts";
-
-/** A drained file stays open until it has not grown for this long. */
-export const LINGER_MS = 60_000;
 
 /**
  * What to do with a rotated file that has nothing unread. It is drained when it has been quiet for a moment, and closed a minute later.

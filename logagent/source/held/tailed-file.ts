@@ -131,6 +131,13 @@ export class TailedFile extends SeenFile implements DescriptorHolder {
     this.#looks?.setAlways(this, sinceMs !== undefined);
   }
 
+  /** The file may be truncated before its next look. So that look follows the scan at once, or the size is kept. */
+  noteScannedSize(size: number): void {
+    if (this.paddedTo !== undefined) return;
+    if (this.failedReads > 0) this.doubtedSize = Math.max(this.doubtedSize, size);
+    else if (size > this.size) this.lookAt(0);
+  }
+
   /** Sets the time of the next look; 0 is the next poll. */
   lookAt(dueMs: number): void {
     this.#looks?.set(this, dueMs);

@@ -37,24 +37,30 @@ export function replaceContent(file: TailedFile, reason: LossReason, context: So
   // All reads come first: one that fails must leave the old record as it is.
   const isOver = reason === "rewritten in place" ? isOverwritten(file) : isShredded(file);
   const noise = isOver ? hashBefore(file.fd, file.size) : undefined;
+  const [hadRest, hasLeftPath] = [wasAtRest(file), isRotated(file)];
   if (file.usage === "idle") checkpoints.note(before, { kind: "ended in a ring" });
   const record = mintSuccessor(before, { fd: file.fd, identity: before }, context);
   if (noise !== undefined) checkpoints.passOver(record, record.seen === file.size ? noise : NO_BYTES);
+  if (isOver && file.usage !== "overwritten")
+    context.logger.info(
+      { path: before.path, file: before.id, bytes: file.size },
+      "rotated file was overwritten; its new content is not shipped",
+    );
   const isCut = file.usage !== "overwritten" && mayHaveCopy(before, context);
   if (isCut) {
     // The copy of a file that no look saw a byte of counts as a generation by itself.
-    const hasEnded = wasAtRest(file) || (before.seen === 0 && file.failedReads === 0);
+    const hasEnded = hadRest || (before.seen === 0 && file.failedReads === 0);
     checkpoints.note(before, { kind: hasEnded ? "ended" : "in use" });
     cut(before, { reason, successor: record }, context);
     file.isBehindCopies = true;
   } else {
     const from = pending === undefined ? file.deliverableTo : before.offset;
-    if (wasAtRest(file)) context.lostSeen(before, from, reason);
+    if (hadRest) context.lostSeen(before, from, reason);
     else context.lostRest(before, from, reason);
     if (pending !== undefined) checkpoints.remove(before);
   }
   // `shred` empties a file in the end.
-  if (isOver || (record.seen === 0 && isRotated(file))) checkpoints.note(record, { kind: "ended" });
+  if (isOver || (record.seen === 0 && hasLeftPath)) checkpoints.note(record, { kind: "ended" });
   file.usage = isOver ? "overwritten" : "in use";
   file.replacement = { lostBy: isCut ? undefined : reason, ...pending, record };
   file.generation.record = record;

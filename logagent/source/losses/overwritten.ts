@@ -2,13 +2,9 @@ import { fstatSync } from "node:fs";
 import { clearPathsBefore, isNamedAfter } from "../../../base/generation-name.ts";
 import { hasEndedInPlace } from "../../checkpoint/record.ts";
 import { presentPath } from "../disk/open-file.ts";
+import { IDLE_MS, ROTATE_QUIET_MS } from "../held/rotation-times.ts";
 import type { TailedFile, Usage } from "../held/tailed-file.ts";
 import { isNoise } from "../identity/noise.ts";
-
-/** A rotated file that is quiet for this long has no bytes that a look has missed. */
-export const ROTATE_QUIET_MS = 2_000;
-/** The same for a live file. Some programs truncate a log when its name comes round, a day or a week later. */
-export const IDLE_MS = 3_600_000;
 
 /** After a look that found the content as it was. */
 export function usageOf(file: TailedFile, nowMs: number): Usage {
@@ -21,8 +17,7 @@ export function usageOf(file: TailedFile, nowMs: number): Usage {
 /** Was a file rotated before it was rewritten? Then it has no new lines: `shred` has filled it with noise, or a job has redacted it. */
 export function isOverwritten(file: TailedFile): boolean {
   const wasRotated = file.usage !== "in use" && file.usage !== "idle";
-  // With a second name it may be the live file of another log.
-  return (wasRotated && hasRotatedName(file) && fstatSync(file.fd).nlink === 1) || isShredded(file);
+  return (wasRotated && hasRotatedName(file) && !hasSecondName(file)) || isShredded(file);
 }
 
 /** Is it a rotated file with noise in it? A pattern may have found it first under its rotated name. */
@@ -38,13 +33,18 @@ export function wasAtRest(file: TailedFile): boolean {
   return (
     file.usage === "idle" ||
     file.usage === "overwritten" ||
-    (file.usage === "at rest" && isRotated(file) && fstatSync(file.fd).nlink <= 1)
+    (file.usage === "at rest" && isRotated(file) && !hasSecondName(file))
   );
 }
 
 /** Asks the kernel: the file may have gone back to its path since the last scan. */
 export function isRotated(file: TailedFile): boolean {
   return file.isDeleted || hasRotatedName(file);
+}
+
+/** With a second name it may be the live file of another log. */
+function hasSecondName({ fd }: TailedFile): boolean {
+  return fstatSync(fd).nlink > 1;
 }
 
 function hasRotatedName({ fd, generation, isUnpacked }: TailedFile): boolean {

@@ -1,12 +1,11 @@
 import { errorMessage } from "../../../base/errors.ts";
 import type { SourceContext } from "../context/source-context.ts";
+import { ROTATE_WAIT_MAX_MS } from "../held/rotation-times.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 
 /** A file that can't be read is tried again after this time. The time doubles with each failure, up to the maximum. */
 export const READ_RETRY_MS = 1_000;
 export const READ_RETRY_MAX_MS = 30_000;
-/** A rotated file that can't be read, or goes on growing, keeps its successor waiting no longer than this. */
-export const ROTATE_WAIT_MAX_MS = 60_000;
 
 /** A file could not be looked at, read or delivered. It is tried again at the same offset, for as long as it takes. */
 export function readFailed(file: TailedFile, error: unknown, { deps, problems }: SourceContext): void {
@@ -28,11 +27,4 @@ export function readFailed(file: TailedFile, error: unknown, { deps, problems }:
 export function readWorked(file: TailedFile, { problems }: SourceContext): void {
   file.failedReads = 0;
   problems.clear(file.generation.lane);
-}
-
-/** A scan has seen the size of an open file. The file may be truncated before its next look, so that look comes now, or the size is kept. */
-export function passedBy(file: TailedFile, size: bigint): void {
-  if (file.paddedTo !== undefined) return;
-  if (file.failedReads > 0) file.doubtedSize = Math.max(file.doubtedSize, Number(size));
-  else if (Number(size) > file.size) file.lookAt(0);
 }

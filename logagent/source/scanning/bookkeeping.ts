@@ -2,8 +2,8 @@ import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { isDone } from "../../checkpoint/record.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import type { HeldFiles } from "../held/held-files.ts";
+import { ROTATE_QUIET_MS } from "../held/rotation-times.ts";
 import type { NamedFile } from "../lanes/sighting.ts";
-import { ROTATE_QUIET_MS } from "../losses/overwritten.ts";
 import type { ScanPlan } from "./survey.ts";
 
 /** An entry keeps the records of so many files that are shipped and deleted. With more, the oldest are forgotten early. */

@@ -6,7 +6,6 @@ import type { Generation } from "../lanes/generation.ts";
 import type { Lane } from "../lanes/lane.ts";
 import type { Sighting } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
-import { passedBy } from "../losses/read-trouble.ts";
 
 interface Options {
   readonly signal: AbortSignal;
@@ -72,7 +71,8 @@ function update(
     lanes.remove(generation);
   else if (sighting !== undefined) {
     lanes.enter(sighting, nowMs);
-    if (file !== undefined && "stats" in sighting.place) passedBy(file, sighting.place.stats.size);
+    if (file !== undefined && "stats" in sighting.place)
+      file.noteScannedSize(Number(sighting.place.stats.size));
   } else if (file !== undefined) {
     const there = isComplete ? undefined : statOf(generation.lane);
     if (there === undefined || fileKeyOf(there) !== generation.key)

@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { LINGER_MS } from "../../../logagent/source/following/rotation.ts";
+import { LINGER_MS } from "../../../logagent/source/held/rotation-times.ts";
 import { UNPACKED_MAX } from "../../../logagent/source/scanning/scanner.ts";
 import { real, watchFs } from "../../model/watched-fs.ts";
 import type { Running, SourceBed } from "../../support/source-bed.ts";

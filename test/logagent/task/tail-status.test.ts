@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { LINGER_MS } from "../../../logagent/source/following/rotation.ts";
+import { LINGER_MS } from "../../../logagent/source/held/rotation-times.ts";
 import { MISSING_AFTER_MS, tailStatus } from "../../../logagent/task/tail-status.ts";
 import { SourceBed } from "../../support/source-bed.ts";
 

@@ -39,6 +39,7 @@ const SOURCE_STEPS: readonly (readonly string[])[] = [
   ["reading"],
   ["losses"],
   ["following"],
+  ["copies"],
   ["finding"],
   ["scanning"],
   ["."],

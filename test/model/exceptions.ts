@@ -1,0 +1,58 @@
+// Pairs of histories that leave the same traces on disk. The laws of the end excuse them. Each one that can cost a line has a row in
+// docs/operations/losses.md, under "Lost, and nobody knows".
+import type { Content } from "./content.ts";
+import type { Facts } from "./facts.ts";
+
+/** Has the agent read on in a copy of it? No tool sees what was written between a copy and the end of its original. */
+export function isCopied(content: Content, { copied, ids }: Facts): boolean {
+  return copied.some((id) => ids.mayBe(id, content));
+}
+
+/** The later contents of its file that the agent may have taken for its copy. They begin alike, and a true copy may be shorter too. */
+export function mistakenCopiesOf(content: Content, facts: Facts): readonly Content[] {
+  if (!isCopied(content, facts)) return [];
+  const { contents } = facts.world;
+  const isLater = (one: Content | undefined) =>
+    one?.inode === content.inode && one.number > content.number && one.isOdd;
+  const later = contents.filter((next) => isLater(next) || isLater(next.firstTwin));
+  const isGrownCopy = (copy: Content) =>
+    copy.isCopy &&
+    later.some(({ number }) => number < copy.number) &&
+    facts.copied.some((id) => facts.ids.mayBe(id, copy) && facts.ids.mayBe(id, content));
+  return [...later, ...contents.filter(isGrownCopy)];
+}
+
+/** A rotated file went back to its path, was rewritten and was rotated again. Between two looks, a job that redacts it does the same. */
+export function looksRedacted({ inode }: Content): boolean {
+  return inode.wasMovedBack === true && inode.content.hasMoved;
+}
+
+/** A rotated file that had come to rest is not expected to grow right before it is overwritten. */
+export function isOverwrittenLate(content: Content): boolean {
+  return content.isLate && (content.inode.content.isNoise || looksRedacted(content));
+}
+
+/** Without births, a new content in a file that has left its path may be a stranger's. */
+export function mayBeStranger(content: Content, { plan, ids }: Facts): boolean {
+  return !plan.hasBirthTimes && content.missed && content.hasMoved && !ids.hasOwnId(content);
+}
+
+/** A compressed copy is read under the id of the file or of its plain copy. The other one is reported as gone. */
+export function isAboutPackedCopy(id: string, { ids, world }: Facts): boolean {
+  return ids.ownersOf(id, world.contents).some(({ isCopy, packedAt }) => isCopy && packedAt !== undefined);
+}
+
+/** Of a file that can't be read, only the size is known. That may be the size of its next content. */
+export function isSizeOfNext(size: number, { inode }: Content, { world }: Facts): boolean {
+  return world.contents.some(
+    (next) => next.inode === inode && next.unreadFrom !== undefined && next.size >= size,
+  );
+}
+
+/** A twin may have been taken for the copy of a content. Its lost bytes are then reported under that content's id. */
+export function isSizeOfTwin(size: number, { firstTwin }: Content, { world }: Facts): boolean {
+  return (
+    firstTwin !== undefined &&
+    world.contents.some((twin) => twin.firstTwin === firstTwin && twin.missed && twin.size >= size)
+  );
+}
