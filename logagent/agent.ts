@@ -13,8 +13,8 @@ import { lastGoodFile } from "./config/last-good.ts";
 import { DataFolder } from "./data-folder.ts";
 import { FleetMember } from "./identity/fleet-member.ts";
 import { linuxMachine } from "./identity/linux-machine.ts";
-import { giveMemoryBack } from "./memory/give-back.ts";
 import { garbageCollector, ownHeap } from "./memory/heap.ts";
+import { keepHeap } from "./memory/heap-keeper.ts";
 import { fullReadingBytes, memoryLimitBytes } from "./memory/limit-bytes.ts";
 import { MemoryLimit } from "./memory/memory-limit.ts";
 import { openSupervisor } from "./open-supervisor.ts";
@@ -96,9 +96,11 @@ export async function runAgent(config: AgentConfig, log: Logger, signals: AgentS
     config.http === "off"
       ? undefined
       : resources.use(await HttpKeeper.open({ address: config.http, view, metrics, clock, log }));
-  log.info(
-    { ip: config.ip, version: view.version, sink: config.sink.type, endpoints: config.store.endpoints },
-    "agent started",
+  void member.firstIp.then((ip = config.ip) =>
+    log.info(
+      { ip, version: view.version, sink: config.sink.type, endpoints: config.store.endpoints },
+      "agent started",
+    ),
   );
 
   const failed = new AbortController();
@@ -107,7 +109,7 @@ export async function runAgent(config: AgentConfig, log: Logger, signals: AgentS
     member.run(signal),
     folder.guard(signal),
     http?.retry(signal),
-    giveMemoryBack({ ...ownHeap, clock }, signal),
+    keepHeap({ ...ownHeap, clock, ...(memory !== undefined && { setRoomy: undefined }) }, signal),
   ];
   try {
     await Promise.all(loops);

@@ -34,10 +34,14 @@ export class CheckpointPace {
     return Math.ceil(Math.min(Math.max(intervalMs, CHECKPOINT_INTERVAL_MS), CHECKPOINT_INTERVAL_MAX_MS));
   }
 
+  get isSmall(): boolean {
+    return this.#bytes < NEW_ID_FREE_BYTES;
+  }
+
   /** So many bytes have just been written. */
   wrote(bytes: number): void {
     this.#bytes = bytes;
-    const restMs = bytes < NEW_ID_FREE_BYTES ? 0 : (bytes / NEW_ID_BYTES_PER_SECOND_MAX) * 1_000;
+    const restMs = this.isSmall ? 0 : (bytes / NEW_ID_BYTES_PER_SECOND_MAX) * 1_000;
     this.#restsUntilMs = this.#clock.monotonicMs() + Math.ceil(restMs);
   }
 

@@ -117,7 +117,7 @@ export class CheckpointStore implements AsyncDisposable {
   }
 
   /**
-   * Adds a record under a new id. Nothing may be sent under that id before `durable()` has resolved. It is written at once
+   * Adds a record under a new id. Nothing may be sent under that id until `isDurable()` says so. It is written at once
    * all the same: a file that waits for its turn is found by its record alone, if it is rotated while no agent runs.
    */
   mint(fields: Omit<CheckpointRecord, "id" | "account">): CheckpointRecord {
@@ -131,13 +131,13 @@ export class CheckpointStore implements AsyncDisposable {
     this.#records.add(record);
     this.touch();
     this.#fresh.add(record, this.#writer.version);
-    void this.persisted();
+    this.#writer.hurry();
     return record;
   }
 
-  /** Resolves when the id of a record and its first fingerprint are on disk, or cannot be written. Never rejects. */
-  durable(record: CheckpointRecord): Promise<void> {
-    return this.#fresh.has(record) ? this.persisted() : Promise.resolve();
+  /** Are the id of a record and its first fingerprint on disk, or has their write failed? If not, wait for `persisted()`. */
+  isDurable(record: CheckpointRecord): boolean {
+    return !this.#fresh.has(record);
   }
 
   /** The first fingerprint is on disk before a line is sent, like the id: a record without one matches any content. */

@@ -55,6 +55,11 @@ export class CheckpointWriter {
     void this.#schedule(this.#failure === undefined ? this.#pace.intervalMs : CHECKPOINT_RETRY_MS);
   }
 
+  /** Starts a write now, if that is cheap. A scan of thousands of new files would else keep the writer busy, so it asks at its end. */
+  hurry(): void {
+    if (this.#pace.isSmall) void this.persisted();
+  }
+
   /** Resolves when everything changed so far is durable, or could not be written (see `failure`). Never rejects. */
   persisted(): Promise<void> {
     if (this.#durableVersion === this.#version) return Promise.resolve();

@@ -1,4 +1,5 @@
-import { hostname, networkInterfaces } from "node:os";
+import { hostname } from "node:os";
+import { interfaces } from "../../base/network-interfaces.ts";
 import type { AgentConfig } from "../../conf/agent-config.ts";
 import { fillEntry } from "../../conf/fill-entry.ts";
 import { type ListRules, listChecks } from "../../conf/list-checks.ts";
@@ -48,6 +49,5 @@ export function variablesOf(config: Pick<Asking, "variables" | "ip">, ip?: strin
 
 /** Which of them leads to the store is asked when the agent runs. */
 function anyAddress(): string {
-  const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
-  return all.find(({ internal, family }) => !internal && family === "IPv4")?.address ?? "127.0.0.1";
+  return interfaces().find(({ internal, family }) => !internal && family === "IPv4")?.address ?? "127.0.0.1";
 }

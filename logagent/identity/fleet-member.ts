@@ -27,6 +27,7 @@ export class FleetMember {
   readonly #addresses: AddressWatch | undefined;
   readonly #loop: Wakeable;
   readonly #crashed = Promise.withResolvers<never>();
+  readonly #firstIp = Promise.withResolvers<string | undefined>();
   #session: Session | undefined;
   /** Set when the data folder has turned out to be another machine's. */
   #cloned: Condition | undefined;
@@ -47,6 +48,11 @@ export class FleetMember {
       deps,
       await KeptIdentity.open({ disk: deps.disk, dataDir: deps.config.dataDir }, deps.log),
     );
+  }
+
+  /** The first choice of `run()`. Undefined: the machine had no address then. */
+  get firstIp(): Promise<string | undefined> {
+    return this.#firstIp.promise;
   }
 
   /** Undefined: the agent has no identity yet. */
@@ -89,6 +95,7 @@ export class FleetMember {
       const ip =
         this.#addresses === undefined ? this.#deps.config.ip : await this.#choose(this.#addresses, signal);
       signal.throwIfAborted();
+      this.#firstIp.resolve(ip);
       if (ip !== this.#session?.ip) await this.#become(ip, signal);
       else {
         await this.#save();

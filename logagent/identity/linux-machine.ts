@@ -3,9 +3,10 @@ import { createSocket } from "node:dgram";
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { endianness, type NetworkInterfaceInfo, networkInterfaces } from "node:os";
+import { endianness } from "node:os";
 import { errorCode } from "../../base/errors.ts";
 import { splitHostPort } from "../../base/host-port.ts";
+import { interfaces } from "../../base/network-interfaces.ts";
 import { parseEndpoint } from "../../store/client/endpoint.ts";
 import type { Machine } from "./machine.ts";
 import { isSharedAddress } from "./machine.ts";
@@ -56,12 +57,6 @@ function defaultGateway(): string | undefined {
   if (hex === undefined) return undefined;
   const bytes = Buffer.from(hex, "hex");
   return (endianness() === "LE" ? bytes.reverse() : bytes).join(".");
-}
-
-/** A systemd unit without AF_NETLINK in RestrictAddressFamilies sees none. */
-function interfaces(): readonly (NetworkInterfaceInfo & { readonly name: string })[] {
-  const byName = unlessRefused(networkInterfaces) ?? {};
-  return Object.entries(byName).flatMap(([name, all = []]) => all.map((info) => ({ ...info, name })));
 }
 
 function cardMarks(): readonly string[] {

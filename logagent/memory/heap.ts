@@ -1,6 +1,6 @@
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import type { GiveBackDeps } from "./give-back.ts";
+import type { HeapKeeperDeps } from "./heap-keeper.ts";
 
 /**
  * What V8 does with garbage goes by what the machine has, not by a limit of ours: it lets the young generation grow to a
@@ -11,6 +11,12 @@ const SMALL_HEAP_FLAGS = [
   "--semi-space-growth-factor=1",
   "--heap-growing-percent=20",
   "--no-parallel-scavenge",
+];
+
+const ROOMY_HEAP_FLAGS = [
+  "--semi-space-growth-factor=2",
+  "--heap-growing-percent=100",
+  "--parallel-scavenge",
 ];
 
 /** From now on the heap grows little beyond what lives in it, at the price of more frequent collections. */
@@ -24,12 +30,15 @@ export function garbageCollector(): NodeJS.GCFunction {
   return runInNewContext("gc") as NodeJS.GCFunction;
 }
 
-export const ownHeap: Omit<GiveBackDeps, "clock"> = {
+export const ownHeap: Omit<HeapKeeperDeps, "clock"> = {
   cpuMs: () => {
     const { user, system } = process.cpuUsage();
     return (user + system) / 1000;
   },
   heapBytes: () => getHeapStatistics().total_physical_size,
+  setRoomy: (isRoomy) => {
+    for (const flag of isRoomy ? ROOMY_HEAP_FLAGS : SMALL_HEAP_FLAGS) setFlagsFromString(flag);
+  },
   // Only this kind of collection moves objects together and returns the free pages to the kernel.
   pack: () => garbageCollector()({ type: "major", execution: "sync", flavor: "last-resort" }),
 };

@@ -24,15 +24,17 @@ export class TailSource {
   readonly #held: HeldFiles;
   readonly #scanner: Scanner;
   readonly #following: Following;
-  readonly #watches: Pick<FolderHints, "silentSinceMs"> | undefined;
+
   #withoutFilesSinceMs: number | undefined;
   readonly #stopping = new AbortController();
 
   constructor(context: SourceContext, watches?: Pick<FolderHints, "silentSinceMs">) {
-    this.#watches = watches;
     this.#context = context;
     this.#shipping = new Shipping(context);
-    this.#held = new HeldFiles(context);
+    this.#held = new HeldFiles(context, () => {
+      const { isPlain, folders } = this.#scanner.survey;
+      return isPlain ? watches?.silentSinceMs(folders) : undefined;
+    });
     this.#scanner = new Scanner(this.#held);
     this.#following = new Following(this.#held, this.#shipping, this.#stopping.signal);
   }
@@ -79,7 +81,10 @@ export class TailSource {
    * ships or is not acknowledged.
    */
   get dueMs(): number {
-    const isBusy = this.#shipping.topicTurns.isShipping || this.#context.settling.ledgers.size > 0;
+    const isBusy =
+      this.#shipping.topicTurns.isShipping ||
+      this.#context.settling.ledgers.size > 0 ||
+      this.#scanner.mayOpenMore;
     const { lookedAtMs } = this.#following;
     const busyMs = isBusy ? nextLookMs({ grownAtMs: lookedAtMs }, lookedAtMs) : Number.POSITIVE_INFINITY;
     return Math.min(this.#context.timing.nextMs, this.#held.looks.firstMs, this.#held.quiet.dueMs, busyMs);
@@ -109,11 +114,11 @@ export class TailSource {
   async poll(): Promise<void> {
     try {
       if (this.#context.deps.clock.monotonicMs() >= this.#context.timing.nextMs) await this.#scan();
+      else if (this.#scanner.mayOpenMore) await this.#scanner.openMore(this.#stopping);
     } finally {
       // Whatever keeps new files from being found, those that are held are read on.
-      if (this.#context.deps.clock.monotonicMs() >= this.#held.quiet.dueMs) await this.#sweep();
+      if (this.#context.deps.clock.monotonicMs() >= this.#held.quiet.dueMs) await this.#held.quiet.sweepDue();
       await this.#following.look();
-      if (this.#scanner.hasRoomForMany) this.#context.timing.skipRest();
     }
   }
 
@@ -155,11 +160,6 @@ export class TailSource {
     const { deps, settling } = this.#context;
     deps.sink.letGo?.({ topics: this.topics, files: settling.dispensable() });
     settling.close();
-  }
-
-  #sweep(): Promise<void> {
-    const { isPlain, folders } = this.#scanner.survey;
-    return this.#held.quiet.sweepDue(isPlain ? this.#watches?.silentSinceMs(folders) : undefined);
   }
 
   #count(isCounted: (generation: Generation) => boolean): number {

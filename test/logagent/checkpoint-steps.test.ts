@@ -152,7 +152,7 @@ suite("CheckpointStore with thousands of records", () => {
       if (turnsUntilWritten === 0) setImmediate(loop);
     };
     setImmediate(loop);
-    await store.durable(records[0] as CheckpointRecord);
+    if (!store.isDurable(records[0] as CheckpointRecord)) await store.persisted();
     const { content } = await readNewest({ folder, disk: nodeDisk, logger: pino({ enabled: false }) });
     assert.equal(content.records.length, FILES);
     assert.equal(new Set(content.records.map(({ seenAtMs }) => seenAtMs)).size, 1, "one moment");
@@ -173,12 +173,12 @@ suite("CheckpointStore with thousands of records", () => {
     };
     const store = await open({ disk: slow });
     const one = store.mint({ ...fields(1), fingerprint: NO_BYTES });
-    const written = store.durable(one);
+    const written = store.persisted();
     while (syncs === 0) await new Promise((resolve) => setImmediate(resolve));
     store.setFingerprint(one, { length: SIZE, hash: "fedcba9876543210" });
     gate.resolve();
     await written;
-    await store.durable(one);
+    if (!store.isDurable(one)) await store.persisted();
     const { content } = await readNewest({ folder, disk: nodeDisk, logger: pino({ enabled: false }) });
     assert.equal(content.records[0]?.fingerprint.length, SIZE);
     await store.close();

@@ -80,7 +80,9 @@ suite("CheckpointStore", () => {
     const records = Array.from({ length: 100 }, (_, i) => store.mint(fields(`/var/log/${i}`, BigInt(i))));
     assert.equal(new Set(records.map((record) => record.id)).size, 100);
     for (const { id } of records) assert.match(id, /^[0-9a-z]{14}$/);
-    await Promise.all(records.map((record) => store.durable(record)));
+    assert.ok(!records.some((record) => store.isDurable(record)));
+    await store.persisted();
+    assert.ok(records.every((record) => store.isDurable(record)));
     assert.ok(!existsSync(previous()), "one write");
     const again = await open();
     assert.deepEqual(
@@ -94,7 +96,7 @@ suite("CheckpointStore", () => {
     const disk = new MortalDisk();
     const store = await open({ disk });
     const record = store.mint(fields("/var/log/a"));
-    await store.durable(record);
+    if (!store.isDurable(record)) await store.persisted();
     const inode = statSync(current()).ino;
     for (let offset = 1; offset < 50; offset++) {
       record.offset = offset;
@@ -123,7 +125,7 @@ suite("CheckpointStore", () => {
   test("open() uses the previous checkpoints when the newest are damaged", async () => {
     const store = await open();
     const record = store.mint(fields("/var/log/a"));
-    await store.durable(record);
+    if (!store.isDurable(record)) await store.persisted();
     record.offset = 5;
     store.touch();
     await store.close();
@@ -218,7 +220,7 @@ suite("CheckpointStore", () => {
     };
     const store = await open({ disk: full });
     const record = store.mint(fields("/var/log/a"));
-    await store.durable(record);
+    if (!store.isDurable(record)) await store.persisted();
     assert.notEqual(store.failure, undefined);
     assert.equal(store.failure, `Cannot write checkpoints ${current()}: ENOSPC: no space left`);
     assert.deepEqual(
@@ -250,9 +252,10 @@ suite("CheckpointStore", () => {
   test("an agent ended in peace also where files of one that was killed were never held again: those alone stay unsure", async () => {
     const killed = await open();
     await Promise.all(
-      ["gone", "held"].map((name, ino) =>
-        killed.durable(killed.mint(fields(`/var/log/${name}`, BigInt(ino)))),
-      ),
+      ["gone", "held"].map((name, ino) => {
+        killed.mint(fields(`/var/log/${name}`, BigInt(ino)));
+        return killed.persisted();
+      }),
     );
     const unsure = (store: CheckpointStore) =>
       [...store.records()].filter(({ isUnsure }) => isUnsure).map(({ path }) => path);

@@ -35,7 +35,7 @@ suite("TailSource with bad input", () => {
     chmodSync(bed.path("a.log"), 0);
     const running = bed.start({ path: bed.path("*.log") });
     // Checkpoints are written by the agent's own user.
-    running.context.deps.checkpoints.durable = () => Promise.resolve();
+    running.context.deps.checkpoints.isDurable = () => true;
     await withoutPrivileges(() => bed.step(running));
     assert.deepEqual(bed.sink.lines(), ["b"]);
     assert.deepEqual(running.context.problems.list(), [

@@ -34,6 +34,7 @@ export interface LifeOptions {
   readonly logs: string;
   readonly chunkPoolBytes: number;
   readonly openFilesMax: number;
+  readonly isWide: boolean;
   /** Calls about files so far. */
   readonly fsCalls: () => number;
 }
@@ -55,13 +56,14 @@ export class AgentLife {
     this.checkpoints = checkpoints;
     const { sink, clock, logger, logs } = options;
     this.#scans = new CountedScans(
-      new MountTable({ read: () => `1 0 0:1 / ${logs} rw - overlay overlay rw` }),
+      new MountTable({ read: () => `1 0 0:1 / ${logs} rw - ${options.isWide ? "ext4" : "overlay"} disk rw` }),
     );
     const claims = new FileClaims();
     const openFiles = new OpenFiles(options.openFilesMax);
     this.#leftFiles = new LeftFiles({ checkpoints, claims, openFiles, clock, logger });
     this.#deps = {
       ip: "10.0.0.1",
+      ...(options.isWide && { wideFilesMin: 1 }),
       sink,
       checkpoints,
       claims,

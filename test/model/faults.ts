@@ -75,7 +75,7 @@ export const FAULTS: Readonly<Record<string, (mock: Mock) => void>> = {
     });
   },
   "an id that is used before it is on disk": (mock) =>
-    mock.method(CheckpointStore.prototype, "durable", async () => undefined),
+    mock.method(CheckpointStore.prototype, "isDurable", () => true),
   "a file that is not held because it can't be read": (mock) => {
     const { hold } = HeldFiles.prototype;
     mock.method(HeldFiles.prototype, "hold", function (this: HeldFiles, ...args: Parameters<typeof hold>) {

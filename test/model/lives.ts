@@ -131,6 +131,7 @@ export class Lives {
       logs: world.folder,
       chunkPoolBytes: plan.chunkPoolBytes,
       openFilesMax: plan.openFilesMax,
+      isWide: plan.isWide,
       fsCalls: () => looks.calls,
       logger: facts.logger(() => facts.isEnding && this.current?.disk.isDead === true),
     });

@@ -57,7 +57,12 @@ export class Looks implements FsWatcher {
   looked(stats: BigIntStats | Stats, path: string | undefined): void {
     const { world, ids, knownIds } = this.#facts;
     if (path !== undefined && stats.isDirectory())
-      Object.assign(stats, { mtimeNs: world.changedNs(path), birthtimeNs: IMAGE_BORN_NS + 1n });
+      Object.assign(stats, {
+        mtimeNs: world.changedNs(path),
+        ctimeNs: 0n,
+        ctimeMs: 0n,
+        birthtimeNs: IMAGE_BORN_NS + 1n,
+      });
     const inode = world.byRealIno(BigInt(stats.ino));
     if (inode === undefined) return;
     const { content } = inode;

@@ -80,6 +80,8 @@ export interface Plan {
   readonly chunkPoolBytes: number;
   /** The agent's limit of files that it holds open. */
   readonly openFilesMax: number;
+  /** The task takes the short cuts for many files. Its file system is ext4, and not overlayfs. */
+  readonly isWide: boolean;
   readonly ops: readonly Op[];
 }
 
@@ -130,6 +132,7 @@ export function planOf(seed: number): Plan {
     from,
     chunkPoolBytes,
     openFilesMax,
+    isWide: habit !== "copy up" && random.next() < 0.5,
     // In a file that can't be read, nothing tells zeros or noise from text, or a copy from another file.
     ops: woven(
       hasHabit && habit !== "sibling" && habit !== "repeat" ? ops : woven(ops, seed, READS),

@@ -72,6 +72,6 @@ export function isText(fd: number): boolean {
 
 /** Returns fewer bytes if the file ends earlier. */
 export function bytesAt(fd: number, position: number, length: number): Buffer {
-  const bytes = Buffer.alloc(length);
+  const bytes = Buffer.allocUnsafe(length);
   return bytes.subarray(0, readSync(fd, bytes, 0, length, position));
 }

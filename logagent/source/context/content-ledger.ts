@@ -21,11 +21,13 @@ interface Pending {
 export interface ContentLedgerOptions {
   readonly ip: string;
   readonly partitionBy?: string | undefined;
-  readonly record: CheckpointRecord;
   readonly checkpoints: CheckpointStore;
   readonly totals: TailTotals;
   /** Called for lines that the destination refused permanently. */
-  readonly onRejected: (rejected: { from: number; to: number; lines: number; reason: string }) => void;
+  readonly onRejected: (
+    record: CheckpointRecord,
+    rejected: { from: number; to: number; lines: number; reason: string },
+  ) => void;
 }
 
 /**
@@ -44,13 +46,13 @@ export class ContentLedger implements ShippedFile {
   readonly #waiters: (() => void)[] = [];
   #detached = false;
 
-  constructor(options: ContentLedgerOptions) {
+  constructor(record: CheckpointRecord, options: ContentLedgerOptions) {
     this.#options = options;
-    this.record = options.record;
-    this.id = options.record.id;
+    this.record = record;
+    this.id = record.id;
     this.ip = options.ip;
-    this.path = options.record.path;
-    this.#acked = new AckedRanges(options.record.offset);
+    this.path = record.path;
+    this.#acked = new AckedRanges(record.offset);
   }
 
   get partitionBy(): string | undefined {
@@ -105,7 +107,7 @@ export class ContentLedger implements ShippedFile {
   rejected(from: number, to: number, lines: number, reason: string): void {
     this.#options.totals.linesRejected += lines;
     if (!this.#detached) this.record.account.bytesRefused += to - from;
-    this.#options.onRejected({ from, to, lines, reason });
+    this.#options.onRejected(this.record, { from, to, lines, reason });
     this.#settle(from, to);
   }
 

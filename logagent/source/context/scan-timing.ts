@@ -30,12 +30,6 @@ export class ScanTiming {
     this.nextMs = endedAtMs + Math.max(isStale ? SCAN_MIN_MS : SCAN_MS, this.#restMs);
   }
 
-  /** The next scan has much to open, so it is worth its cost. */
-  skipRest(): void {
-    this.#restMs = 0;
-    this.hurry();
-  }
-
   searchSoon(): void {
     this.nextSearchMs = 0;
     this.hurry();

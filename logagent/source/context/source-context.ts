@@ -4,9 +4,9 @@ import type { Loss } from "../../checkpoint/loss.ts";
 import { lossesOfRest, lostBytes } from "../../checkpoint/loss.ts";
 import type { BytesHash, CheckpointRecord, LossReason } from "../../checkpoint/record.ts";
 import type { OpenLimits } from "../disk/open-file.ts";
+import type { ContentLedgerOptions } from "./content-ledger.ts";
 import { ContentLedger } from "./content-ledger.ts";
 import { Problems } from "./problems.ts";
-import type { RefusedRange } from "./refused-lines.ts";
 import { RefusedLines } from "./refused-lines.ts";
 import { ScanTiming } from "./scan-timing.ts";
 import { Settling } from "./settling.ts";
@@ -23,6 +23,7 @@ export class SourceContext {
   readonly refusedLines: RefusedLines;
   readonly settling: Settling;
   readonly timing = new ScanTiming();
+  readonly #ledgerOptions: ContentLedgerOptions;
   /** The matching paths that the agent writes itself, as of the last scan. */
   ownPaths: ReadonlySet<string> = new Set();
 
@@ -34,6 +35,14 @@ export class SourceContext {
     this.problems = new Problems(this.logger);
     const { logger, problems } = this;
     this.refusedLines = new RefusedLines({ entry, clock: deps.clock, logger, problems });
+    const { checkpoints, ip, partitionBy } = deps;
+    this.#ledgerOptions = {
+      ip,
+      partitionBy,
+      checkpoints,
+      totals: this.totals,
+      onRejected: (record, refused) => this.refusedLines.add(record, refused),
+    };
   }
 
   /** What may be opened. */
@@ -54,9 +63,7 @@ export class SourceContext {
 
   /** The ledger for a content that is read from now on. */
   newLedger(record: CheckpointRecord): ContentLedger {
-    const { checkpoints, ip, partitionBy } = this.deps;
-    const onRejected = (refused: RefusedRange) => this.refusedLines.add(record, refused);
-    return new ContentLedger({ record, ip, partitionBy, checkpoints, totals: this.totals, onRejected });
+    return new ContentLedger(record, this.#ledgerOptions);
   }
 
   /** The rest of a content can be read no more: what was seen of it from `from` on, and whatever nobody has seen. */

@@ -36,6 +36,8 @@ export interface TailDeps {
   readonly allow: AllowList;
   /** Undefined: this process writes no files. */
   readonly own?: OwnFiles;
+  /** Default: WIDE_FILES_MIN. The model test lowers it, so that its few files take the short cuts too. */
+  readonly wideFilesMin?: number;
   readonly clock: Clock;
   readonly logger: Logger;
 }

@@ -1,7 +1,7 @@
-import { lstatSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
+import { lstatSync, readFileSync, readlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Clock, systemClock } from "../../../base/clock.ts";
-import { errorCode } from "../../../base/errors.ts";
+import { realPathOf } from "./stat-of.ts";
 
 /** How old the list of mounts may be. */
 export const MOUNTS_AGE_MAX_MS = 1_000;
@@ -16,6 +16,9 @@ const LOCAL_FUSE_TYPES = /^fuse\.(bindfs|encfs|gocryptfs|lxcfs|mergerfs|ntfs-3g|
 /** The kernel generates these files when they are read. They may have no size, have no end, or block. */
 const KERNEL_TYPES =
   /^(binfmt_misc|bpf|cgroup2?|configfs|debugfs|devpts|efivarfs|fusectl|mqueue|nsfs|proc|pstore|rpc_pipefs|securityfs|selinuxfs|sysfs|tracefs)$/;
+
+/** Only this kernel changes such a file system, and no layer lies between it and the programs. */
+const DIRECT_TYPES = /^(ext[234]|xfs|btrfs|f2fs|zfs|tmpfs)$/;
 
 /** What is mounted where. */
 export interface Mount {
@@ -40,11 +43,14 @@ export interface MountRefusal {
  */
 export class MountTable {
   readonly #clock: Pick<Clock, "monotonicMs">;
-  readonly allowsNetwork: boolean;
+  readonly #allowsNetwork: boolean;
   readonly #read: () => string;
   #text = "";
   #mounts: ReadonlyMap<string, Mount> = new Map();
   #hasNetwork = false;
+  /** The folders that have a mount point in them. */
+  #parents: ReadonlySet<string> = new Set();
+  #version = 0;
   #readAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -56,7 +62,7 @@ export class MountTable {
     } = {},
   ) {
     this.#clock = options.clock ?? systemClock;
-    this.allowsNetwork = options.allowsNetwork ?? false;
+    this.#allowsNetwork = options.allowsNetwork ?? false;
     this.#read = options.read ?? readMountInfo;
   }
 
@@ -85,7 +91,7 @@ export class MountTable {
   /** Checks any other path. Follows its links one by one, but never into a refused mount. */
   refusalBehind(path: string): MountRefusal | undefined {
     const asItIs = this.refusal(path);
-    if (asItIs !== undefined || !this.#hasNetwork || this.allowsNetwork) return asItIs;
+    if (asItIs !== undefined || !this.#hasNetwork || this.#allowsNetwork) return asItIs;
     let at = "/";
     let links = 0;
     for (let rest = namesOf(path); rest.length > 0; ) {
@@ -102,15 +108,24 @@ export class MountTable {
     return undefined;
   }
 
+  /** Goes up with each mount and unmount. */
+  get version(): number {
+    this.#refresh();
+    return this.#version;
+  }
+
+  /** Do the times and the events of a folder show what happens to its files? The folder must have passed the check. */
+  showsChangesIn(folder: string): boolean {
+    const real = realPathOf(folder);
+    return (
+      real !== undefined && DIRECT_TYPES.test(this.mountOf(real)?.type ?? "") && !this.#parents.has(real)
+    );
+  }
+
   /** Where a symbolic link leads in the end. Undefined: the path is no link, leads nowhere, or must not be touched. */
   linkTarget(path: string): string | undefined {
     if (this.refusalBehind(path) !== undefined || targetOf(path) === undefined) return undefined;
-    try {
-      return realpathSync.native(path);
-    } catch (error) {
-      if (errorCode(error) === undefined) throw error;
-      return undefined;
-    }
+    return realPathOf(path);
   }
 
   #refusalOf({ type, at }: Mount): MountRefusal | undefined {
@@ -120,7 +135,7 @@ export class MountTable {
         why: `the kernel makes it up (${type} at ${at}), expected a file that is stored`,
       };
     }
-    if (this.allowsNetwork || !isNetwork(type)) return undefined;
+    if (this.#allowsNetwork || !isNetwork(type)) return undefined;
     return {
       kind: "network",
       why:
@@ -137,6 +152,8 @@ export class MountTable {
     if (text === this.#text) return;
     this.#text = text;
     this.#mounts = mountsByPoint(text);
+    this.#parents = new Set(this.#mounts.keys().map(dirname));
+    this.#version += 1;
     this.#hasNetwork = [...this.#mounts.values()].some(({ type }) => isNetwork(type));
   }
 }

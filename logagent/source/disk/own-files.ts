@@ -1,6 +1,5 @@
-import { realpathSync } from "node:fs";
-import { errorCode } from "../../../base/errors.ts";
 import type { FileIdentity } from "../../checkpoint/record.ts";
+import { realPathOf } from "./stat-of.ts";
 
 /** Tells the files that the agent writes itself. */
 export interface OwnFiles {
@@ -15,15 +14,6 @@ export function ownFileProblem(
   { path, stats, real }: { readonly path: string; readonly stats: FileIdentity; readonly real?: string },
   own: OwnFiles | undefined,
 ): string | undefined {
-  const what = own?.whatIs(real ?? resolved(path), stats);
+  const what = own?.whatIs(real ?? realPathOf(path) ?? path, stats);
   return what && `Not shipped: ${path} is ${what}, so its lines would go round in a loop`;
-}
-
-function resolved(path: string): string {
-  try {
-    return realpathSync.native(path);
-  } catch (error) {
-    if (errorCode(error) === undefined) throw error;
-    return path;
-  }
 }

@@ -25,7 +25,7 @@ export interface FoundByPattern {
   readonly folders: readonly string[];
   /** False: a folder could not be read, or a limit was reached. */
   readonly isComplete: boolean;
-  /** The files are local, and have names only in `folders`. So these folders show every change. */
+  /** The files have names only in `folders`, and no link leads to them. */
   readonly isPlain: boolean;
 }
 
@@ -65,8 +65,7 @@ export class PatternFiles {
     const slips = misspelled === undefined ? [] : [`Cannot find a file: ${misspelled}`];
     const sentences = [...found.problems, ...found.refusals, ...slips];
     this.#context.problems.replace("folder: ", new Map(sentences.map((sentence) => [sentence, sentence])));
-    const isPlain =
-      found.isListed && !mounts.allowsNetwork && present.values().every(({ stats }) => stats.nlink === 1n);
+    const isPlain = found.isListed && present.values().every(({ stats }) => stats.nlink === 1n);
     return { present, isPlain, folders: found.folders, isComplete: found.problems.length === 0 };
   }
 

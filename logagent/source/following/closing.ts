@@ -1,6 +1,6 @@
 import { closeSync } from "node:fs";
 import { errorCode } from "../../../base/errors.ts";
-import { identityOf, isDistinct, keyOf } from "../../checkpoint/record.ts";
+import { identityOf, isDistinct } from "../../checkpoint/record.ts";
 import { nextFlushMs, timeoutsOfFile } from "../../rules/flush-due.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
@@ -73,7 +73,9 @@ function noteStamp(file: TailedFile, stamp: FileStamp, { entry }: SourceContext)
 /** Undefined: the file is not at this path. */
 function statAt(path: string, file: TailedFile): FileStamp | undefined {
   const stats = statOf(path);
-  return stats !== undefined && keyOf(stats) === keyOf(file.record) ? stats : undefined;
+  return stats !== undefined && stats.ino === file.record.ino && stats.dev === file.record.dev
+    ? stats
+    : undefined;
 }
 
 /** The file may have grown, or may have been deleted, since the last look. */

@@ -7,8 +7,6 @@ import { flushDue, timeoutsOfFile } from "../../rules/flush-due.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { LOOK_MS, nextLookMs } from "../held/look-times.ts";
-import { IN_FULL_MS } from "../held/quiet-files.ts";
-import { IDLE_MS } from "../held/rotation-times.ts";
 import type { Shipment } from "../held/tailed-file.ts";
 import { TailedFile } from "../held/tailed-file.ts";
 import { followContent, replaceContent, takeReplacement } from "../losses/content-change.ts";
@@ -35,6 +33,8 @@ export class Following {
   /** The task stops. */
   readonly #signal: AbortSignal;
   readonly #seriesSlice: Slice;
+  /** Left unused by the last shipment. A new one costs more than the read of a few lines. */
+  #spareAbort: AbortController | undefined;
   readonly #running = new Set<Promise<void>>();
   readonly #warnedLate = new WeakSet<TailedFile>();
 
@@ -55,14 +55,14 @@ export class Following {
     this.lookedAtMs = nowMs;
     if (this.#signal.aborted) return;
     openFiles.makeRoom(nowMs);
-    this.#freeDisk();
+    const givenUp = this.#freeDisk();
     let grown = 0;
     for (const file of looks.due(nowMs)) {
       if (this.#signal.aborted) return;
-      if (looks.isDue(file, nowMs)) this.#follow(file, nowMs);
+      if (looks.isDue(file, nowMs) && !givenUp.has(file)) this.#follow(file, nowMs);
       if (file.grownAtMs === nowMs) grown += 1;
       // A shipment that has begun goes on first, so that its chunk is free for the next file.
-      if (file.shipment !== undefined) await Promise.resolve();
+      if (file.shipment !== undefined) await untilAllWait();
       if (!slice.isOver) continue;
       await slice.giveTurn();
       nowMs = clock.monotonicMs();
@@ -77,7 +77,9 @@ export class Following {
     if (this.#signal.aborted || !this.#shipping.topicTurns.mayShip(file)) return;
     if (file.generation.state === "drained") this.#warnLate(file);
     this.#context.deps.checkpoints.note(file.record, { kind: "in use" });
-    const shipment = { abort: new AbortController(), chunkTo: 0, deliveringSinceMs: undefined };
+    const abort = this.#spareAbort ?? new AbortController();
+    this.#spareAbort = undefined;
+    const shipment = { abort, chunkTo: 0, deliveringSinceMs: undefined };
     file.shipment = shipment;
     this.#shipping.topicTurns.began(file);
     const running = this.#shipToEnd(file, { shipment, flush }).finally(() => this.#running.delete(running));
@@ -98,16 +100,8 @@ export class Following {
       else if (isReadable) this.#moveOn(file, nowMs);
       else if (isOverdue(file, nowMs)) this.#drain(file, nowMs);
       if (file.hasUnread || file.shipment !== undefined) return;
-      if (this.#held.isWide && file.isQuiet) this.#leaveToSweeps(file, nowMs);
+      this.#held.leaveToSweeps(file, nowMs);
     }
-  }
-
-  #leaveToSweeps(file: TailedFile, nowMs: number): void {
-    const { looks, series, quiet } = this.#held;
-    if (looks.isDue(file, nowMs) || series.isWaiting(file)) return;
-    quiet.add(file, nowMs);
-    const fullMs = nextLookMs(file, nowMs) + IN_FULL_MS;
-    file.lookAt(file.usage === "idle" ? fullMs : Math.min(fullMs, file.grownAtMs + IDLE_MS));
   }
 
   /** False: the file can't be read. */
@@ -218,6 +212,7 @@ export class Following {
     } finally {
       file.shipment = undefined;
       this.#shipping.topicTurns.ended(file);
+      if (!options.shipment.abort.signal.aborted) this.#spareAbort = options.shipment.abort;
     }
     if (!file.hasUnread) await this.#passTurn(file);
   }
@@ -242,14 +237,21 @@ export class Following {
     if (isHeld && !this.#signal.aborted) this.#follow(next, this.#context.deps.clock.monotonicMs());
   }
 
-  /** Gives up the deleted files of this task that are over the limit of held disk space. */
-  #freeDisk(): void {
-    for (const file of this.#context.deps.deletedFiles.mustGo()) {
+  /** Gives up the deleted files of this task that are over the limit of held disk space. They must not begin to ship again. */
+  #freeDisk(): ReadonlySet<object> {
+    const files = new Set(this.#context.deps.deletedFiles.mustGo());
+    for (const file of files) {
       if (!(file instanceof TailedFile) || this.#held.files.get(file.generation) !== file) continue;
       if (file.shipment === undefined) giveUp(file, this.#held);
       else file.shipment.abort.abort(new Error("the disk it takes up is needed"));
     }
+    return files;
   }
+}
+
+/** Node runs a tick that a promise has asked for only when no other promise can go on. */
+function untilAllWait(): Promise<void> {
+  return new Promise((resolve) => process.nextTick(resolve));
 }
 
 function mustStepAside({ givesWaySinceMs, isBehindCopies }: TailedFile): boolean {

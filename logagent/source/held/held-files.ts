@@ -6,8 +6,11 @@ import type { SourceContext } from "../context/source-context.ts";
 import { presentPath } from "../disk/open-file.ts";
 import type { Generation } from "../lanes/generation.ts";
 import { Lanes } from "../lanes/lanes.ts";
+import { nextLookMs } from "./look-times.ts";
 import { LooksDue } from "./looks-due.ts";
-import { QuietFiles, WIDE_FILES_MIN } from "./quiet-files.ts";
+import type { Silence } from "./quiet-files.ts";
+import { IN_FULL_MS, QuietFiles, WIDE_FILES_MIN } from "./quiet-files.ts";
+import { IDLE_MS } from "./rotation-times.ts";
 import { Series } from "./series.ts";
 import { TailedFile } from "./tailed-file.ts";
 
@@ -25,13 +28,13 @@ export class HeldFiles {
   #unpacked = 0;
   #changes = 0;
 
-  constructor(context: SourceContext) {
+  constructor(context: SourceContext, silence?: Silence) {
     this.context = context;
-    this.quiet = new QuietFiles(context.deps.clock);
+    this.quiet = new QuietFiles(context.deps.clock, silence);
   }
 
   get isWide(): boolean {
-    return this.#files.size >= WIDE_FILES_MIN;
+    return this.#files.size >= (this.context.deps.wideFilesMin ?? WIDE_FILES_MIN);
   }
 
   /** Goes up whenever a file is opened or closed. */
@@ -104,6 +107,14 @@ export class HeldFiles {
     openFiles.add(file);
     file.lookAt(0);
     return file;
+  }
+
+  /** After a look: a wide task only sweeps a file with which nothing is to be done. */
+  leaveToSweeps(file: TailedFile, nowMs: number): void {
+    if (!this.isWide || !file.isQuiet || this.looks.isDue(file, nowMs) || this.series.isWaiting(file)) return;
+    this.quiet.add(file, nowMs);
+    const fullMs = nextLookMs(file, nowMs) + IN_FULL_MS;
+    file.lookAt(file.usage === "idle" ? fullMs : Math.min(fullMs, file.grownAtMs + IDLE_MS));
   }
 
   /** A file goes on with the content that has replaced its old one. */

@@ -8,7 +8,12 @@ export const WIDE_FILES_MIN = 256;
 /** Quiet files are swept at least this often, whatever the kernel reports. So a lost event only delays a line. */
 export const SWEEP_SILENT_MS = 10_000;
 /** A wide task looks at each file in full, and scans in full, at least this often. */
-export const IN_FULL_MS = 60_000;
+export const IN_FULL_MS = 300_000;
+/** After a change that the kernel has not reported, no sweep is left out for this long. */
+export const DISTRUST_MS = 3_600_000;
+
+/** Since when the kernel would have reported a write to the task's files, and has not. Undefined: it might not report one. */
+export type Silence = () => number | undefined;
 
 /**
  * The files of a wide task for which a look would find nothing to do. A sweep only asks the kernel whether they have changed, and
@@ -22,7 +27,11 @@ export class QuietFiles {
   #sweptAtMs = 0;
   #allSweptAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(clock: Clock) {
+  readonly #silence: Silence | undefined;
+  #distrustedUntilMs = 0;
+
+  constructor(clock: Clock, silence: Silence | undefined) {
+    this.#silence = silence;
     this.#clock = clock;
   }
 
@@ -53,11 +62,15 @@ export class QuietFiles {
     for (const file of this.#files) if (!file.isQuiet) this.wake(file);
   }
 
-  /** Sweeps the files whose look would be due. `silentSinceMs`: since then the kernel would have reported a write, and has not. */
-  async sweepDue(silentSinceMs: number | undefined): Promise<void> {
+  /** Sweeps the files whose look would be due, unless the kernel vouches for them. */
+  async sweepDue(): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
-    const isSilent = silentSinceMs !== undefined && silentSinceMs < this.#allSweptAtMs;
-    if (isSilent && nowMs - this.#allSweptAtMs < SWEEP_SILENT_MS)
+    const silentSinceMs = this.#silentSinceMs();
+    if (
+      silentSinceMs !== undefined &&
+      nowMs >= this.#distrustedUntilMs &&
+      nowMs - this.#allSweptAtMs < SWEEP_SILENT_MS
+    )
       this.#dueMs = nextLookMs({ grownAtMs: silentSinceMs }, nowMs);
     else await this.#sweep(this.#sweptAtMs);
   }
@@ -66,9 +79,16 @@ export class QuietFiles {
     return this.#sweep(undefined);
   }
 
+  /** Undefined: the silence has begun after the last sweep of all files, or there is none. */
+  #silentSinceMs(): number | undefined {
+    const sinceMs = this.#silence?.();
+    return sinceMs !== undefined && sinceMs < this.#allSweptAtMs ? sinceMs : undefined;
+  }
+
   async #sweep(lastMs: number | undefined): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
     const slice = new Slice(this.#clock);
+    const { size } = this;
     let isAll = true;
     this.#sweptAtMs = nowMs;
     this.#dueMs = Number.POSITIVE_INFINITY;
@@ -81,6 +101,8 @@ export class QuietFiles {
       if (file.hasChanged()) this.wake(file);
       if (slice.isOver) await slice.giveTurn();
     }
+    if (this.size < size && this.#silentSinceMs() !== undefined)
+      this.#distrustedUntilMs = nowMs + DISTRUST_MS;
     if (isAll) this.#allSweptAtMs = nowMs;
   }
 }

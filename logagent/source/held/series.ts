@@ -16,8 +16,8 @@ const APPENDED_NUMBER = /\.\d+$/;
 
 interface Member {
   readonly file: TailedFile;
-  /** The same for all files of a series. */
-  readonly key: string;
+  /** The same for all files of a series. `link` lets them share one string. */
+  key: string;
   readonly date: string | undefined;
   /** The last one in its name; 0 if there is none. */
   readonly number: number;
@@ -71,13 +71,14 @@ export class Series {
     const concerned = this.#members
       .values()
       .filter(({ key, file }) => keys.has(key) && this.#isLastInLane(file));
-    for (const members of Map.groupBy(concerned, ({ key }) => key).values()) {
+    for (const [key, members] of Map.groupBy(concerned, ({ key }) => key)) {
       members.sort(
         (a, b) =>
-          compareMarks(a.date ?? "", b.date ?? "") ||
+          (a.date === b.date ? 0 : compareMarks(a.date ?? "", b.date ?? "")) ||
           compareAges(a.file.generation.age, b.file.generation.age),
       );
       for (const [at, member] of members.entries()) {
+        member.key = key;
         const before = members.at(at - 1);
         const isNext =
           at === 0 ? member.date === undefined : before !== undefined && areNeighbours(before, member);

@@ -1,31 +1,34 @@
 import { hash } from "node:crypto";
 import { readSync } from "node:fs";
 import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
+import { NO_BYTES } from "../../checkpoint/record.ts";
 import { withoutZeros } from "./written-end.ts";
 
 /** This many bytes at the start of a file identify it. */
 export const FINGERPRINT_BYTES = 1024;
 /** This many bytes before the offset must match to resume there. */
 export const TAIL_BYTES = 4096;
-const HASH_HEX_DIGITS = 16;
+/** Takes the first 64 bits of a hash. */
+const hashBytes = Buffer.alloc(8);
 
 const scratch = Buffer.allocUnsafeSlow(TAIL_BYTES);
 
 /** The hash of some bytes. */
 export function hashOf(bytes: Buffer): BytesHash {
-  return { length: bytes.byteLength, hash: digest(bytes) };
+  if (bytes.byteLength === 0) return NO_BYTES;
+  return bytes.byteLength <= FINGERPRINT_BYTES ? hashOfHead(bytes) : hashOfTail(bytes);
 }
 
 /** Are these the bytes that were hashed? */
 export function isSameBytes(expected: BytesHash, bytes: Buffer): boolean {
   if (expected.length === 0) return true;
-  return bytes.byteLength === expected.length && digest(bytes) === expected.hash;
+  return bytes.byteLength === expected.length && hashOf(bytes).hash === expected.hash;
 }
 
 /** The hash of the TAIL_BYTES before `offset`, or of all when there are fewer. Throws what `read` throws. */
 export function hashBefore(fd: number, offset: number): BytesHash {
   const length = Math.min(TAIL_BYTES, offset);
-  return hashOf(readScratch(fd, offset - length, length));
+  return length === 0 ? NO_BYTES : hashOf(readScratch(fd, offset - length, length));
 }
 
 /**
@@ -82,6 +85,20 @@ function readScratch(fd: number, position: number, length: number): Buffer {
   }
 }
 
-function digest(bytes: Buffer): string {
-  return bytes.byteLength === 0 ? "" : hash("sha256", bytes, "hex").slice(0, HASH_HEX_DIGITS);
+/** A look, a read and a delivery hash the same bytes one after another. To compare them is cheaper than to hash them. */
+function hasher(bytesMax: number): (bytes: Buffer) => BytesHash {
+  const lastBytes = Buffer.allocUnsafeSlow(bytesMax);
+  let last = NO_BYTES;
+  return (bytes) => {
+    const length = bytes.byteLength;
+    if (length === last.length && bytes.compare(lastBytes, 0, Math.min(length, bytesMax)) === 0) return last;
+    bytes.copy(lastBytes);
+    // A slice of the hash in hex would keep the whole text alive, for each file.
+    hashBytes.write(hash("sha256", bytes, "binary"), "binary");
+    last = { length, hash: hashBytes.toString("hex") };
+    return last;
+  };
 }
+
+const hashOfHead = hasher(FINGERPRINT_BYTES);
+const hashOfTail = hasher(TAIL_BYTES);

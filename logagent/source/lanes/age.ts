@@ -20,6 +20,8 @@ export interface Age {
   readonly rank: number;
   /** Where the file is, for the mark that rotation put into its name. */
   readonly path: string;
+  /** That mark, once it was needed. A sort asks for it many times. */
+  mark?: string;
 }
 
 export const UNKNOWN_AGE: Age = { bornMs: 0, writtenMs: 0, rank: RANK.seen, path: "" };
@@ -27,7 +29,7 @@ export const UNKNOWN_AGE: Age = { bornMs: 0, writtenMs: 0, rank: RANK.seen, path
 /** The one answer to "which of these two files is older?". Negative: `a` is. 0: nothing tells. */
 export function compareAges(a: Age, b: Age): number {
   if (a.bornMs !== 0 && b.bornMs !== 0 && a.bornMs !== b.bornMs) return a.bornMs - b.bornMs;
-  const marks = [markOf(a.path), markOf(b.path)] as const;
+  const marks = [markOfAge(a), markOfAge(b)] as const;
   // The kubelet compresses a file one rotation later, and does not keep its time. The date in its name is still right.
   const byDate = marks.every(isDate) ? compareMarks(withoutCounter(marks[0]), withoutCounter(marks[1])) : 0;
   if (byDate !== 0) return byDate;
@@ -62,6 +64,11 @@ export function ageOf({ place, record }: Pick<Sighting, "place" | "record">): Ag
 function withoutCounter(mark: string): string {
   const date = mark.replace(/[._-]\d{1,3}$/, "");
   return date.replaceAll(/\D/g, "").length >= "YYYYMMDD".length ? date : mark;
+}
+
+function markOfAge(age: Age): string {
+  age.mark ??= markOf(age.path);
+  return age.mark;
 }
 
 function markOf(path: string): string {

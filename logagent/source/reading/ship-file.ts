@@ -33,13 +33,13 @@ type ChunkEnd = ShipEnd | "more" | "line larger than chunk";
 /** Reads, frames and delivers from the file's cursor to its end, chunk by chunk. Rejects with what `read` throws. */
 export async function shipFile(file: TailedFile, shipping: Shipping, options: ShipOptions): Promise<ShipEnd> {
   const { context } = shipping;
-  const { chunks } = context.deps;
+  const { chunks, checkpoints } = context.deps;
   const { signal } = options.shipment.abort;
   if (!shipping.topicTurns.hasTurn(file)) return "stopped";
   let needsLarge = false;
   try {
     // Mostly what the wait before the first delivery is for; here it holds no chunk.
-    await untilAborted(context.deps.checkpoints.durable(file.record), { signal });
+    if (!checkpoints.isDurable(file.record)) await untilAborted(checkpoints.persisted(), { signal });
     for (;;) {
       signal.throwIfAborted();
       if (file.replacement !== undefined) return "replaced";
@@ -92,7 +92,9 @@ async function shipChunk(
   const pipeline = encodings.pipelineFor(file, base > 0 ? head : chunk.bytes.subarray(0, end));
   shipment.chunkTo = base + end;
   // The fingerprint is on disk before a line is sent. It tells the next run which content the id stands for.
-  await untilAborted(context.deps.checkpoints.durable(file.record), shipment.abort);
+  const { checkpoints } = context.deps;
+  if (!checkpoints.isDurable(file.record)) await untilAborted(checkpoints.persisted(), shipment.abort);
+  shipment.abort.signal.throwIfAborted();
   const start = cursor.offset;
   const isWhole = failure === undefined && base + end >= file.size;
   await deliverLines(file, shipping, { chunk, read, pipeline, shipment, flush: isWhole ? flush : NO_FLUSH });

@@ -16,12 +16,13 @@ export class SameNames {
 
   /** Of all that the result of a scan depends on. Take it before the scan. Undefined: a scan can't be left out. */
   stampOf(folders: readonly string[]): string | undefined {
-    const { isWide, changes, context } = this.#held;
-    const { clock, own, claims } = context.deps;
-    if (!isWide || folders.length > STAMPED_FOLDERS_MAX || context.problems.list().length > 0)
-      return undefined;
+    const { changes, context } = this.#held;
+    const { clock, own, claims, scans } = context.deps;
+    if (context.problems.list().length > 0) return undefined;
     const stamp = foldersStamp(folders, clock.wallMs());
-    return stamp === undefined ? undefined : `${changes} ${own?.version} ${claims.orders} ${stamp}`;
+    return stamp === undefined
+      ? undefined
+      : `${changes} ${own?.version} ${claims.orders} ${scans.mounts.version} ${stamp}`;
   }
 
   /** Under this stamp a scan has found just the open live files. Undefined: it has found something else. */

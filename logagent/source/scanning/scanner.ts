@@ -2,7 +2,9 @@ import { invariant } from "../../../base/invariant.ts";
 import { Slice } from "../../../base/slice.ts";
 import { isWrittenUnseen } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
+import { sameStamp } from "../disk/file-stamp.ts";
 import { msOf } from "../disk/kernel-tick.ts";
+import { statOf } from "../disk/stat-of.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import type { Generation } from "../lanes/generation.ts";
 import type { Step } from "../lanes/plan.ts";
@@ -22,8 +24,6 @@ export const UNPACKED_MAX = 64;
 const VISITS_MAX = 1_000;
 /** A lane whose files keep changing their names is put off for so many scans in a row. */
 const UNSURE_SCANS_MAX = 8;
-/** A scan that can open so many waiting files needs no rest before it. */
-const MANY_FILES = 256;
 
 interface Options {
   readonly signal: AbortSignal;
@@ -37,8 +37,8 @@ export class Scanner {
   /** By lane: in how many scans in a row it was unsure. */
   #unsureScans: ReadonlyMap<string, number> = new Map();
   #visitsLeft = 0;
-  /** Files for which the last scan got no descriptor. */
-  #turnedAway = 0;
+  /** The steps of a wide task's last scan that lacked only a descriptor. */
+  #turnedAway: Step[] = [];
   #isMarked = false;
 
   constructor(held: HeldFiles) {
@@ -52,21 +52,47 @@ export class Scanner {
     return this.#unsureScans.values().some((scans) => scans <= UNSURE_SCANS_MAX);
   }
 
-  /** Is there room now for the many files that wait, or at least half of all room? */
-  get hasRoomForMany(): boolean {
-    const { limit, free } = this.#context.deps.openFiles;
-    return Math.min(this.#turnedAway, free) >= MANY_FILES && free >= Math.min(this.#turnedAway, limit / 2);
+  get mayOpenMore(): boolean {
+    return this.#turnedAway.length > 0 && this.#context.deps.openFiles.free > 0;
+  }
+
+  /** Goes on with the last plan while there is room, because a scan of so many files takes long. A changed file waits for the next scan. */
+  async openMore({ signal }: Options): Promise<void> {
+    const { clock, openFiles } = this.#context.deps;
+    const slice = new Slice(clock);
+    for (const {
+      generation,
+      sighting: { place },
+    } of this.#turnedAway.splice(0, openFiles.free)) {
+      if (slice.isOver) await slice.giveTurn();
+      if (signal.aborted) return;
+      if (place.kind !== "live" || this.#context.isForeign(generation.lane)) continue;
+      const stats = statOf(place.path);
+      if (stats === undefined || !sameStamp(stats, place.stats) || !this.#askForTurn(generation, false))
+        continue;
+      const result = openPlain({ generation, file: place, hasTurn: true, isUnsure: false }, this.#held);
+      if (result === "changed") this.#context.timing.searchSoon();
+      this.#enter(generation, result);
+    }
+    this.#held.series.link();
   }
 
   /** Rejects with the signal's reason. */
   async scan(options: Options): Promise<void> {
     const { entry, deps, timing, settling } = this.#context;
-    this.#turnedAway = 0;
+    this.#turnedAway = [];
     settling.dropSettled();
     for (const left of deps.leftFiles?.takeFor(entry.path) ?? []) openLeft(left, this.#held);
     const plan = await this.survey.take(options);
     this.#clearProblems(plan);
     await this.#act(plan, options);
+    if (
+      plan.steps.length > 0 &&
+      !Iterator.from(deps.checkpoints.recordsOf(entry.path)).every((record) =>
+        deps.checkpoints.isDurable(record),
+      )
+    )
+      void deps.checkpoints.persisted();
     this.#held.series.link();
     const { unsureLanes } = plan.look;
     // The next run takes this time as the start of each gap that has no record. So only a sure look may move it on.
@@ -97,14 +123,26 @@ export class Scanner {
       if (isPutOff && generation.record === undefined) continue;
       const result = await this.#carryOut(step, { ...options, isUnsure, isPutOff });
       if (result === "changed") unsureLanes.add(generation.lane);
-      generation.become(result === "changed" ? "found" : result, clock.monotonicMs());
-      if (result !== "waiting") openFiles.withdraw(generation.key);
+      this.#enter(generation, result);
+      if (
+        result === "waiting" &&
+        !isUnsure &&
+        this.#held.isWide &&
+        this.#held.lanes.of(generation).generations.length === 1
+      )
+        this.#turnedAway.push(step);
     }
     if (openFiles.takeFirstWait())
       this.#context.logger.warn(
         { limit: openFiles.limit },
         "more files have something to ship than may be open: they take turns (said once)",
       );
+  }
+
+  #enter(generation: Generation, result: StepResult): void {
+    const { clock, openFiles } = this.#context.deps;
+    generation.become(result === "changed" ? "found" : result, clock.monotonicMs());
+    if (result !== "waiting") openFiles.withdraw(generation.key);
   }
 
   async #carryOut(
@@ -156,11 +194,8 @@ export class Scanner {
       !isInFlight &&
       held.lanes.of(generation).mayOpen(generation) &&
       (!isPacked || held.unpacked < UNPACKED_MAX)
-    ) {
-      const hasTurn = openFiles.hasRoomFor(1) || openFiles.mayOpen(key, clock.monotonicMs());
-      if (!hasTurn) this.#turnedAway += 1;
-      return hasTurn;
-    }
+    )
+      return openFiles.hasRoomFor(1) || openFiles.mayOpen(key, clock.monotonicMs());
     openFiles.withdraw(key);
     return false;
   }

@@ -19,7 +19,7 @@ import { planLane } from "../lanes/plan.ts";
 import type { Sighting } from "../lanes/sighting.ts";
 import { enterRelatives } from "./enter-relatives.ts";
 import { enterSightings } from "./enter-sightings.ts";
-import { SameNames } from "./same-names.ts";
+import { SameNames, STAMPED_FOLDERS_MAX } from "./same-names.ts";
 
 /** A look at the disk, and what is to be done about it. */
 export interface ScanPlan {
@@ -37,7 +37,7 @@ export class Survey {
   readonly pattern: PatternFiles;
   /** The folders that would show a new file, as of the last look. */
   folders: readonly string[] = [];
-  /** Do these folders show every change of the files? */
+  /** Is the task wide, and do these folders show every change of its files? */
   isPlain = false;
   readonly #sameNames: SameNames;
   readonly #context: SourceContext;
@@ -58,7 +58,7 @@ export class Survey {
   /** `gapOf` replaces the agent's rule for gaps. Rejects with the signal's reason. */
   async take(options: { readonly signal: AbortSignal; readonly gapOf?: GapRule }): Promise<ScanPlan> {
     const held = this.#held;
-    const { clock } = this.#context.deps;
+    const { clock, scans } = this.#context.deps;
     const atMs = clock.wallMs();
     const look: Look = {
       sightings: new Map(),
@@ -72,7 +72,11 @@ export class Survey {
     this.#sameNames.remember(undefined);
     const { present, folders, isComplete, isPlain } = await this.pattern.look(options);
     this.folders = folders;
-    this.isPlain = isPlain;
+    this.isPlain =
+      isPlain &&
+      held.isWide &&
+      folders.length <= STAMPED_FOLDERS_MAX &&
+      folders.every((folder) => scans.mounts.showsChangesIn(folder));
     const isSteady = this.#isSteady(present);
     if (isSteady && !this.#isSearchDue) {
       this.#sameNames.remember(stamp);

@@ -53,6 +53,8 @@ export class OpenFiles {
   #loweredAtMs: number | undefined;
   #roomAtMs = Number.NEGATIVE_INFINITY;
   #granted = 0;
+  /** Each file that asks has its descriptor reserved. So a request need not go through the queue. */
+  #areAllServed = true;
   #isKnown = false;
 
   constructor(limit: number) {
@@ -95,7 +97,8 @@ export class OpenFiles {
     const waiter = this.#queue.get(key) ?? { askedAtMs: nowMs, grantedAtMs: undefined };
     waiter.askedAtMs = nowMs;
     this.#queue.set(key, waiter);
-    this.#grant(nowMs);
+    if (waiter.grantedAtMs === undefined)
+      this.#grant(this.#areAllServed ? [waiter] : this.#queue.values(), nowMs);
     return waiter.grantedAtMs !== undefined;
   }
 
@@ -149,16 +152,17 @@ export class OpenFiles {
     }
   }
 
-  #grant(nowMs: number): void {
-    let { free } = this;
-    if (free <= 0 || this.#granted === this.#queue.size) return;
-    for (const waiter of this.#queue.values()) {
-      if (free <= 0) return;
+  #grant(waiters: Iterable<Waiter>, nowMs: number): void {
+    this.#areAllServed = false;
+    // Even the first step through the queue passes all the places that files have left.
+    if (this.free <= 0) return;
+    for (const waiter of waiters) {
+      if (this.free <= 0) return;
       if (waiter.grantedAtMs !== undefined || !isAsking(waiter, nowMs)) continue;
       waiter.grantedAtMs = nowMs;
       this.#granted += 1;
-      free -= 1;
     }
+    this.#areAllServed = true;
   }
 
   /** Frees the descriptors that are reserved for files that have stopped asking. */

@@ -1,0 +1,50 @@
+import { type Clock, sleepUnlessAborted } from "../../base/clock.ts";
+
+export const HEAP_LOOK_MS = 1_000;
+/** A burst of work is over when the process has taken less than this share of a core, at so many looks in a row. */
+const CALM_CORE_SHARE = 0.1;
+export const CALM_LOOKS = 5;
+/** Only thousands of files fill so much. Each collection has to visit them all, so a small heap would double the time of a burst. */
+export const LARGE_HEAP_BYTES = 40 * 1024 * 1024;
+const BUSY_CORE_SHARE = 0.5;
+/** The heap is packed again when it has grown by this factor. That holds up the event loop, so it has a minimum interval. */
+const GROWTH = 1.5;
+export const PACK_AGAIN_MS = 60_000;
+
+export interface HeapKeeperDeps {
+  readonly clock: Clock;
+  /** CPU time of the process so far. */
+  readonly cpuMs: () => number;
+  readonly heapBytes: () => number;
+  /** Lets the heap grow freely, or keeps it small again. Undefined: the agent has a memory limit. */
+  readonly setRoomy: ((isRoomy: boolean) => void) | undefined;
+  readonly pack: () => void;
+}
+
+/**
+ * Gives a large heap room during a burst of work, and returns the garbage to the kernel afterwards. V8 collects only when it needs
+ * room, so a quiet agent would keep that garbage. Ends with the signal.
+ */
+export async function keepHeap(
+  { clock, cpuMs, heapBytes, setRoomy, pack }: HeapKeeperDeps,
+  signal: AbortSignal,
+): Promise<void> {
+  let packed = { bytes: 0, atMs: Number.NEGATIVE_INFINITY };
+  let calmLooks = 0;
+  let wasRoomy = false;
+  for (;;) {
+    const beforeMs = cpuMs();
+    await sleepUnlessAborted(clock, HEAP_LOOK_MS, { signal });
+    if (signal.aborted) return;
+    const coreShare = (cpuMs() - beforeMs) / HEAP_LOOK_MS;
+    const isRoomy = coreShare > BUSY_CORE_SHARE && heapBytes() > LARGE_HEAP_BYTES;
+    if (isRoomy !== wasRoomy) setRoomy?.(isRoomy);
+    wasRoomy = isRoomy;
+    calmLooks = coreShare < CALM_CORE_SHARE ? calmLooks + 1 : 0;
+    if (calmLooks < CALM_LOOKS) continue;
+    calmLooks = 0;
+    if (clock.monotonicMs() - packed.atMs < PACK_AGAIN_MS || heapBytes() < packed.bytes * GROWTH) continue;
+    pack();
+    packed = { bytes: heapBytes(), atMs: clock.monotonicMs() };
+  }
+}

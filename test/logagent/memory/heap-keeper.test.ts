@@ -1,0 +1,52 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import {
+  CALM_LOOKS,
+  HEAP_LOOK_MS,
+  keepHeap,
+  LARGE_HEAP_BYTES,
+  PACK_AGAIN_MS,
+} from "../../../logagent/memory/heap-keeper.ts";
+import { ManualClock } from "../../support/manual-clock.ts";
+
+const CALM_MS = CALM_LOOKS * HEAP_LOOK_MS;
+
+test("keepHeap() packs the heap once after each burst, and never during one", async () => {
+  const { heap, after } = start();
+  assert.equal((await after(PACK_AGAIN_MS, { coreShare: 0.5 })).packs, 0);
+  assert.equal((await after(3 * PACK_AGAIN_MS)).packs, 1);
+  heap.bytes = 300;
+  assert.equal((await after(CALM_MS)).packs, 2);
+  heap.bytes = 300;
+  assert.equal((await after(PACK_AGAIN_MS - CALM_MS)).packs, 2);
+  assert.equal((await after(CALM_MS)).packs, 3);
+});
+
+test("keepHeap() gives room only to a large heap, and only while the agent is busy", async () => {
+  const { heap, after } = start();
+  assert.equal((await after(HEAP_LOOK_MS, { coreShare: 1 })).isRoomy, false);
+  heap.bytes = 2 * LARGE_HEAP_BYTES;
+  assert.equal((await after(HEAP_LOOK_MS, { coreShare: 1 })).isRoomy, true);
+  assert.equal((await after(HEAP_LOOK_MS)).isRoomy, false);
+});
+
+function start() {
+  const clock = new ManualClock();
+  const heap = { cpuMs: 0, bytes: 300, packs: 0, isRoomy: false };
+  const pack = () => void Object.assign(heap, { bytes: 100, packs: heap.packs + 1 });
+  const setRoomy = (isRoomy: boolean) => void Object.assign(heap, { isRoomy });
+  void keepHeap(
+    { clock, cpuMs: () => heap.cpuMs, heapBytes: () => heap.bytes, pack, setRoomy },
+    new AbortController().signal,
+  );
+  const after = async (ms: number, { coreShare } = { coreShare: 0 }) => {
+    for (let passed = 0; passed < ms; passed += HEAP_LOOK_MS) {
+      heap.cpuMs += HEAP_LOOK_MS * coreShare;
+      clock.advance(HEAP_LOOK_MS);
+      await nextTurn();
+    }
+    return heap;
+  };
+  return { heap, after };
+}
