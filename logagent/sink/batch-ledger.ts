@@ -14,6 +14,11 @@ interface Run {
 }
 
 const POSITIONS_MIN = 64;
+const NO_POSITIONS = new Uint32Array(0);
+/** Arrays of acknowledged ledgers serve the next ones, because dead arrays make V8 collect the whole heap. So many, and so long. */
+const SPARES_MAX = 16;
+const SPARE_POSITIONS_MAX = 32 * 1024;
+const spares: Uint32Array<ArrayBuffer>[] = [];
 
 /**
  * What a batch holds, line by line: which file's bytes [from, to) are settled when it is. It keeps four bytes a line, so that
@@ -22,7 +27,7 @@ const POSITIONS_MIN = 64;
 export class BatchLedger {
   readonly #runs: Run[] = [];
   /** Start of each line, relative to its run's base. */
-  #positions = new Uint32Array(0);
+  #positions = NO_POSITIONS;
   #lines = 0;
   #bytes = 0;
   #chargedBytes = 0;
@@ -62,8 +67,12 @@ export class BatchLedger {
     });
   }
 
-  /** Reports everything as durable: one call per contiguous range of a file. */
+  /** Reports everything as durable: one call per contiguous range of a file. From now on the ledger knows no single lines. */
   acked(): void {
+    const { length } = this.#positions;
+    if (length > 0 && length <= SPARE_POSITIONS_MAX && spares.length < SPARES_MAX)
+      spares.push(this.#positions);
+    this.#positions = NO_POSITIONS;
     for (const { file, from, to, lines } of this.ranges()) file.acked(from, to, lines);
   }
 
@@ -139,6 +148,7 @@ export class BatchLedger {
   }
 
   #reserve(lines: number): void {
+    if (this.#lines === 0) this.#positions = spares.pop() ?? NO_POSITIONS;
     if (lines <= this.#positions.length) return;
     const grown = new Uint32Array(Math.max(POSITIONS_MIN, lines, this.#positions.length * 2));
     grown.set(this.#positions.subarray(0, this.#lines));

@@ -18,7 +18,8 @@ const ZONE = [
 const CLOCK = new RegExp(
   [
     String.raw`(?<!\d)(?<hour>\d\d?):(?<minute>\d\d):(?<second>\d\d)(?!\d)(?:[.,](?<fraction>\d+)|:(?<millis>\d{3})\b)?`,
-    String.raw`(?:\s?(?<ampm>[AaPp]\.?[Mm]\.?|[上下]午)${END})?`,
+    // Chinese has its own words for a.m. and p.m. Without the escapes, V8 would keep the bundle with two bytes for each character.
+    String.raw`(?:\s?(?<ampm>[AaPp]\.?[Mm]\.?|[\u4e0a\u4e0b]\u5348)${END})?`,
     `(?:(?<zone>${ZONE})${END})?`,
     String.raw`(?: (?<lateYear>\d{4})\b(?<lateZone> [+-]\d{4}\b)?)?`,
   ].join(""),

@@ -20,9 +20,12 @@ const TIME_LENGTHS = 64;
  */
 export class HeaderTemplate {
   readonly #file: ShippedFile;
-  readonly #prefixes: (Buffer | undefined)[] = [];
-  readonly #stamped: (Buffer | undefined)[] = [];
-  readonly #positions: (Buffer | undefined)[] = [];
+  /** The last prefix, a character for each byte. A small Buffer would keep a whole slab of Node's pool alive for each quiet file. */
+  #prefix = "";
+  #prefixDigits = 0;
+  /** Only for containers, which need them for each record. */
+  #stamped: Map<number, Buffer> | undefined;
+  #position: { readonly digits: number; readonly bytes: Buffer } | undefined;
   /** Upper bound of the headers' bytes. */
   readonly bytesMax: number;
 
@@ -33,12 +36,11 @@ export class HeaderTemplate {
 
   /** Everything before an offset of `digits` digits: the count of headers, `ip`, `path`, and `pos` up to its colon. */
   prefix(digits: number): Buffer {
-    let prefix = this.#prefixes[digits];
-    if (prefix === undefined) {
-      prefix = Buffer.concat([this.#head([]), this.position(digits)]);
-      this.#prefixes[digits] = prefix;
+    if (digits !== this.#prefixDigits) {
+      this.#prefix = Buffer.concat([this.#head([]), this.#positionOf(digits)]).toString("latin1");
+      this.#prefixDigits = digits;
     }
-    return prefix;
+    return Buffer.from(this.#prefix, "latin1");
   }
 
   /** The same with the header `part` among them. */
@@ -50,23 +52,25 @@ export class HeaderTemplate {
   stamped(stream: number, timeLength: number, mark?: PartMark): Buffer {
     if (mark !== undefined) return this.#stampedHead(stream, timeLength, partFields(mark));
     const index = stream * TIME_LENGTHS + timeLength;
-    let head = this.#stamped[index];
+    this.#stamped ??= new Map();
+    let head = this.#stamped.get(index);
     if (head === undefined) {
-      head = this.#stampedHead(stream, timeLength, []);
-      this.#stamped[index] = head;
+      head = unpooled(this.#stampedHead(stream, timeLength, []));
+      this.#stamped.set(index, head);
     }
     return head;
   }
 
   /** `pos` up to its colon, before an offset of `digits` digits. */
   position(digits: number): Buffer {
-    let position = this.#positions[digits];
-    if (position === undefined) {
-      const id = Buffer.from(`${this.#file.id}:`);
-      position = Buffer.concat([field("pos"), varint(id.length + digits), id]);
-      this.#positions[digits] = position;
-    }
-    return position;
+    if (this.#position?.digits !== digits)
+      this.#position = { digits, bytes: unpooled(this.#positionOf(digits)) };
+    return this.#position.bytes;
+  }
+
+  #positionOf(digits: number): Buffer {
+    const id = Buffer.from(`${this.#file.id}:`);
+    return Buffer.concat([field("pos"), varint(id.length + digits), id]);
   }
 
   #stampedHead(stream: number, timeLength: number, part: readonly Buffer[]): Buffer {
@@ -94,6 +98,10 @@ export class HeaderTemplate {
   }
 }
 
+function unpooled(bytes: Buffer): Buffer {
+  return Buffer.alloc(bytes.length, bytes);
+}
+
 function partFields(mark: PartMark): readonly Buffer[] {
   return [field("part"), field(partHeader(mark))];
 }
@@ -110,7 +118,7 @@ export function field(text: string): Buffer {
 }
 
 function varint(value: number): Buffer {
-  const bytes = Buffer.alloc(varintBytes(value));
+  const bytes = Buffer.allocUnsafe(varintBytes(value));
   writeVarint(bytes, 0, value);
   return bytes;
 }

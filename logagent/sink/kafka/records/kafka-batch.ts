@@ -5,7 +5,7 @@ import type { Delivery, ShippedFile } from "../../port.ts";
 import type { TimedBatch } from "../timestamps.ts";
 import { READ_AT_HEADER } from "../timestamps.ts";
 import { type Compression, sealBatchHeader } from "./batch-header.ts";
-import { compress, decompress } from "./compress.ts";
+import { compress, decompress, withCompressed } from "./compress.ts";
 import type { RecordFields } from "./decoded-records.ts";
 import { readRecords, withHeader, writeRecords } from "./decoded-records.ts";
 import { HeaderTemplate, PART_HEADER_BYTES_MAX, STAMP_HEADERS_BYTES_MAX } from "./header-template.ts";
@@ -63,10 +63,14 @@ export class KafkaBatch implements TimedBatch {
     const uncompressed = { bytes: raw, compression: "none", count, baseTimestampMs, maxTimestampMs } as const;
     this.#prepared = uncompressed;
     if (this.#compression === "none") return;
-    const bytes = await compress(raw, this.#compression);
-    if (bytes.length >= raw.length || this.#prepared !== uncompressed) return;
-    this.#prepared = { ...uncompressed, bytes, compression: this.#compression };
-    encoder.release();
+    await withCompressed(raw, this.#compression, (packed) => {
+      if (packed.length >= raw.length || this.#prepared !== uncompressed) return;
+      this.#prepared = {
+        ...uncompressed,
+        bytes: encoder.replaceWith(packed),
+        compression: this.#compression,
+      };
+    });
   }
 
   /** Size of the prepared records. */
@@ -135,7 +139,8 @@ export class KafkaBatch implements TimedBatch {
 
   async #fields(): Promise<readonly RecordFields[]> {
     const { bytes, compression } = this.#records();
-    return readRecords(compression === "none" ? Buffer.from(bytes) : await decompress(bytes, compression));
+    const copy = Buffer.from(bytes);
+    return readRecords(compression === "none" ? copy : await decompress(copy, compression));
   }
 
   /** A prepared batch with changed records. `baseMs` is the time that their deltas count from. */

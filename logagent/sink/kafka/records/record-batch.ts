@@ -136,6 +136,14 @@ export class RecordBatchEncoder {
     return next;
   }
 
+  /** Holds a copy of the compressed records in their place, and returns it. It is valid until `release()`. */
+  replaceWith(packed: Buffer): Buffer {
+    this.release();
+    this.#buffer = this.#buffers.acquire(packed.length);
+    this.#length = packed.copy(this.#buffer);
+    return this.records;
+  }
+
   /** Gives the memory back. Idempotent. */
   release(): void {
     if (this.#buffer.length > 0) this.#buffers.release(this.#buffer);

@@ -1,6 +1,6 @@
 import { invariant } from "../../../../base/invariant.ts";
 
-const SMALLEST_BYTES = 16 * 1024;
+const SMALLEST_BYTES = 1024;
 const STEP_BYTES = 1024 * 1024;
 /** Memory kept for the next user, so that the kernel need not clear fresh pages for every batch: so much at most. */
 const SPARE_BYTES_MAX = 16 * 1024 * 1024;

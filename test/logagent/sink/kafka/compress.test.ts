@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { KafkaDestination } from "../../../../logagent/sink/kafka/kafka-destination.ts";
-import { compress } from "../../../../logagent/sink/kafka/records/compress.ts";
+import { CodecContexts } from "../../../../logagent/sink/kafka/records/codec-contexts.ts";
+import { CODECS, outputBytesFor } from "../../../../logagent/sink/kafka/records/codecs.ts";
+import { compress, decompress } from "../../../../logagent/sink/kafka/records/compress.ts";
 import type { KafkaBatch } from "../../../../logagent/sink/kafka/records/kafka-batch.ts";
-import { ZstdContexts } from "../../../../logagent/sink/kafka/records/zstd-contexts.ts";
 import { SinkBed, within } from "./sink-bed.ts";
 
 test("a zstd frame says how long it is unpacked", async () => {
@@ -35,15 +37,37 @@ test("each delivery gets the compression of its entry, also within one partition
   assert.deepEqual(sent, ["gzip", "zstd", "none"]);
 });
 
-test("ZstdContexts makes one frame with its length of each batch, wherever it ends in Node's buffer", async () => {
-  const contexts = new ZstdContexts({ level: 1, chunkBytes: 64 });
-  for (let round = 0; round < 100; round += 1) {
-    const batches = Array.from({ length: 8 }, (_, at) =>
-      Buffer.from(Array.from({ length: 8 * round + at + 1 }, (_, n) => n * n).join()),
-    );
-    assert.deepEqual(
-      await Promise.all(batches.map((bytes) => contexts.compress(bytes))),
-      batches.map((bytes) => contexts.compressNow(bytes)),
-    );
-  }
-});
+for (const name of ["gzip", "zstd"] as const) {
+  test(`CodecContexts makes one whole ${name} of each batch, whatever came before and however long it is`, async () => {
+    const contexts = new CodecContexts(CODECS[name], { inputBytesMax: 2000 });
+    for (let round = 0; round < 100; round += 1) {
+      const batches = Array.from({ length: 8 }, (_, at) =>
+        Buffer.from(Array.from({ length: 8 * round + at + 1 }, (_, n) => n * n).join()),
+      );
+      const all = await Promise.all(
+        batches.map((bytes) => contexts.compress(bytes, (packed) => Buffer.from(packed))),
+      );
+      assert.deepEqual(await Promise.all(all.map((packed) => decompress(packed, name))), batches);
+      if (name === "zstd")
+        assert.deepEqual(
+          all,
+          batches.map((bytes) => CODECS.zstd.compressNow(bytes, outputBytesFor(bytes.length))),
+        );
+    }
+  });
+
+  test(`compress() has room for bytes that ${name} makes longer`, async () => {
+    for (const length of [1, 40_000, 1 << 20, 1 << 20, (1 << 20) + 1, 5_000_000]) {
+      const bytes = randomBytes(length);
+      assert.ok(bytes.equals(await decompress(await compress(bytes, name), name)), `${length} bytes`);
+    }
+  });
+
+  test(`CodecContexts writes each ${name} into the same memory`, async () => {
+    const contexts = new CodecContexts(CODECS[name], { inputBytesMax: 200_000 });
+    const used = new Set();
+    for (let round = 0; round < 5; round += 1)
+      await contexts.compress(randomBytes(200_000), ({ buffer }) => used.add(buffer));
+    assert.equal(used.size, 1);
+  });
+}
