@@ -29,7 +29,7 @@ export function ourAgent(
       store: { endpoints: [endpoint] },
       sink: { brokers: [broker] },
       dataDir: join(folder, "data"),
-      allow: [log.path],
+      allow: [`${log.path}*`],
       http: "127.0.0.1:0",
     };
     writeFileSync(join(folder, "agent.yaml"), JSON.stringify(config));

@@ -1,0 +1,110 @@
+// Ships a rotating file to a real broker, flat out, and shows whether the agent's memory stays flat. It needs about 4 GB of disk.
+//
+//     node bench/long-run.ts [--minutes 60] [--compression gzip|zstd|none]
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import { builtPackage } from "../test/installed/built-package.ts";
+import { startKafka, uniqueTopic, withAdmin } from "../test/support/kafka.ts";
+import { eventually, temporaryFolder } from "../test/support/process.ts";
+import { startLogstore } from "../test/support/scene.ts";
+import type { Row } from "./runner/row.ts";
+import { tableOf } from "./runner/table.ts";
+import { median } from "./runner/turns.ts";
+import { usageOf } from "./runner/usage.ts";
+import { EndlessLog } from "./shipping/endless-log.ts";
+import { ourAgent } from "./shipping/our-agent.ts";
+
+const POLL_MS = 200;
+const SILENCE_MS_MAX = 120_000;
+/** The run is cut into so many stretches, each with its median of memory. */
+const STRETCHES = 12;
+const PEAK_MB_MAX = 120;
+const GROWTH_MB_MAX = 3;
+const RETAINED_BYTES = `${256 * 1024 * 1024}`;
+
+const { values } = parseArgs({
+  options: { minutes: { type: "string", default: "60" }, compression: { type: "string", default: "gzip" } },
+});
+const minutes = Number(values.minutes);
+const compression = (["gzip", "zstd", "none"] as const).find((name) => name === values.compression);
+if (!(minutes > 0) || compression === undefined) {
+  console.error("Expected --minutes above 0, and --compression gzip, zstd or none");
+  process.exit(2);
+}
+
+const folder = temporaryFolder("long-run");
+const topic = uniqueTopic("long-run");
+const command = [process.execPath, join(await builtPackage(), "logagent/bin.js")] as const;
+await using kafka = await startKafka({
+  dataDir: join(folder, "kafka"),
+  jvm: "full",
+  heapMiB: 1024,
+  settings: {
+    "log.initial.task.delay.ms": "1000",
+    "log.retention.check.interval.ms": "1000",
+    "log.segment.delete.delay.ms": "1",
+  },
+});
+await kafka.createTopic(topic, {
+  partitions: 4,
+  configs: { "segment.bytes": RETAINED_BYTES, "retention.bytes": RETAINED_BYTES },
+});
+await using store = await startLogstore();
+const log = new EndlessLog(join(folder, "a.log"));
+log.stayAheadOf(0);
+const shipper = ourAgent({ command, endpoint: store.endpoint }, { compression });
+await using agent = await shipper({ log, broker: kafka.brokers.join(), topic, folder });
+
+const mediansMb = await withAdmin(kafka.brokers, (admin) =>
+  ship(async () => (await admin.fetchTopicOffsets(topic)).reduce((sum, { high }) => sum + Number(high), 0)),
+);
+const { peakMb, cpuSeconds } = usageOf(agent.pid);
+const grownMb =
+  median(mediansMb.slice(-STRETCHES / 4)) - median(mediansMb.slice(STRETCHES / 4, STRETCHES / 2));
+const millions = log.lines / 1e6;
+const rows: readonly Row[] = [
+  {
+    work: `${minutes} min flat out, ${compression} and headers: ${millions} M lines written, as many arrived`,
+    unit: "M lines a CPU second",
+    better: "more",
+    ours: millions / cpuSeconds,
+  },
+  { work: "peak memory", unit: "MB", better: "less", ours: peakMb, goal: { figure: PEAK_MB_MAX } },
+  {
+    work: "growth from the second quarter to the last",
+    unit: "MB",
+    better: "less",
+    ours: grownMb,
+    goal: { figure: GROWTH_MB_MAX },
+  },
+];
+console.log(tableOf(rows));
+if (peakMb > PEAK_MB_MAX || grownMb > GROWTH_MB_MAX) process.exitCode = 1;
+
+/** Returns the memory of each stretch. Fails unless the broker gets as many lines as were written. */
+async function ship(countArrived: () => Promise<number>): Promise<readonly number[]> {
+  const medians: number[] = [];
+  const beganMs = performance.now();
+  let last = { lines: 0, atMs: beganMs };
+  for (let stretch = 1; stretch <= STRETCHES; stretch += 1) {
+    const samples: number[] = [];
+    do {
+      await sleep(POLL_MS);
+      const lines = await countArrived();
+      if (lines > last.lines) last = { lines, atMs: performance.now() };
+      if (performance.now() - last.atMs > SILENCE_MS_MAX)
+        assert.fail(`No more lines arrive: ${agent.output()}`);
+      log.stayAheadOf(lines);
+      samples.push(usageOf(agent.pid).residentMb);
+    } while (performance.now() - beganMs < (minutes * 60_000 * stretch) / STRETCHES);
+    medians.push(median(samples));
+    console.error(`${stretch} of ${STRETCHES}: ${median(samples).toFixed(1)} MB, ${last.lines} lines`);
+  }
+  await eventually(async () => assert.equal(await countArrived(), log.lines), {
+    timeoutMs: SILENCE_MS_MAX,
+    intervalMs: POLL_MS,
+  });
+  return medians;
+}
