@@ -1,10 +1,17 @@
+/** A larger arena is not kept for the next use. */
+const KEPT_BYTES_MAX = 512 * 1024;
+const kept = new WeakMap<object, Buffer>();
+
 /** Bytes written one after another into memory that grows. */
 export class ByteArena {
+  readonly #owner: object;
   #buffer: Buffer;
   #length = 0;
 
-  constructor(capacity: number) {
-    this.#buffer = Buffer.allocUnsafeSlow(capacity);
+  /** It takes the memory of the last arena of this `owner`, which is no longer valid then. */
+  constructor(capacity: number, owner: object) {
+    this.#owner = owner;
+    this.#buffer = kept.get(owner) ?? this.#allocate(capacity);
   }
 
   get length(): number {
@@ -32,8 +39,14 @@ export class ByteArena {
   #reserve(bytes: number): void {
     const needed = this.#length + bytes;
     if (needed <= this.#buffer.length) return;
-    const grown = Buffer.allocUnsafeSlow(Math.max(needed, this.#buffer.length * 2));
+    const grown = this.#allocate(Math.max(needed, this.#buffer.length * 2));
     this.#buffer.copy(grown, 0, 0, this.#length);
     this.#buffer = grown;
+  }
+
+  #allocate(bytes: number): Buffer {
+    const buffer = Buffer.allocUnsafeSlow(bytes);
+    if (bytes <= KEPT_BYTES_MAX) kept.set(this.#owner, buffer);
+    return buffer;
   }
 }

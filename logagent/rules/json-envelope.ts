@@ -42,15 +42,21 @@ export function jsonEnvelopes(entry: Entry): ((origin: RecordOrigin) => JsonEnve
       const findsTime =
         times !== undefined && (mark?.part ?? 1) === 1 && !(stamp !== undefined && trustsRuntime);
       const line = mark === undefined && (name !== undefined || findsTime) ? JsonLine.parse(text) : undefined;
+      const digits = digitsOf(offset);
       return write({
         text,
         object: name !== undefined && line?.isReadable(OBJECT_DEPTH_MAX) ? { name, line } : undefined,
-        offset,
-        pos: `${origin.fileId}:${offset}`,
+        offset: digits,
+        pos: `${origin.fileId}:${digits}`,
         part: mark && partHeader(mark),
         lineTime: findsTime ? times.of(text, line, readAtMs) : undefined,
         stamp,
       });
     };
   };
+}
+
+/** V8 keeps the text of each new number in a cache, where it survives into the old heap. These two parts are seldom new. */
+function digitsOf(offset: number): string {
+  return offset < 1000 ? `${offset}` : `${Math.floor(offset / 1000)}${`${offset % 1000}`.padStart(3, "0")}`;
 }

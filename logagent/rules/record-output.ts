@@ -35,7 +35,9 @@ export class RecordOutput {
     this.#records = records;
     this.#envelope = envelope;
     if (copies) {
-      this.#copy = { arena: new ByteArena(capacityFor(records)), positions: new Uint32Array(records.count) };
+      // The output is valid for as long as its `starts` are: until the next run with them.
+      const arena = new ByteArena(capacityFor(records), records.starts.buffer);
+      this.#copy = { arena, positions: new Uint32Array(records.count) };
     }
   }
 

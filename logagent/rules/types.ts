@@ -13,7 +13,7 @@ export interface PipelineInput {
   readonly end: number;
   /** What of the bytes behind the last newline waits no longer. Only when `end` is the end of the file. */
   readonly flush: Flush;
-  /** Room for lines: overwritten, and belong to the answer's spans. */
+  /** Room for lines: overwritten, and belong to the answer's spans. The next run with them also overwrites values that rules have made. */
   readonly starts: Uint32Array;
   readonly ends: Uint32Array;
   readonly origin: RecordOrigin;

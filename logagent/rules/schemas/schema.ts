@@ -31,7 +31,8 @@ export interface RecordFacts {
   readonly text: string;
   /** The line as an object, and the entry's name for it. */
   readonly object: { readonly name: string; readonly line: JsonLine } | undefined;
-  readonly offset: number;
+  /** In decimal digits. */
+  readonly offset: string;
   /** As the headers of these names have them. They need no escapes. */
   readonly pos: string;
   readonly part: string | undefined;
