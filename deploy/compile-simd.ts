@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { ensureNodePackages } from "./writer-parts.js";
 
 const FOLDER = join(import.meta.dirname, "../logagent/simd");
-/** Four pages of 64 KiB hold all areas of lines.as. */
-const FLAGS = "-O3 --runtime stub --enable simd --noAssert --initialMemory 4 --maximumMemory 4".split(" ");
+/** 13 pages of 64 KiB hold all areas of lines.as. */
+const FLAGS = "-O3 --runtime stub --enable simd --noAssert --initialMemory 13 --maximumMemory 13".split(" ");
 
 /** logagent/simd/lines.as as WebAssembly, in base64. The compiler is large, so it is fetched only for this. */
 export async function compileSimd(): Promise<string> {

@@ -43,8 +43,8 @@ export function encodeRecords(
   const end = Math.min(count, first + simd.starts.length);
   simd.starts.set(starts.subarray(first, end));
   simd.ends.set(ends.subarray(first, end));
-  simd.positions.set(positions.subarray(first, end));
-  const length = bytes.copy(simd.input, 0, origin, ends[end - 1]);
+  if (digits > 0) simd.positions.set(positions.subarray(first, end));
+  const length = bytes.copy(simd.input, 0, origin, Math.min(ends[end - 1]!, origin + target.length));
 
   const room = Math.min(target.length, simd.output.length);
   const written = simd.exports.encode(

@@ -1,9 +1,9 @@
 // AssemblyScript. Finds lines, and writes them as Kafka records. It keeps nothing from one call to the next.
 
-export const INPUT_BYTES: u32 = 64 * 1024;
-export const OUTPUT_BYTES: u32 = 128 * 1024;
+export const INPUT_BYTES: u32 = 256 * 1024;
+export const OUTPUT_BYTES: u32 = 448 * 1024;
 export const TEMPLATE_BYTES: u32 = 16 * 1024;
-export const LINES_MAX: u32 = 2048;
+export const LINES_MAX: u32 = 4096;
 
 // The memory. Loads and stores go by whole blocks, so each area has room to spare behind it.
 const SPARE: u32 = 64;
@@ -98,25 +98,46 @@ export function encode(
 
 @inline function writeVarint(to: u32, value: u32): u32 {
   let rest = value << 1;
+  if (rest > 0x7f && rest <= 0x3fff) {
+    store<u16>(to, (rest & 0x7f) | 0x80 | ((rest >> 7) << 8));
+    return to + 2;
+  }
   for (; rest > 0x7f; rest >>= 7) store<u8>(to++, rest | 0x80);
   store<u8>(to, rest);
   return to + 1;
 }
 
-/** It may write up to 31 bytes too many. The next field overwrites them. */
+/** It may write up to 32 bytes too many. The next field overwrites them. */
 @inline function copy(to: u32, from: u32, bytes: u32): u32 {
-  for (let at: u32 = 0; at < bytes; at += 32) {
-    v128.store(to + at, v128.load(from + at));
-    v128.store(to + at, v128.load(from + at, 16), 16);
-  }
+  copy32(to, from);
+  if (bytes > 32) for (let at: u32 = 32; at < bytes; at += 32) copy32(to + at, from + at);
   return to + bytes;
 }
 
+@inline function copy32(to: u32, from: u32): void {
+  v128.store(to, v128.load(from));
+  v128.store(to, v128.load(from, 16), 16);
+}
+
+/** Up to 16 digits. It may write up to 7 bytes too many. */
 @inline function writeDigits(to: u32, value: u64, digits: u32): u32 {
-  for (let left = digits; left > 0; left -= 1) {
-    const tens = value / 10;
-    store<u8>(to + left - 1, 48 + <u32>(value - 10 * tens));
-    value = tens;
-  }
+  if (digits > 8) {
+    const high = value / 100_000_000;
+    store<u64>(to, eightDigits(high) >> (8 * (16 - digits)));
+    store<u64>(to + digits - 8, eightDigits(value - high * 100_000_000));
+  } else if (digits > 0) store<u64>(to, eightDigits(value) >> (8 * (8 - digits)));
   return to + digits;
+}
+
+/**
+ * As text with leading zeros, the first digit in the lowest byte. The number is cut into two lanes, then four, then eight.
+ * A multiplication and a shift divide all lanes at once: by 100, then by 10.
+ */
+@inline function eightDigits(value: u64): u64 {
+  const upper = value / 10_000;
+  const fours = upper | ((value - upper * 10_000) << 32);
+  const hundreds = ((fours * 10_486) >> 20) & 0x0000007f_0000007f;
+  const twos = hundreds | ((fours - hundreds * 100) << 16);
+  const tens = ((twos * 103) >> 10) & 0x000f_000f_000f_000f;
+  return tens | ((twos - tens * 10) << 8) | 0x30303030_30303030;
 }

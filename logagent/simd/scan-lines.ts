@@ -3,6 +3,9 @@ import { simdModule } from "./module.ts";
 /** For less, the copy into the module costs more than it saves. */
 const BYTES_MIN = 4096;
 const ROOM_MIN = 64;
+/** With room for few lines, only a part of the window is filled. */
+const LINE_BYTES_USUAL = 128;
+const WINDOW_BYTES_MIN = 64 * 1024;
 
 interface Scan {
   readonly bytes: Buffer;
@@ -25,7 +28,12 @@ export function scanLines({ bytes, from, end, lineBytesMax, starts, ends }: Scan
   while (end - to >= BYTES_MIN && room - count >= ROOM_MIN) {
     const simd = simdModule();
     if (simd === undefined) break;
-    const length = bytes.copy(simd.input, 0, to, end);
+    const length = bytes.copy(
+      simd.input,
+      0,
+      to,
+      Math.min(end, to + Math.max(WINDOW_BYTES_MIN, (room - count) * LINE_BYTES_USUAL)),
+    );
     const found = simd.exports.scan(
       to,
       length,

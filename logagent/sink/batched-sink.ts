@@ -7,6 +7,7 @@ import { FairBytes } from "./fair-bytes.ts";
 import { keyRuns } from "./key-runs.ts";
 import { keptBytesPerLine } from "./line-overhead.ts";
 import type { QueueDeps } from "./options.ts";
+import { partitionHash } from "./partition-for.ts";
 import type { Delivery, ShippedFile, Sink, TopicStatus } from "./port.ts";
 import type { Share } from "./topic-queues.ts";
 import { TopicQueues } from "./topic-queues.ts";
@@ -14,6 +15,8 @@ import { TroubleLog } from "./trouble-log.ts";
 
 /** Of the bytes in flight, what may be kept in spare buffers besides. */
 const SPARE_SHARE = 1 / 4;
+/** A batch that is not full waits this long at most for more lines. While others are on their way it waits for them as well. */
+const LINGER_MS = 10;
 
 /**
  * The sink of every driver: admits deliveries within the limit of bytes in flight, and hands their lines to the queue of the
@@ -27,6 +30,7 @@ export class BatchedSink implements Sink {
   readonly #topics = new Map<string, TopicQueues>();
   readonly #closing = new AbortController();
   #closed: Promise<void> | undefined;
+  #lingering: Promise<void> | undefined;
   #inFlightBytes = 0;
 
   constructor(options: {
@@ -36,7 +40,7 @@ export class BatchedSink implements Sink {
   }) {
     this.#destination = options.destination;
     this.#deps = options.deps;
-    // Each queue that waits is a listener.
+    // Each topic that waits is a listener.
     setMaxListeners(0, this.#closing.signal);
     this.#troubleLog = new TroubleLog(options.deps);
     this.#bytes = new FairBytes(options.maxInFlightBytes ?? MAX_IN_FLIGHT_BYTES_DEFAULT);
@@ -125,6 +129,7 @@ export class BatchedSink implements Sink {
         destination: this.#destination,
         deps: this.#deps,
         signal: this.#closing.signal,
+        linger: () => this.#linger(),
         troubleLog: this.#troubleLog,
         onFreed: ({ bytes }) => {
           this.#inFlightBytes -= bytes;
@@ -135,13 +140,22 @@ export class BatchedSink implements Sink {
     return topic;
   }
 
+  /** All partitions share one timer, so their batches share one request. */
+  #linger(): Promise<void> {
+    this.#lingering ??= this.#deps.clock.sleep(LINGER_MS).then(() => {
+      this.#lingering = undefined;
+    });
+    return this.#lingering;
+  }
+
   #sharesOf(delivery: Delivery): readonly Share[] {
     return keyRuns(delivery.spans).map(({ spans, key }) => {
-      const share = { ...delivery, spans };
+      const share = spans === delivery.spans ? delivery : { ...delivery, spans };
       const lineOverheadBytes = this.#destination.lineOverheadBytes(share) + keptBytesPerLine(spans);
       return {
         delivery: share,
         key,
+        hash: partitionHash(delivery.file, key),
         lineOverheadBytes,
         chargedBytes: spans.to - spans.from + spans.count * lineOverheadBytes,
       };

@@ -9,7 +9,11 @@ export function copyBytes(
   start: number,
   end: number,
 ): number {
-  if (end - start >= COPY_CALL_MIN_BYTES) return at + source.copy(target, at, start, end);
+  if (end - start >= COPY_CALL_MIN_BYTES) {
+    if (end - start === source.length) target.set(source, at);
+    else source.copy(target, at, start, end);
+    return at + end - start;
+  }
   let next = at;
   for (let i = start; i < end; i++) target[next++] = source[i]!;
   return next;

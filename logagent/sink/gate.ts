@@ -22,10 +22,10 @@ export class Gate {
     this.#isOpen = false;
   }
 
-  /** Resolves when it is or becomes open; rejects with the signal's reason. */
-  wait(options: { readonly signal: AbortSignal }): Promise<void> {
+  /** Resolves when it is or becomes open; rejects with the signal's reason. Without a signal, only `fail()` ends the wait early. */
+  wait({ signal }: { readonly signal?: AbortSignal } = {}): Promise<void> {
     if (this.#isOpen) return Promise.resolve();
-    const { signal } = options;
+    if (signal === undefined) return new Promise((resolve, reject) => this.#waiters.add({ resolve, reject }));
     if (signal.aborted) return Promise.reject(signal.reason);
     return new Promise((resolve, reject) => {
       const onAbort = () => {

@@ -8,14 +8,18 @@ const hashes = new WeakMap<ShippedFile, number>();
  * one go by `ip` and `path`, as if that were their key, so that a path's lines keep their order across rotations.
  */
 export function partitionFor(file: ShippedFile, key: Uint8Array | undefined, partitions: number): number {
-  if (partitions === 1) return 0;
-  if (key !== undefined) return (murmur2(key) & 0x7fffffff) % partitions;
+  return partitionHash(file, key) % partitions;
+}
+
+/** The part of that choice that does not depend on the number of partitions. */
+export function partitionHash(file: ShippedFile, key: Uint8Array | undefined): number {
+  if (key !== undefined) return murmur2(key) & 0x7fffffff;
   let hash = hashes.get(file);
   if (hash === undefined) {
     hash = murmur2(Buffer.from((file.partitionBy ?? file.ip) + file.path)) & 0x7fffffff;
     hashes.set(file, hash);
   }
-  return hash % partitions;
+  return hash;
 }
 
 /** MurmurHash2, 32 bits, with the seed of Kafka's default partitioner. */

@@ -9,10 +9,8 @@ import type { Delivery, ShippedFile } from "./port.ts";
 import type { Now, Step } from "./send-window.ts";
 import { SendWindow } from "./send-window.ts";
 
-/** How long a batch that is not full waits for more lines. While others are on their way it waits for them as well. */
-const LINGER_MS = 10;
 /** This keeps five batches on their way. More would only take memory: the file holds the lines as well. */
-const QUEUED_BYTES_MAX = 6 * 1024 * 1024;
+export const QUEUED_BYTES_MAX = 6 * 1024 * 1024;
 
 /** What a queue asks of its topic. */
 export interface QueueHost {
@@ -34,6 +32,8 @@ export interface QueueHost {
 export interface QueueParts {
   readonly destination: Destination;
   readonly deps: QueueDeps;
+  /** Resolves when batches that are not full have waited long enough. */
+  readonly linger: () => Promise<void>;
   /** Aborted when the sink closes. */
   readonly signal: AbortSignal;
 }
@@ -126,6 +126,7 @@ export class PartitionQueue {
     this.#open = undefined;
     for (const { batch } of this.#window.batches()) batch.release();
     this.#window.clear();
+    this.#changed.fail(this.#parts.signal.reason);
   }
 
   #closeOpen(): void {
@@ -145,13 +146,20 @@ export class PartitionQueue {
       while (this.#open !== undefined || this.#window.size > 0) {
         this.#changed.shut();
         if (this.#window.size > 0) await this.#step().catch((error) => this.#hold(error));
-        else await this.#wait(this.#now().nowMs + LINGER_MS).then(() => this.#closeOpen());
+        else await this.#linger();
       }
     } catch (error) {
       if (!this.#parts.signal.aborted) throw error;
     } finally {
       this.#isRunning = false;
     }
+  }
+
+  async #linger(): Promise<void> {
+    const closedBefore = this.#closedBatches;
+    void this.#parts.linger().then(() => this.#closedBatches === closedBefore && this.wake());
+    await this.#wait(undefined);
+    this.#closeOpen();
   }
 
   async #step(): Promise<void> {
@@ -187,13 +195,14 @@ export class PartitionQueue {
   /** Until something changes, or until this moment. */
   async #wait(untilMs: number | undefined): Promise<void> {
     const { signal, deps } = this.#parts;
-    if (untilMs === undefined) return await this.#changed.wait({ signal });
+    signal.throwIfAborted();
+    if (untilMs === undefined) return await this.#changed.wait();
     const timer = new AbortController();
     deps.clock.sleep(Math.max(0, untilMs - this.#now().nowMs), timer).then(
       () => this.wake(),
       () => undefined,
     );
-    await this.#changed.wait({ signal }).finally(() => timer.abort(null));
+    await this.#changed.wait().finally(() => timer.abort(null));
   }
 
   /** Rejects for bugs only, which end the process. */

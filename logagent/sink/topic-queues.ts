@@ -8,7 +8,7 @@ import type { ByteAccount, FairBytes } from "./fair-bytes.ts";
 import { Gate } from "./gate.ts";
 import { partitionFor } from "./partition-for.ts";
 import type { QueueHost, QueueParts } from "./partition-queue.ts";
-import { PartitionQueue } from "./partition-queue.ts";
+import { PartitionQueue, QUEUED_BYTES_MAX } from "./partition-queue.ts";
 import type { Delivery, ShippedFile, TopicStatus } from "./port.ts";
 import type { TroubleLog } from "./trouble-log.ts";
 
@@ -84,10 +84,7 @@ export class TopicQueues implements QueueHost {
   async accept(shares: readonly Share[], { signal }: { readonly signal: AbortSignal }): Promise<void> {
     const { bytes, deps } = this.#parts;
     const chargedBytes = shares.reduce((sum, share) => sum + share.chargedBytes, 0);
-    const isPaused = () =>
-      !shares.every(
-        ({ delivery, key }) => this.takes(delivery.file, key) && this.#hasRoomFor(delivery.file, key),
-      );
+    const isPaused = () => !this.#hasRoomFor(shares);
     this.#isLetGo = false;
     this.#waitingDeliveries += 1;
     if (this.#isStale || deps.clock.monotonicMs() - this.#describedAtMs > DESCRIBE_AGAIN_MS)
@@ -104,8 +101,8 @@ export class TopicQueues implements QueueHost {
       this.#waitingDeliveries -= 1;
     }
     this.#parts.signal.throwIfAborted();
-    for (const { delivery, key, lineOverheadBytes } of shares)
-      this.#queue(partitionFor(delivery.file, key, this.info.partitions)).append(delivery, lineOverheadBytes);
+    for (const { delivery, hash, lineOverheadBytes } of shares)
+      this.#queue(hash % this.info.partitions).append(delivery, lineOverheadBytes);
   }
 
   /** May lines of a file go to their partition now? */
@@ -176,8 +173,15 @@ export class TopicQueues implements QueueHost {
     this.#parts.troubleLog.letGo(this.name);
   }
 
-  #hasRoomFor(file: ShippedFile, key: Uint8Array | undefined): boolean {
-    return this.#queues.get(partitionFor(file, key, this.info.partitions))?.isFull !== true;
+  #hasRoomFor(shares: readonly Share[]): boolean {
+    if (!this.#admission.isOpen) return false;
+    // Mostly no partition holds anything up, and the lines need no look.
+    if (this.#troubles.size + this.#leftovers.size === 0 && this.#account.heldBytes < QUEUED_BYTES_MAX)
+      return true;
+    return shares.every(
+      ({ delivery, key, hash }) =>
+        this.takes(delivery.file, key) && this.#queues.get(hash % this.info.partitions)?.isFull !== true,
+    );
   }
 
   #stuckBytes(): number {
@@ -256,6 +260,8 @@ export class TopicQueues implements QueueHost {
 export interface Share {
   readonly delivery: Delivery;
   readonly key: Buffer | undefined;
+  /** It chooses the partition. */
+  readonly hash: number;
   /** What each line is charged beyond its bytes in the file. */
   readonly lineOverheadBytes: number;
   readonly chargedBytes: number;

@@ -17,16 +17,16 @@ export function digestOfSeed(seed: number): string {
 
   const noise = Uint8Array.from({ length: 997 }, () => below(256)).map((byte) => (byte === 10 ? 13 : byte));
   const spread = pick(3, 70, 300, 9000);
-  const bytes = Buffer.alloc(below(Math.min(400_000, spread * 3000)) + 100, noise);
+  const bytes = Buffer.alloc(below(Math.min(700_000, spread * 5000)) + 100, noise);
   for (
     let at = 1;
     at < bytes.length;
-    at += 1 + (random.next() < 0.001 ? 65_500 + below(70) : below(spread))
+    at += 1 + (random.next() < 0.001 ? pick(65_500, 262_100) + below(70) : below(spread))
   ) {
     bytes[at] = 10;
     if (random.next() < 0.2) bytes[at - 1] = 13;
   }
-  const starts = new Uint32Array(pick(64, 2049, 16_384));
+  const starts = new Uint32Array(pick(64, 4097, 16_384));
   const ends = starts.slice();
   const found = findLines({
     bytes,
@@ -40,7 +40,10 @@ export function digestOfSeed(seed: number): string {
   const hash = createHash("sha256").update(JSON.stringify(found)).update(starts).update(ends);
 
   // Within the chunk the positions get another digit, or pass 32 bits.
-  const base = Math.max(0, pick(0, 1e6, 2 ** 31, 2 ** 32, 1e10, 1e15) - below(bytes.length));
+  const base = Math.max(
+    0,
+    pick(0, 1e6, 1e8, below(2 ** 52), 2 ** 31, 2 ** 32, 1e10, 1e15) - below(bytes.length),
+  );
   const spans: LineSpans = {
     bytes,
     base,

@@ -8,7 +8,7 @@ export interface Codec {
   /** Readies a stream for the next batch. */
   reset?(context: Context): void;
   /** On this thread, in a context that is made for this call. */
-  compressNow(bytes: Buffer, chunkSize: number): Buffer;
+  compressNow(bytes: Buffer): Buffer;
 }
 
 export type Context = Transform & zlib.Zlib & Partial<zlib.ZlibReset>;
@@ -28,14 +28,16 @@ export const CODECS: Readonly<Record<"gzip" | "zstd", Codec>> = {
   gzip: {
     open: (chunkSize) => zlib.createGzip({ level: LEVEL, chunkSize, flush: constants.Z_FINISH }),
     reset: (context) => context.reset?.(),
-    compressNow: (bytes, chunkSize) => zlib.gzipSync(bytes, { level: LEVEL, chunkSize }),
+    compressNow: (bytes) =>
+      zlib.gzipSync(bytes, { level: LEVEL, chunkSize: Math.max(1024, bytes.length >>> 2) }),
   },
   // Each frame says how long it is unpacked. Without that, older clients stop at the batch, and others unpack it several times.
   // zstd writes the length when it gets all input in the call that ends the frame.
   zstd: {
     open: (chunkSize) =>
       zlib.createZstdCompress({ params: ZSTD_PARAMS, chunkSize, flush: constants.ZSTD_e_end }),
-    compressNow: (bytes, chunkSize) => zlib.zstdCompressSync(bytes, { params: ZSTD_PARAMS, chunkSize }),
+    compressNow: (bytes) =>
+      zlib.zstdCompressSync(bytes, { params: ZSTD_PARAMS, chunkSize: outputBytesFor(bytes.length) }),
   },
 };
 

@@ -5,13 +5,13 @@ import PQueue from "p-queue";
 import { BATCH_BYTES_MAX } from "../topic-facts.ts";
 import type { Compression } from "./batch-header.ts";
 import { CodecContexts } from "./codec-contexts.ts";
-import { CODECS, outputBytesFor } from "./codecs.ts";
+import { CODECS } from "./codecs.ts";
 
 const zstdDecompress = promisify<zlib.InputType, NonSharedBuffer>(zlib.zstdDecompress);
 const gunzip = promisify<zlib.InputType, NonSharedBuffer>(zlib.gunzip);
 
-/** The way through the thread pool costs more than compressing this much. */
-const AT_ONCE_BYTES_MAX = 32 * 1024;
+/** The way through the thread pool costs more than compressing this much. It also parts batches that could share a request. */
+const AT_ONCE_BYTES_MAX = 96 * 1024;
 
 /** Batches that are compressed at one time. One core is left to the main thread, and one of the pool's four threads to the files. */
 const inPool = new PQueue({ concurrency: Math.max(1, Math.min(3, availableParallelism() - 1)) });
@@ -29,8 +29,7 @@ export async function withCompressed<Result>(
   compression: Exclude<Compression, "none">,
   take: (packed: Buffer) => Result,
 ): Promise<Result> {
-  if (bytes.length <= AT_ONCE_BYTES_MAX)
-    return take(CODECS[compression].compressNow(bytes, outputBytesFor(bytes.length)));
+  if (bytes.length <= AT_ONCE_BYTES_MAX) return take(CODECS[compression].compressNow(bytes));
   return await inPool.add(() => contexts[compression].compress(bytes, take));
 }
 

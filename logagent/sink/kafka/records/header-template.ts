@@ -14,6 +14,9 @@ export const STAMP_HEADERS_BYTES_MAX = 1 + 6 + 1 + 6 + 1 + 4 + 1 + 35;
 /** More than the length of any time. */
 const TIME_LENGTHS = 64;
 
+/** Lines with keys ask for the same prefix one by one. */
+let lastPrefix = { text: "", bytes: Buffer.alloc(0) };
+
 /**
  * The headers `ip`, `path` and `pos` of a file's records, encoded but for the digits of the offset, which stand last. A prefix
  * exists for each number of digits, since the length of `pos` stands before it.
@@ -40,7 +43,9 @@ export class HeaderTemplate {
       this.#prefix = Buffer.concat([this.#head([]), this.#positionOf(digits)]).toString("latin1");
       this.#prefixDigits = digits;
     }
-    return Buffer.from(this.#prefix, "latin1");
+    if (lastPrefix.text !== this.#prefix)
+      lastPrefix = { text: this.#prefix, bytes: Buffer.from(this.#prefix, "latin1") };
+    return lastPrefix.bytes;
   }
 
   /** The same with the header `part` among them. */

@@ -26,6 +26,7 @@ export class RecordBatchEncoder {
   #count = 0;
   #baseTimestampMs = 0;
   #maxTimestampMs = 0;
+  #lastDelta = NO_DELTA;
 
   /** The buffer grows up to `recordsBytesMax`; beyond it only for a single record that is larger. */
   constructor(options: { readonly recordsBytesMax: number; readonly buffers: RecordBuffers }) {
@@ -63,8 +64,8 @@ export class RecordBatchEncoder {
     if (!areAlike || simdModule() === undefined)
       return this.#appendEach(spans, { headers, delta, first, end: spans.count });
 
-    const front = Buffer.concat([Buffer.alloc(1), delta]);
-    const key = Buffer.alloc(keyBytes(keyOf(spans, first)));
+    const front = Buffer.concat([NO_ATTRIBUTES, delta]);
+    const key = Buffer.allocUnsafe(keyBytes(keyOf(spans, first)));
     writeKey(key, 0, keyOf(spans, first));
     let next = first;
     // The plain code takes the line that a run stops at. It grows the buffer, and knows when the batch is full.
@@ -157,13 +158,15 @@ export class RecordBatchEncoder {
       this.#baseTimestampMs = timestampMs;
       this.#maxTimestampMs = timestampMs;
     } else if (timestampMs > this.#maxTimestampMs) this.#maxTimestampMs = timestampMs;
-    return Buffer.from(varlong(timestampMs - this.#baseTimestampMs));
+    const ms = timestampMs - this.#baseTimestampMs;
+    if (ms !== this.#lastDelta.ms) this.#lastDelta = { ms, bytes: Buffer.from(varlong(ms)) };
+    return this.#lastDelta.bytes;
   }
 
   /** At least `needed`, and up to `wanted` when the batch may become that large. */
   #grow(size: { readonly used: number; readonly needed: number; readonly wanted: number }): Buffer {
     const { used, needed, wanted } = size;
-    const generous = Math.min(this.#recordsBytesMax, Math.max(wanted, this.#buffer.length * 2));
+    const generous = Math.min(this.#recordsBytesMax, Math.max(wanted, this.#buffer.length * 2, FIRST_BYTES));
     const grown = this.#buffers.acquire(Math.max(needed, generous));
     this.#buffer.copy(grown, 0, 0, used);
     if (this.#buffer.length > 0) this.#buffers.release(this.#buffer);
@@ -174,6 +177,10 @@ export class RecordBatchEncoder {
 
 /** For fewer lines, WebAssembly costs more than it saves. */
 const RUN_LINES_MIN = 32;
+/** More lines mostly follow the first ones. */
+const FIRST_BYTES = 16 * 1024;
+const NO_DELTA = { ms: 0, bytes: Buffer.alloc(1) };
+const NO_ATTRIBUTES = Buffer.alloc(1);
 const EMPTY = Buffer.alloc(0);
 /** -1 as a zigzag varint. */
 const NULL_KEY = 1;

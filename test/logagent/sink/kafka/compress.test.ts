@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { KafkaDestination } from "../../../../logagent/sink/kafka/kafka-destination.ts";
 import { CodecContexts } from "../../../../logagent/sink/kafka/records/codec-contexts.ts";
-import { CODECS, outputBytesFor } from "../../../../logagent/sink/kafka/records/codecs.ts";
+import { CODECS } from "../../../../logagent/sink/kafka/records/codecs.ts";
 import { compress, decompress } from "../../../../logagent/sink/kafka/records/compress.ts";
 import type { KafkaBatch } from "../../../../logagent/sink/kafka/records/kafka-batch.ts";
 import { SinkBed, within } from "./sink-bed.ts";
@@ -51,13 +51,13 @@ for (const name of ["gzip", "zstd"] as const) {
       if (name === "zstd")
         assert.deepEqual(
           all,
-          batches.map((bytes) => CODECS.zstd.compressNow(bytes, outputBytesFor(bytes.length))),
+          batches.map((bytes) => CODECS.zstd.compressNow(bytes)),
         );
     }
   });
 
   test(`compress() has room for bytes that ${name} makes longer`, async () => {
-    for (const length of [1, 40_000, 1 << 20, 1 << 20, (1 << 20) + 1, 5_000_000]) {
+    for (const length of [1, 40_000, 100_000, 1 << 20, 1 << 20, (1 << 20) + 1, 5_000_000]) {
       const bytes = randomBytes(length);
       assert.ok(bytes.equals(await decompress(await compress(bytes, name), name)), `${length} bytes`);
     }

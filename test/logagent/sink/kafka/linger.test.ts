@@ -1,0 +1,24 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { partitionFor } from "../../../../logagent/sink/partition-for.ts";
+import { fileFor, SinkBed, until, within } from "./sink-bed.ts";
+
+test("the small batches of all partitions go in one request", async () => {
+  const requests: number[] = [];
+  const observer = {
+    onError: () => undefined,
+    onRequest: ({ batches }: { readonly batches: number }) => void requests.push(batches),
+  };
+  await using bed = await SinkBed.start({ compression: "gzip" }, { nodes: 1, deps: { observer } });
+  bed.cluster.maxMessageBytes = 1_000_000;
+  bed.cluster.createTopic("wide", 4);
+  const files = [0, 1, 2, 3].map((index) => fileFor((file) => partitionFor(file, undefined, 4) === index));
+  const lines = Array.from({ length: 200 }, (_, line) => `${line}`.padEnd(150, "x"));
+  // The first round also connects.
+  for (let round = 0; round < 2; round += 1) {
+    requests.length = 0;
+    for (const file of files) await bed.sink.deliver(file.next("wide", lines), { signal: within(20_000) });
+    await until(() => bed.sink.inFlightBytes === 0);
+  }
+  assert.deepEqual(requests, [4]);
+});
