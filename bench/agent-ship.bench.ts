@@ -1,11 +1,12 @@
 import { readFileSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { startKafka } from "../test/support/kafka.ts";
 import { temporaryFolder } from "../test/support/process.ts";
 import { startLogstore } from "../test/support/scene.ts";
 import type { Benchmark, Row } from "./runner/row.ts";
 import { inTurns } from "./runner/turns.ts";
 import { bareWork } from "./shipping/bare-work.ts";
+import { brokerLog } from "./shipping/broker-log.ts";
 import type { LogFile } from "./shipping/log-text.ts";
 import { accessLog, writeLog } from "./shipping/log-text.ts";
 import type { Cost, Shipper } from "./shipping/measure.ts";
@@ -15,7 +16,9 @@ import { kcat, library, SHIPPERS } from "./shipping/peers.ts";
 
 /** The first quarter counts as the start, so 30 million are measured. */
 const LINES = 40e6;
-const TEXT_LINES = 8e6;
+/** Real lines have any length, so their file has a size. */
+const TEXT_BYTES = 1.5e9;
+const QUICK_TEXT_BYTES = 0.5e9;
 const QUICK_LINES = 4e6;
 /** The slowest peers would need minutes for the whole file. */
 const PEER_SECONDS = 8;
@@ -28,7 +31,7 @@ const WAYS = {
 
 type Way = (typeof WAYS)[keyof typeof WAYS];
 
-/** One file to a real broker, flat out. `BENCH_TEXT` names a file of real log lines, some megabytes long, for further rows. */
+/** One file to a real broker, flat out. The real text is what a broker logs, or some megabytes in the file that `BENCH_TEXT` names. */
 export const benchmark: Benchmark = async (setting) => {
   const folder = temporaryFolder("ship");
   const kafkaFolder = join(folder, "kafka");
@@ -54,15 +57,14 @@ export const benchmark: Benchmark = async (setting) => {
   };
 
   const rows: Row[] = [];
-  const log = writeLog(join(folder, "a.log"), accessLog(), setting.isQuick ? QUICK_LINES : LINES);
+  const log = writeLog(join(folder, "a.log"), accessLog(), { lines: setting.isQuick ? QUICK_LINES : LINES });
   for (const [name, way] of Object.entries(WAYS)) {
     const others =
       way.compression === "none"
         ? { ...SHIPPERS, kafkajs: library("kafkajs"), "@platformatic/kafka": library("@platformatic/kafka") }
         : {};
     const costs = await race(way, log, others);
-    const wall = { name: "read, codec, CRC and socket alone", figure: await bareWork(log, way) };
-    rows.push({ ...speed(name, costs, "kcat"), goal: { ratio: 3 }, wall });
+    rows.push({ ...speed(name, costs, "kcat"), goal: { ratio: 3 }, wall: await wallOf(log, way) });
     rows.push(
       ...Object.keys(others).map((peer) => ({
         ...speed(name, costs, peer),
@@ -72,16 +74,23 @@ export const benchmark: Benchmark = async (setting) => {
     rows.push({ ...size(`peak memory, ${name}`, costs, "peakMb"), goal: { figure: 120 } });
     if (way.headers) rows.push(size(`at the broker, ${name}`, costs, "storedBytesPerLine"));
   }
-  if (process.env.BENCH_TEXT !== undefined) {
-    const text = writeLog(log.path, readFileSync(process.env.BENCH_TEXT), TEXT_LINES);
-    for (const [name, way] of Object.entries(WAYS))
-      if (way.headers) rows.push(speed(`real log text, ${name}`, await race(way, text), "kcat"));
+  const { BENCH_TEXT } = process.env;
+  const real = BENCH_TEXT === undefined ? await brokerLog() : readFileSync(BENCH_TEXT);
+  const text = writeLog(log.path, real, { bytes: setting.isQuick ? QUICK_TEXT_BYTES : TEXT_BYTES });
+  for (const [name, way] of Object.entries(WAYS).filter(([, { headers }]) => headers)) {
+    const work = `real text (${BENCH_TEXT === undefined ? "a broker's log" : basename(BENCH_TEXT)}), ${name}`;
+    const costs = await race(way, text);
+    rows.push(speed(work, costs, "kcat"), size(`at the broker, ${work}`, costs, "storedBytesPerLine"));
   }
   rmSync(log.path);
   return rows;
 };
 
 type Costs = Record<string, Cost> & Record<"ours" | "kcat", Cost>;
+
+async function wallOf(log: LogFile, way: Way): Promise<NonNullable<Row["wall"]>> {
+  return { name: "read, codec, CRC and socket alone", figure: await bareWork(log, way) };
+}
 
 function speed(work: string, costs: Costs, peer: string): Row {
   return {

@@ -1,10 +1,11 @@
 import { once } from "node:events";
 import { closeSync, openSync, readSync } from "node:fs";
 import { connect } from "node:net";
-import { constants, gzipSync, zstdCompressSync } from "node:zlib";
 import { crc32c } from "@node-rs/crc32";
 import { findLines } from "../../logagent/framing/find-lines.ts";
 import type { Compression } from "../../logagent/sink/kafka/records/batch-header.ts";
+import { CodecContexts } from "../../logagent/sink/kafka/records/codec-contexts.ts";
+import { CODECS } from "../../logagent/sink/kafka/records/codecs.ts";
 import { HeaderTemplate } from "../../logagent/sink/kafka/records/header-template.ts";
 import { RecordBatchEncoder } from "../../logagent/sink/kafka/records/record-batch.ts";
 import { RecordBuffers } from "../../logagent/sink/kafka/records/record-buffers.ts";
@@ -15,12 +16,6 @@ const CHUNK_BYTES = 640 * 1024;
 const CPU_SECONDS = 2;
 const DISCARD =
   'const s = require("net").createServer((c) => c.resume()).listen(0, "127.0.0.1", () => console.log("port " + s.address().port))';
-const CODECS: Readonly<Record<Compression, (bytes: Buffer) => Buffer>> = {
-  none: (bytes) => bytes,
-  gzip: (bytes) => gzipSync(bytes, { level: 1, memLevel: 9, chunkSize: CHUNK_BYTES }),
-  zstd: (bytes) =>
-    zstdCompressSync(bytes, { params: { [constants.ZSTD_c_compressionLevel]: 1 }, chunkSize: CHUNK_BYTES }),
-};
 
 /**
  * The wall, in millions of lines for each CPU second: the read, the codec, the checksum and the write to a socket. No line is looked
@@ -41,12 +36,16 @@ export async function bareWork(
   const chunk = Buffer.alloc(CHUNK_BYTES);
   readSync(fd, chunk);
   const { records, count } = batchOf(chunk, headers ? log.path : undefined);
+  const contexts =
+    compression === "none"
+      ? undefined
+      : new CodecContexts(CODECS[compression], { inputBytesMax: records.length });
 
   const before = process.cpuUsage();
   const cpuSeconds = () => Object.values(process.cpuUsage(before)).reduce((a, b) => a + b) / 1e6;
   let lines = 0;
   for (; cpuSeconds() < CPU_SECONDS && readSync(fd, chunk) === CHUNK_BYTES; lines += count) {
-    const packed = CODECS[compression](records);
+    const packed = (await contexts?.compress(records, (bytes) => bytes)) ?? records;
     crc32c(packed);
     await new Promise((resolve) => socket.write(packed, resolve));
   }

@@ -29,14 +29,18 @@ export function accessLog(): Buffer {
   return Buffer.from(lines.join(""));
 }
 
-/** Repeats a text until the file has so many lines. Empty lines are left out, because some peers drop them. */
-export function writeLog(path: string, text: Buffer, linesMin: number): LogFile {
+/** Repeats a text until the file has so many lines or bytes. Empty lines are left out, because some peers drop them. */
+export function writeLog(
+  path: string,
+  text: Buffer,
+  size: { readonly lines: number } | { readonly bytes: number },
+): LogFile {
   const all = text
     .toString("latin1")
     .split(/\r?\n/)
     .filter((line) => line !== "");
   const block = Buffer.from(`${all.join("\n")}\n`, "latin1");
-  const repeats = Math.ceil(linesMin / all.length);
+  const repeats = Math.ceil("lines" in size ? size.lines / all.length : size.bytes / block.length);
   const fd = openSync(path, "w");
   for (let left = repeats; left > 0; left -= 1) writeSync(fd, block);
   closeSync(fd);

@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { startKafka, uniqueTopic } from "../../test/support/kafka.ts";
+import { temporaryFolder } from "../../test/support/process.ts";
+
+/** More than a batch, so that no codec sees that the text is repeated. */
+const BYTES_MIN = 2e6;
+const TOPICS_MAX = 100;
+const LOGGING = ["defaultLogLevel=debug", "showDateTime=true", "dateTimeFormat=yyyy-MM-dd_HH:mm:ss,SSS"];
+
+/** Real log text: what a Kafka broker says at the level DEBUG while it starts and makes topics. */
+export async function brokerLog(): Promise<Buffer> {
+  const dataDir = temporaryFolder("broker-log");
+  const path = join(dataDir, "kafka.log");
+  const { JAVA_TOOL_OPTIONS: before = "" } = process.env;
+  process.env.JAVA_TOOL_OPTIONS = [before, ...LOGGING.map((one) => `-Dorg.slf4j.simpleLogger.${one}`)].join(
+    " ",
+  );
+  await using kafka = await startKafka({ dataDir }).finally(() => {
+    process.env.JAVA_TOOL_OPTIONS = before;
+  });
+  for (let topics = 0; statSync(path).size < BYTES_MIN; topics += 1) {
+    assert.ok(topics < TOPICS_MAX, "The broker logs too little. Name a log in BENCH_TEXT.");
+    await kafka.createTopic(uniqueTopic("orders"), { partitions: 24 });
+  }
+  await kafka.kill();
+  return readFileSync(path);
+}
