@@ -10,6 +10,7 @@ import { openLogFile, peek } from "../source/disk/open-file.ts";
 import type { Relative } from "../source/finding/look.ts";
 import { mayGoOn } from "../source/identity/record-of-file.ts";
 import type { Inspection } from "../source/inspect.ts";
+import { compareAges } from "../source/lanes/age.ts";
 import type { Action, Decision, Step } from "../source/lanes/plan.ts";
 import type { UnclearFile } from "../source/scanning/unclear-files.ts";
 import { howToShip } from "../source/scanning/unclear-files.ts";
@@ -46,6 +47,7 @@ export function rowsOf(
           step.action !== "rest" ||
           step.sighting.record?.account.seen !== 0),
     )
+    .sort(shippedByAge)
     .map((step) => rowOfStep(step, relatives, deps));
   const others = new Map<string | undefined, ExplainedFile>();
   const add = ({ path, lane }: UnclearFile, kind: string, why: string) =>
@@ -80,6 +82,13 @@ export function laneText(entry: Entry, lane: string, rows: readonly ExplainedFil
     `${lane} goes to topic ${topicOfFile(entry, lane)}, by the entry ${entry.path}. Its files, the oldest first:`,
     ...lines,
   ].join("\n");
+}
+
+/** A lane keeps no order among the files that are shipped. They are shown before the others. */
+function shippedByAge(a: Step, b: Step): number {
+  const isShipped = ({ action, generation }: Step) => action === "rest" && !generation.isLive;
+  if (isShipped(a) && isShipped(b)) return compareAges(a.generation.age, b.generation.age);
+  return Number(isShipped(b)) - Number(isShipped(a));
 }
 
 function rowOfStep(

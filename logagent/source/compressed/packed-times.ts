@@ -50,15 +50,24 @@ export function timesFitFile(
 /** Can it be a copy of a record's file, which is gone? `hasMore`: it has more bytes than were seen of that file. */
 export function timesFitRecord(
   packed: PackedTimes,
-  { birthtimeNs, seenAtMs, writtenAtMs }: Pick<CheckpointRecord, "birthtimeNs" | "seenAtMs" | "writtenAtMs">,
+  record: Pick<CheckpointRecord, "birthtimeNs" | "seenAtMs" | "writtenAtMs" | "isResting">,
   { hasMore }: { readonly hasMore: boolean },
 ): boolean {
-  // This holds also if the clock was set since.
-  if (Math.ceil(msOf(packed.mtimeNs)) === writtenAtMs) return true;
+  if (hasTimeOf(packed, record)) return true;
+  const { birthtimeNs, seenAtMs, writtenAtMs, isResting } = record;
   const writtenNs = endedNs(packed);
   if (writtenNs + STEP_NS < birthtimeNs) return false;
-  // If the whole content was seen, its last write cannot be later than that look.
-  return (
-    hasMore || !isHandedOn(packed) || writtenNs <= BigInt(Math.floor(seenAtMs)) * NS_PER_MS + SEEN_LATER_NS
-  );
+  if (hasMore || !isHandedOn(packed)) return true;
+  // The whole content was seen, so its last write cannot be later than that look. Of a file at rest, that write is known.
+  if (isResting === true && writtenAtMs !== undefined)
+    return writtenNs <= BigInt(writtenAtMs) * NS_PER_MS + STEP_NS;
+  return writtenNs <= BigInt(Math.floor(seenAtMs)) * NS_PER_MS + SEEN_LATER_NS;
+}
+
+/** Has the compressor kept the time of the last write that was seen? This holds also if the clock was set since. */
+export function hasTimeOf(
+  { mtimeNs }: PackedTimes,
+  { writtenAtMs }: Pick<CheckpointRecord, "writtenAtMs">,
+): boolean {
+  return Math.ceil(msOf(mtimeNs)) === writtenAtMs;
 }

@@ -1,10 +1,11 @@
 import { clearPathsBefore, isNamedAfter } from "../../../base/generation-name.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { isDone, NO_BYTES } from "../../checkpoint/record.ts";
+import { hasTimeOf } from "../compressed/packed-times.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { hashOf } from "../identity/file-hash.ts";
 import { ageOf, compareAges } from "../lanes/age.ts";
-import type { Whereabouts } from "./made-of.ts";
+import type { Copy, Whereabouts } from "./made-of.ts";
 import { KNOWN_BYTES_MIN } from "./made-of.ts";
 
 type Records = readonly CheckpointRecord[];
@@ -77,18 +78,18 @@ export class Candidates {
 }
 
 /**
- * The order in which records are compared with a file of `size` bytes. The copy of a truncated file may have any size. So such a
- * record comes after each one that fits exactly, even one whose copy nobody wants.
+ * The order in which records are compared with a copy. A record with the very time of its last write comes first. The copy of a
+ * truncated file may have any size. So such a record comes after each one of the right size, even one whose copy nobody wants.
  */
 export function rank(
   records: Records,
-  {
-    size,
-    isWanted,
-  }: { readonly size: number | undefined; readonly isWanted: (record: CheckpointRecord) => boolean },
+  { stats, digest }: Copy,
+  isWanted: (record: CheckpointRecord) => boolean,
 ): Records {
   const hasCut = records.some((record) => isWanted(record) && record.cutBy !== undefined);
   const score = (record: CheckpointRecord) =>
-    2 * Number(hasCut && record.seen === size) + Number(isWanted(record));
+    4 * Number(hasTimeOf(stats, record)) +
+    2 * Number(hasCut && record.seen === digest?.size) +
+    Number(isWanted(record));
   return records.filter((record) => score(record) > 0).sort((a, b) => score(b) - score(a));
 }

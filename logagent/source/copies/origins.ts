@@ -44,6 +44,8 @@ interface Question extends NamedFile {
   readonly lane: string;
   /** False: the file is too old for a new generation, so only records that miss their file matter. */
   readonly mayBeNew: boolean;
+  /** A younger compressed file may be new. So this one takes its record even if that is shipped, or the younger one might pass for its copy. */
+  readonly hasRival?: boolean;
   /** The file at `lane` has a record, so this may be a backup of it. */
   readonly isLiveKnown?: boolean;
   /** A generation with this birth came before the file. So the file is no copy of a still older one. */
@@ -153,7 +155,8 @@ export class Origins {
     if (!isBesideSource && alike.some((record) => candidates.copies.get(record) === uncompressedPath(path)))
       return CHANGING;
     const free = alike.filter((record) => candidates.isFreeFor(record, packed));
-    const isWanted = (record: CheckpointRecord) => mayBeNew || candidates.isOrphan(record);
+    const isWanted = (record: CheckpointRecord) =>
+      mayBeNew || asked.hasRival === true || candidates.isOrphan(record);
     const mustUnpack =
       !isIntact || isBesideSource || free.some(isWanted) || this.#testLive(asked, beginsAlike);
     if (!mustUnpack) return this.#asNew(packed);
@@ -161,7 +164,7 @@ export class Origins {
     const digest = await digestOfPacked(fd, free, this.#options);
     const known =
       this.#asUnfinished(packed, digest) ??
-      this.#asCopy({ ...packed, digest }, rank(free, { size: digest?.size, isWanted }));
+      this.#asCopy({ ...packed, digest }, rank(free, { stats, digest }, isWanted));
     if (known !== undefined) return known;
     const isBackup = digest !== undefined && this.#testLive(asked, (live) => beginsWith(live, digest));
     return isBackup ? BEING_MADE : this.#asNew(packed);

@@ -18,6 +18,8 @@ export interface Look {
   readonly relatives: Relative[];
   /** Files of these lanes changed their names during the look. It may have missed one. */
   readonly unsureLanes: Set<string>;
+  /** Rotation has deleted every generation of these lanes that was known, and has left only new ones. It may have deleted new ones too. */
+  readonly overrunLanes: Set<string>;
   /** The searched lanes that have compressed files. */
   readonly packedLanes: Set<string>;
 }

@@ -1,7 +1,14 @@
 import { dirname, join } from "node:path";
 import { isCompressedName, namesBefore } from "../../../base/generation-name.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
-import { hasEndedInPlace, isParted, isUnjudged, lastingKeyOf, NO_BYTES } from "../../checkpoint/record.ts";
+import {
+  hasEndedInPlace,
+  isDone,
+  isParted,
+  isUnjudged,
+  lastingKeyOf,
+  NO_BYTES,
+} from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Whereabouts } from "../copies/made-of.ts";
 import type { Origin } from "../copies/origins.ts";
@@ -53,7 +60,7 @@ export class Relatives {
 
   /** The files that are named like generations of a path. */
   async findNamedAfter(facts: PathFacts, isInGap: (file: NamedFile) => boolean): Promise<void> {
-    const { look, context } = this.parts;
+    const { look } = this.parts;
     const { path: lane, live } = facts;
     const { known, unknown } = await this.#namesakesOf(facts);
     const countsOn = this.#countsOn(facts);
@@ -61,15 +68,13 @@ export class Relatives {
     // Its copies can be told apart only when its record has been cut.
     const isTruncated = unknown.length > 0 && !hasComeRound && this.#isTruncatedUnnoticed(facts);
     const found: (Found & { readonly origin: Origin })[] = [];
+    const beside = [...known, ...unknown].filter(({ path }) => dirname(path) === dirname(lane));
+    const hasRival = unknown.some((file) => isCompressedName(file.path) && isInGap(file));
     for (const file of unknown) {
-      const mayBeNew =
-        !context.isForeign(file.path) &&
-        (isInGap(file) ||
-          this.#mayBeOfBlank(file, lane) ||
-          context.deps.checkpoints.find(file.stats).some(isUnjudged));
+      const mayBeNew = this.#mayBeNew(file, lane, isInGap);
       const origin: Origin = isTruncated
         ? CHANGING
-        : await this.#originOf(file, facts, { mayBeNew, older: found });
+        : await this.#originOf(file, facts, { mayBeNew, hasRival, older: found });
       if (origin.kind === "copy") known.push(file);
       if (mayBeNew && (origin.kind === "new" || origin.kind === "unreadable"))
         found.push({ ...file, origin });
@@ -86,11 +91,18 @@ export class Relatives {
     const liveBornNs = live?.place.stats.birthtimeNs || undefined;
     const verdicts = judgeSuspects(suspects, {
       knownNames,
+      besideNames: beside.map(({ path, name }) => ({ ...name, isCompressed: isCompressedName(path) })),
       liveBornNs,
       isLiveKnown: live?.record !== undefined,
       countsOn,
     });
     for (const [at, suspect] of suspects.entries()) this.add({ ...suspect, lane, verdict: verdicts[at] });
+    const areAllNew =
+      known.length === 0 &&
+      found.length === unknown.length &&
+      verdicts.some(({ kind }) => kind === "generation");
+    if (areAllNew && facts.records.some((record) => this.#isShippedAndGone(record)))
+      look.overrunLanes.add(lane);
     if (unknown.length + this.origins.orphansAt(lane).length > 0 && this.#wasRotatedMeanwhile(facts))
       look.unsureLanes.add(lane);
     // Such a file must not begin a lane under its rotated name.
@@ -132,18 +144,23 @@ export class Relatives {
   async #originOf(
     file: Found,
     { path: lane, live }: PathFacts,
-    { mayBeNew, older }: { readonly mayBeNew: boolean; readonly older: readonly Found[] },
+    {
+      mayBeNew,
+      hasRival,
+      older,
+    }: { readonly mayBeNew: boolean; readonly hasRival: boolean; readonly older: readonly Found[] },
   ): Promise<Origin> {
     const orphans = this.origins.orphansAt(lane);
     const isPacked = isCompressedName(file.path);
     const mustRead = isPacked
-      ? mayBeNew || orphans.length > 0
+      ? mayBeNew || hasRival || orphans.length > 0
       : orphans.some((record) => this.origins.mayHavePlainCopy(record));
     const origin = mustRead
       ? await this.origins.of({
           ...file,
           lane,
           mayBeNew,
+          hasRival,
           isLiveKnown: live?.record !== undefined,
           bornAfterNs: older.findLast((other) => wasRotatedBefore(other, file))?.stats.birthtimeNs ?? 0n,
         })
@@ -155,6 +172,20 @@ export class Relatives {
       COPY_WAIT_MS;
     const mayWait = look.sightings.has(fileKeyOf(file.stats)) ? isFresh : mayBeNew;
     return mayWait && repeatsLiveFile(file, live.place, context) ? BEING_MADE : origin;
+  }
+
+  #mayBeNew(file: NamedFile, lane: string, isInGap: (file: NamedFile) => boolean): boolean {
+    const { context } = this.parts;
+    if (context.isForeign(file.path)) return false;
+    return (
+      isInGap(file) ||
+      this.#mayBeOfBlank(file, lane) ||
+      context.deps.checkpoints.find(file.stats).some(isUnjudged)
+    );
+  }
+
+  #isShippedAndGone(record: CheckpointRecord): boolean {
+    return isDone(record) && this.parts.places.get(record)?.kind === "gone";
   }
 
   /** May it be made of a file that is gone, and that was empty when it was last seen? */

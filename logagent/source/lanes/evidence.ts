@@ -27,6 +27,8 @@ export interface Suspect {
 export interface LogFacts {
   /** The names that its known generations have now. */
   readonly knownNames: readonly PlacedName[];
+  /** Of all files in the log's own folder that are named after it. */
+  readonly besideNames?: readonly (GenerationName & Pick<Suspect, "isCompressed">)[];
   /** The birth of the live file; undefined if there is none, or births are not kept. */
   readonly liveBornNs: bigint | undefined;
   /** The live file is a known one, so the log may be rotated by copies. */
@@ -54,6 +56,7 @@ export function judgeSuspects(suspects: readonly Suspect[], facts: LogFacts): re
       isFormKnown: facts.knownNames.some(({ form }) => form === suspect.name.form),
       isFormRotated: rotatedForms.has(suspect.name.form),
       isMarkInLine: isMarkInLine(suspect, suspects, facts),
+      isMisplaced: isMisplaced(suspect, facts),
       hasEnded: showsRotation(suspect) || hasSuccessor(suspect, births),
     }),
   );
@@ -67,7 +70,9 @@ export function isClearlyOf(path: string, { lane }: { readonly lane: string }): 
   );
 }
 
-type Signs = Readonly<Record<"isFormKnown" | "isFormRotated" | "isMarkInLine" | "hasEnded", boolean>>;
+type Signs = Readonly<
+  Record<"isFormKnown" | "isFormRotated" | "isMarkInLine" | "isMisplaced" | "hasEnded", boolean>
+>;
 
 function judge(
   suspect: Suspect,
@@ -86,22 +91,25 @@ function judge(
     const isPossible = !isMatched && signs.isFormRotated;
     return { kind: isPossible ? "unclear" : "other", why: "its name has no number or date of a rotation" };
   }
+  const hasOtherForm = knownNames.length > 0 && !signs.isFormKnown;
   if (!signs.isMarkInLine) {
-    const isExcluded = knownNames.length > 0 && !signs.isFormKnown;
     return {
-      kind: isExcluded ? "other" : "unclear",
+      kind: hasOtherForm ? "other" : "unclear",
       why: "its number does not continue those of the rotated files",
     };
   }
-  const alike = knownNames.filter(({ form }) => form === name.form);
-  if (name.isBelow === true && !isCompressed && alike.length > 0 && !alike.some(({ isBelow }) => isBelow))
-    return { kind: "unclear", why: "the log's rotated files are in another folder" };
+  if (signs.isMisplaced) return { kind: "unclear", why: "the log's rotated files are in another folder" };
+
+  if (name.isAppended && hasOtherForm && !showsRotation(suspect))
+    return { kind: "unclear", why: "it was never renamed, and the log's rotated files have other names" };
   if (name.isAppended) return { kind: "generation", why: "its name continues the whole name of the log" };
   if (isYounger) {
-    const isLaterCopy = alike.some(({ mark }) => compareMarks(mark, name.mark) < 0);
+    const isLaterCopy = knownNames.some(
+      ({ form, mark }) => form === name.form && compareMarks(mark, name.mark) < 0,
+    );
     return { kind: isLaterCopy ? "generation" : "unclear", why: "it is named like a copy of the log" };
   }
-  if (!signs.isFormKnown && knownNames.length > 0)
+  if (hasOtherForm)
     return {
       kind: signs.isFormRotated ? "unclear" : "other",
       why: "the log's rotated files have other names",
@@ -113,6 +121,16 @@ function judge(
   if (signs.hasEnded && signs.isFormRotated)
     return { kind: "generation", why: "it was renamed when the next file began" };
   return { kind: "unclear", why: "its times show no rotation" };
+}
+
+/** Is it in a folder below, while files of its kind stay beside the log? A program may move only the files that it compresses. */
+function isMisplaced({ name, isCompressed }: Suspect, { knownNames, besideNames = [] }: LogFacts): boolean {
+  const known = knownNames.filter(({ form }) => form === name.form);
+  if (name.isBelow !== true || known.some(({ isBelow }) => isBelow)) return false;
+  if (!isCompressed && known.length > 0) return true;
+  return besideNames.some(
+    (other) => other.form === name.form && (other.mark === name.mark || (isCompressed && other.isCompressed)),
+  );
 }
 
 function showsRotation({ name, stats, isCompressed }: Suspect): boolean {

@@ -1,4 +1,3 @@
-import { isCompressedName } from "../../../base/generation-name.ts";
 import type { CheckpointRecord, FileIdentity } from "../../checkpoint/record.ts";
 import { bornNs } from "../disk/file-stamp.ts";
 import { KERNEL_TICK_MS, msOf, NS_PER_MS } from "../disk/kernel-tick.ts";
@@ -47,7 +46,7 @@ export function lastAtPathMs({ birthtimeNs, seenAtMs, leftAtMs }: CheckpointReco
   return Math.max(Math.floor(leftAtMs ?? seenAtMs) - KERNEL_TICK_MS, msOf(birthtimeNs));
 }
 
-/** Was a file born at or after this time? A compressed file may be made late, so its last write has to be as recent. */
-export function isBornSince({ path, stats }: NamedFile, sinceMs: number): boolean {
-  return msOf(bornNs(stats)) >= sinceMs && (!isCompressedName(path) || msOf(stats.mtimeNs) >= sinceMs);
+/** Was a file born at or after this time? An old log may be compressed or unpacked late, so its last write has to be as recent. */
+export function isBornSince({ stats }: NamedFile, sinceMs: number): boolean {
+  return msOf(bornNs(stats)) >= sinceMs && msOf(stats.mtimeNs) >= sinceMs;
 }

@@ -26,6 +26,19 @@ export function enterRelatives(look: Look, held: HeldFiles): void {
       enterUnseen(relative, look, context);
   }
   reportUnreadable(look, context);
+  if (look.overrunLanes.size > 0) reportOverrunCopies(look, held);
+}
+
+/** `copytruncate` leaves no trace in a closed file that was empty. So no other record says that copies of it may be gone. */
+function reportOverrunCopies(
+  { sightings, overrunLanes, unsureLanes }: Look,
+  { context, lanes }: HeldFiles,
+): void {
+  for (const { key, lane, record, place } of sightings.values()) {
+    const wasEmpty = place.kind === "live" && record?.seen === 0 && lanes.get(key)?.isHeld !== true;
+    if (wasEmpty && overrunLanes.has(lane) && !unsureLanes.has(lane))
+      context.lostRest(record, 0, "replaced while the agent was down");
+  }
 }
 
 function reportUnreadable({ relatives, sightings }: Look, { problems }: SourceContext): void {
@@ -57,7 +70,9 @@ function enterUnseen(relative: Relative, look: Look, context: SourceContext): vo
   if (origin.kind === "new") {
     checkpoints.setFingerprint(record, origin.head);
     checkpoints.saw(record, origin.head.length);
-    if (origin.blank !== undefined) drop(origin.blank, look, context);
+    // In an overrun lane the empty file's record stays. Its loss record stands for the generations that may be gone.
+    if (origin.blank !== undefined && !look.overrunLanes.has(relative.lane))
+      drop(origin.blank, look, context);
   }
   sightContent(
     record,

@@ -64,6 +64,7 @@ export class Survey {
       sightings: new Map(),
       relatives: [],
       unsureLanes: new Set(),
+      overrunLanes: new Set(),
       packedLanes: new Set(),
     };
     const nothingNew = { look, steps: [], hasSearched: false, atMs };

@@ -1,0 +1,129 @@
+import assert from "node:assert/strict";
+import {
+  appendFileSync,
+  mkdirSync,
+  renameSync,
+  statSync,
+  unlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { test } from "node:test";
+import { SEARCH_MS } from "../../../logagent/source/context/scan-timing.ts";
+import type { Running, SourceBed } from "../../support/source-bed.ts";
+import { compress, copyTruncate, kernelTick, losses, openCase, SETTLED_MS, whileDown } from "./tail-case.ts";
+
+for (const keepsTime of [true, false]) {
+  test(`equal nights are each shipped after a stop, if the compressor ${keepsTime ? "keeps" : "drops"} their times`, async () => {
+    await using bed = await openCase();
+    const night = async (day: number) => {
+      const path = await endDay(bed, day, create);
+      if (!keepsTime) utimesSync(path, new Date(), new Date());
+      await write(bed, "job ok");
+    };
+    let running = await start(bed, "job ok");
+    await night(1);
+    await bed.run(running, SETTLED_MS);
+    running = await whileDown(bed, running, async () => {
+      for (const day of [2, 3, 4]) await night(day);
+    });
+    assert.deepEqual(await finish(bed, running), Array(5).fill("job ok"));
+    assert.deepEqual(losses(bed), []);
+  });
+}
+
+for (const rotate of [create, copyTruncate]) {
+  for (const deleted of [[], [1, 2]]) {
+    test(`${rotate.name} after a stop at an empty file has a loss record only if days are gone: [${deleted}]`, async () => {
+      await using bed = await openCase();
+      let running = await start(bed, "day 1");
+      await endDay(bed, 1, rotate);
+      await bed.run(running, SETTLED_MS);
+      running = await whileDown(bed, running, async () => {
+        for (const day of [2, 3, 4]) {
+          await write(bed, `day ${day}`);
+          await endDay(bed, day, rotate);
+        }
+        for (const day of deleted) unlinkSync(`${dayPath(bed, day)}.gz`);
+      });
+      const days = deleted.length === 0 ? [1, 2, 3, 4] : [1, 3, 4];
+      assert.deepEqual(
+        await finish(bed, running),
+        days.map((day) => `day ${day}`),
+      );
+      assert.deepEqual(
+        losses(bed).map(([, to]) => to),
+        deleted.length === 0 ? [] : ["unknown"],
+      );
+    });
+  }
+}
+
+const STRANGERS: Readonly<Record<string, (bed: SourceBed) => void>> = {
+  "the compressed log of the same name in a folder below": (bed) => {
+    mkdirSync(bed.path("tenant"));
+    writeFileSync(bed.path("tenant/app.log-20260101"), "secret\n");
+    compress(bed.path("tenant/app.log-20260101"), "gz");
+  },
+  "a numbered log beside dated generations": (bed) => writeFileSync(bed.path("app.log.2"), "secret\n"),
+};
+for (const [name, make] of Object.entries(STRANGERS)) {
+  test(`${name} gets a note, and is not shipped`, async () => {
+    await using bed = await openCase();
+    const running = await whileDown(bed, await start(bed, "one"), async () => {
+      await endDay(bed, 1, create);
+      make(bed);
+      await write(bed, "two");
+    });
+    assert.deepEqual(await finish(bed, running), ["one", "two"]);
+    assert.match(running.context.problems.list().join(), /or another program's log/);
+  });
+}
+
+test("a generation that is unpacked by hand is not shipped again", async () => {
+  await using bed = await openCase();
+  const running = await start(bed, "one");
+  const { mtime } = statSync(await endDay(bed, 1, create));
+  await bed.run(running, SETTLED_MS);
+  writeFileSync(dayPath(bed, 1), "one\n");
+  utimesSync(dayPath(bed, 1), mtime, mtime);
+  await write(bed, "two");
+  assert.deepEqual(await finish(bed, running), ["one", "two"]);
+});
+
+async function start(bed: SourceBed, line: string): Promise<Running> {
+  await write(bed, line);
+  const running = bed.start({ path: bed.path("app.log") });
+  await bed.step(running);
+  return running;
+}
+
+async function finish(bed: SourceBed, running: Running): Promise<readonly string[]> {
+  await bed.run(running, 3 * SEARCH_MS);
+  await bed.stop(running);
+  return bed.sink.lines();
+}
+
+async function write(bed: SourceBed, line: string): Promise<void> {
+  await kernelTick();
+  appendFileSync(bed.path("app.log"), `${line}\n`);
+  await kernelTick();
+}
+
+/** Gives the path of the compressed file. */
+async function endDay(bed: SourceBed, day: number, rotate: typeof create): Promise<string> {
+  rotate(bed.path("app.log"), dayPath(bed, day));
+  await kernelTick();
+  compress(dayPath(bed, day), "gz");
+  await kernelTick();
+  return `${dayPath(bed, day)}.gz`;
+}
+
+function dayPath(bed: SourceBed, day: number): string {
+  return bed.path(`app.log-2026010${day}`);
+}
+
+function create(path: string, rotated: string): void {
+  renameSync(path, rotated);
+  writeFileSync(path, "");
+}
