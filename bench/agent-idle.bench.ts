@@ -1,7 +1,7 @@
-import { LOOK_IDLE_AFTER_MS } from "../logagent/source/held/look-times.ts";
-
-// Agents with little to do: one quiet file, 10,000 quiet files, and steady work. They run side by side, because each needs a minute
+// Agents with little to do: one quiet file, 10,000 quiet files, and steady work. They run side by side, because each needs five minutes
 // to show all that it does now and then. BENCH_SECONDS=2400 makes the run longer.
+import { LOOK_IDLE_AFTER_MS } from "../logagent/source/held/look-times.ts";
+import { IN_FULL_MS } from "../logagent/source/held/quiet-files.ts";
 import { costOver } from "./footprint/cost.ts";
 import { type Load, makeLogs } from "./footprint/logs.ts";
 import { openStage, type Stage } from "./footprint/stage.ts";
@@ -16,7 +16,10 @@ const CPU = "% of a core";
 export const benchmark: Benchmark = async (setting) => {
   const times: Times = setting.isQuick
     ? { warmSeconds: 1, seconds: 2 }
-    : { warmSeconds: LOOK_IDLE_AFTER_MS / 1000, seconds: Number(process.env.BENCH_SECONDS ?? 60) };
+    : {
+        warmSeconds: LOOK_IDLE_AFTER_MS / 1000,
+        seconds: Number(process.env.BENCH_SECONDS ?? IN_FULL_MS / 1000),
+      };
   if (!(times.seconds > 0)) throw new Error("Expected BENCH_SECONDS to be a number above 0");
   await using stage = await openStage(setting);
   const { ours } = await inTurns(
@@ -57,7 +60,7 @@ async function round(stage: Stage, times: Times, quietFiles: number) {
     whenWarm(one.pid),
     whenWarm(many.pid),
     agentUnder(STEADY, stage, times),
-    bareUnder(STEADY, times.warmSeconds),
+    bareUnder(STEADY, times.seconds),
   ]);
   await one.scrape();
   return {

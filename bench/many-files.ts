@@ -7,10 +7,11 @@ import { Worker } from "node:worker_threads";
 import { runBin } from "../test/support/process.ts";
 import { CONFIG_KEY, openClient, type SceneAgent, startAgent, startLogstore } from "../test/support/scene.ts";
 import { Arrivals } from "./many-files/arrivals.ts";
-import { cpuSeconds, inMiB, metricOf, peakRssMiB, rssMiB } from "./many-files/process-figures.ts";
+import { metricOf } from "./many-files/metric-of.ts";
 import { folderNames, type Rates, rateOf, ratesOf } from "./many-files/rates.ts";
 import { fileSink, kafkaSink } from "./many-files/sinks.ts";
 import type { WriterTask } from "./many-files/writer.ts";
+import { inMiB, usageOf } from "./runner/usage.ts";
 
 /** A file none of whose lines arrives within this time was starved. */
 const STARVED_MS = 30_000;
@@ -47,12 +48,12 @@ await said(writer);
 console.log(`${files} files: ${JSON.stringify(rates)}; ${seconds} s; sink ${values.sink}`);
 
 await sink.read((text) => arrivals.arrived(text, Date.now()));
-const idle = { rssMiB: rssMiB(pid), cpuSeconds: cpuSeconds(pid) };
+const idle = { rssMiB: inMiB(usageOf(pid).residentMb * 1e6), cpuSeconds: usageOf(pid).cpuSeconds };
 const startMs = performance.now();
 await putConfig();
 while (arrivals.found < files) await sleep(20);
 console.log(`each file's first line arrived in ${((performance.now() - startMs) / 1000).toFixed(1)} s`);
-const found = { cpuSeconds: cpuSeconds(pid), atMs: performance.now() };
+const found = { cpuSeconds: usageOf(pid).cpuSeconds, atMs: performance.now() };
 
 let loopLagMaxMs = 0;
 const reporting = setInterval(() => void report().catch(() => undefined), REPORT_EACH_MS);
@@ -61,9 +62,9 @@ const written = (await said(writer)) as Uint32Array;
 const deadlineMs = performance.now() + REST_MS;
 while (!arrivals.isComplete(written) && performance.now() < deadlineMs) await sleep(20);
 clearInterval(reporting);
-const cpu = cpuSeconds(pid) - found.cpuSeconds;
+const cpu = usageOf(pid).cpuSeconds - found.cpuSeconds;
 const wall = (performance.now() - found.atMs) / 1000;
-const peak = peakRssMiB(pid);
+const peak = inMiB(usageOf(pid).peakMb * 1e6);
 await agent.running().stop();
 arrivals.check(written);
 const audit = await runBin("logagent", ["audit", "--config", agent.configFile]);
@@ -85,8 +86,8 @@ async function report(): Promise<void> {
   loopLagMaxMs = Math.max(loopLagMaxMs, lagMs);
   const figures = [
     `${((performance.now() - found.atMs) / 1000).toFixed(0)} s: ${arrivals.lines} lines`,
-    `RSS ${rssMiB(pid).toFixed(0)} MiB`,
-    `CPU ${(cpuSeconds(pid) - found.cpuSeconds).toFixed(1)} s`,
+    `RSS ${inMiB(usageOf(pid).residentMb * 1e6).toFixed(0)} MiB`,
+    `CPU ${(usageOf(pid).cpuSeconds - found.cpuSeconds).toFixed(1)} s`,
     `behind ${inMiB(metricOf(text, "logagent_bytes_behind"))} MiB`,
     `loop held up ${lagMs.toFixed(0)} ms at most`,
   ];

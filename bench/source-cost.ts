@@ -7,7 +7,7 @@ import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freePort, temporaryFolder } from "../test/support/process.ts";
 import { openClient, startLogstore } from "../test/support/scene.ts";
-import { cpuSeconds, peakRssMiB } from "./many-files/process-figures.ts";
+import { inMiB, usageOf } from "./runner/usage.ts";
 
 const LINE = `${"x".repeat(99)}\n`;
 const LINES = 5_000_000;
@@ -93,7 +93,7 @@ async function ship(
     { stdio: "ignore" },
   );
   const ended = once(agent, "exit");
-  const cpuMs = () => cpuSeconds(agent.pid ?? 0) * 1000;
+  const cpuMs = () => usageOf(agent.pid ?? 0).cpuSeconds * 1000;
   try {
     const isReady = () =>
       fetch(`http://${http}/readyz`).then(
@@ -111,7 +111,7 @@ async function ship(
     return {
       ...shipped,
       idleCpuMs: cpuMs() - began.cpuMs - shipped.cpuMs,
-      peakMiB: peakRssMiB(agent.pid ?? 0),
+      peakMiB: inMiB(usageOf(agent.pid ?? 0).peakMb * 1e6),
     };
   } finally {
     agent.kill();

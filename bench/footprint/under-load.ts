@@ -1,11 +1,13 @@
+import { once } from "node:events";
 import { rmSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { startProcess, temporaryFolder } from "../../test/support/process.ts";
 import { type Cost, costOver } from "./cost.ts";
 import { type Load, makeLogs, writeLogs } from "./logs.ts";
 import type { Stage } from "./stage.ts";
 
-export const BARE_NAME = "Node that only reads and compresses";
+export const BARE_NAME = "stat, read, hash, codec, socket and sync alone";
 /** The bare reader ends by itself this long after its measurement. */
 const OVERTIME_SECONDS = 60;
 
@@ -38,7 +40,17 @@ export async function agentUnder(
 export async function bareUnder(load: Load, seconds: number): Promise<number> {
   const logs = temporaryFolder("bare");
   makeLogs(logs, load.files);
-  const args = [join(import.meta.dirname, "bare-reader.ts"), logs, `${seconds + OVERTIME_SECONDS}`];
+  await using broker = createServer((socket) =>
+    socket.on("data", () => socket.write("ok")).on("error", () => socket.destroy()),
+  );
+  await once(broker.listen(0, "127.0.0.1"), "listening");
+  const { port } = broker.address() as AddressInfo;
+  const args = [
+    join(import.meta.dirname, "bare-reader.ts"),
+    logs,
+    `${port}`,
+    `${seconds + OVERTIME_SECONDS}`,
+  ];
   await using reader = await startProcess(process.execPath, args, { readyLine: "reading" });
   const [{ corePercent }] = await Promise.all([
     costOver(reader.pid, { seconds }),

@@ -26,3 +26,7 @@ export function usageOf(pid: number): Usage {
     peakMb: megabytes("VmHWM"),
   };
 }
+
+export function inMiB(bytes: number): number {
+  return Math.round(bytes / 2 ** 20);
+}

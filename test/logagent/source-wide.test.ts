@@ -1,16 +1,28 @@
 import assert from "node:assert/strict";
-import { appendFileSync, copyFileSync, linkSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  copyFileSync,
+  linkSync,
+  realpathSync,
+  renameSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { SCAN_MS, SEARCH_MS } from "../../logagent/source/context/scan-timing.ts";
+import { SourceContext } from "../../logagent/source/context/source-context.ts";
+import { KNOWN_BYTES_MIN } from "../../logagent/source/copies/made-of.ts";
 import { FOLDER_SETTLED_MS, foldersStamp } from "../../logagent/source/disk/folders-stamp.ts";
 import { KERNEL_TICK_MS } from "../../logagent/source/disk/kernel-tick.ts";
+import { MountTable } from "../../logagent/source/disk/mount-table.ts";
 import { statOf } from "../../logagent/source/disk/stat-of.ts";
 import { PatternFiles } from "../../logagent/source/finding/pattern-files.ts";
 import { CROWD_FILES_MIN } from "../../logagent/source/following/following.ts";
 import { LOOK_IDLE_AFTER_MS, LOOK_IDLE_MS, LOOK_MS } from "../../logagent/source/held/look-times.ts";
 import { IN_FULL_MS, SWEEP_SILENT_MS, WIDE_FILES_MIN } from "../../logagent/source/held/quiet-files.ts";
 import { SeenFile } from "../../logagent/source/held/seen-file.ts";
+import { ScanQueue } from "../../logagent/source/shared/scan-queue.ts";
 import { TailSource } from "../../logagent/source/tail-source.ts";
 import { eventually } from "../support/process.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
@@ -19,20 +31,68 @@ import { type Running, SourceBed } from "../support/source-bed.ts";
 const DEAF = { silentSinceMs: () => 0 };
 
 /** A wide task that has shipped all, and has come to rest. */
-async function startWide(bed: SourceBed, watches?: typeof DEAF): Promise<Running & AsyncDisposable> {
+async function startWide(
+  bed: SourceBed,
+  watches?: typeof DEAF,
+  mountInfo: () => string = () => mounted("/", "ext4"),
+): Promise<Running & AsyncDisposable> {
   for (let file = 0; file <= WIDE_FILES_MIN; file += 1)
-    writeFileSync(bed.path(`f${file}x.log`), `first of ${file}\n`);
+    writeFileSync(bed.path(`f${file}x.log`), `${`first of ${file}`.padEnd(KNOWN_BYTES_MIN)}\n`);
   // The test's clock runs ahead, so the kernel's has to leave the tick of these writes.
   bed.clock.wallOffsetMs = Date.now();
   await eventually(() => assert.ok(Date.now() > bed.clock.wallOffsetMs + 2 * KERNEL_TICK_MS));
-  const { context } = bed.start({ path: bed.path("*.log") });
+  const { entry, deps } = bed.start({ path: bed.path("*.log") }).context;
+  const scans = new ScanQueue(new MountTable({ clock: bed.clock, read: mountInfo }));
+  const context = new SourceContext(entry, { ...deps, scans });
   const running = { context, source: new TailSource(context, watches) };
   await bed.run(running, 5_000);
   assert.ok(bed.sink.arrived.splice(0).length > WIDE_FILES_MIN);
   return { ...running, [Symbol.asyncDispose]: () => bed.stop(running) };
 }
 
+function mounted(at: string, type: string): string {
+  return `1 0 0:1 / ${at} rw - ${type} disk rw\n`;
+}
+
 suite("a wide task", () => {
+  test("no longer trusts a watch that has hidden a write", async () => {
+    await using bed = await SourceBed.open();
+    await using running = await startWide(bed, DEAF);
+    appendFileSync(bed.path("f1x.log"), "hidden\n");
+    await bed.run(running, SWEEP_SILENT_MS);
+    appendFileSync(bed.path("f2x.log"), "soon\n");
+    await bed.run(running, LOOK_MS);
+    assert.deepEqual(bed.sink.lines(), ["hidden", "soon"]);
+  });
+
+  for (const [name, type] of [
+    ["", "overlay"],
+    ["", "fuse.mergerfs"],
+    ["f1x.log", "ext4"],
+  ] as const) {
+    test(`does not trust a watch once ${name || "the folder"} is a mount of ${type}`, async () => {
+      await using bed = await SourceBed.open();
+      let mountInfo = mounted("/", "ext4");
+      await using running = await startWide(bed, DEAF, () => mountInfo);
+      mountInfo += mounted(realpathSync(bed.path(name)), type);
+      await bed.run(running, 2 * SCAN_MS);
+      appendFileSync(bed.path("f1x.log"), "soon\n");
+      await bed.run(running, LOOK_MS);
+      assert.deepEqual(bed.sink.lines(), ["soon"]);
+    });
+  }
+
+  test("opens the files that wait for a descriptor without another scan", async () => {
+    await using bed = await SourceBed.open({ openFilesMax: WIDE_FILES_MIN });
+    const lines = Array.from({ length: 2 * WIDE_FILES_MIN + 1 }, (_, file) => `f${file}x`);
+    for (const line of lines) writeFileSync(bed.path(`${line}.log`), `${line}\n`);
+    const running = bed.start({ path: bed.path("*.log") });
+    await bed.step(running);
+    running.context.timing.nextMs = Number.POSITIVE_INFINITY;
+    await bed.run(running, 5_000);
+    assert.deepEqual(bed.sink.lines().toSorted(), lines.toSorted());
+    await bed.stop(running);
+  });
   test("leaves quiet files alone, but notes that they are there, and checks all in full now and then", async ({
     mock,
   }) => {
