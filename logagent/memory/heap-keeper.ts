@@ -7,8 +7,8 @@ export const CALM_LOOKS = 5;
 /** Only thousands of files fill so much. Each collection has to visit them all, so a small heap would double the time of a burst. */
 export const LARGE_HEAP_BYTES = 40 * 1024 * 1024;
 const BUSY_CORE_SHARE = 0.5;
-/** The heap is packed again when it has grown by this factor. That holds up the event loop, so it has a minimum interval. */
-const GROWTH = 1.5;
+/** The heap is packed again when it has grown by so much. That holds up the event loop, so it has a minimum interval. */
+const GROWTH_BYTES = 12 * 1024 * 1024;
 export const PACK_AGAIN_MS = 60_000;
 
 export interface HeapKeeperDeps {
@@ -43,7 +43,8 @@ export async function keepHeap(
     calmLooks = coreShare < CALM_CORE_SHARE ? calmLooks + 1 : 0;
     if (calmLooks < CALM_LOOKS) continue;
     calmLooks = 0;
-    if (clock.monotonicMs() - packed.atMs < PACK_AGAIN_MS || heapBytes() < packed.bytes * GROWTH) continue;
+    if (clock.monotonicMs() - packed.atMs < PACK_AGAIN_MS || heapBytes() < packed.bytes + GROWTH_BYTES)
+      continue;
     pack();
     packed = { bytes: heapBytes(), atMs: clock.monotonicMs() };
   }

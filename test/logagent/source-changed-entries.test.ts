@@ -137,6 +137,7 @@ suite("A config that changes entries", () => {
     appendFileSync(bed.path("app.log.1"), "2\n");
     await follow(bed, [one, all]);
     const second = bed.start(one);
+    first.context.timing.hurry();
     await run(bed, [first, second], 5_000);
     assert.deepEqual(bed.sink.lines(), ["1"]);
     bed.sink.ackAll();

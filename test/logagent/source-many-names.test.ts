@@ -208,7 +208,7 @@ test("ScanTiming rests after a scan that took long, also when there is news", ()
   const timing = new ScanTiming();
   assert.equal(timing.nextMs, 0);
   timing.scanned({ beganAtMs: 1_000, endedAtMs: 1_010, isStale: false });
-  assert.equal(timing.nextMs, 1_010 + SCAN_MS);
+  assert.equal(timing.nextMs, 1_000 + SCAN_MS);
   timing.hurry();
   assert.equal(timing.nextMs, 1_010 + SCAN_MIN_MS);
   timing.scanned({ beganAtMs: 2_000, endedAtMs: 4_000, isStale: true });

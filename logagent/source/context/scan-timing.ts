@@ -14,6 +14,12 @@ export class ScanTiming {
   nextSearchMs = 0;
   #endedAtMs = 0;
   #restMs = 0;
+  #leftOutMs = 0;
+
+  /** The time in which a scan opens files earns no rest. After thousands of new files, the next one would else wait for a minute. */
+  leaveOut(ms: number): void {
+    this.#leftOutMs = ms;
+  }
 
   /** `isStale`: files changed places meanwhile. */
   scanned({
@@ -26,8 +32,11 @@ export class ScanTiming {
     readonly isStale: boolean;
   }): void {
     this.#endedAtMs = endedAtMs;
-    this.#restMs = (endedAtMs - beganAtMs) * REST_FACTOR;
-    this.nextMs = endedAtMs + Math.max(isStale ? SCAN_MIN_MS : SCAN_MS, this.#restMs);
+    this.#restMs = (endedAtMs - beganAtMs - this.#leftOutMs) * REST_FACTOR;
+    this.#leftOutMs = 0;
+    // Scans lie on the grid of the looks, so an idle agent wakes once for both.
+    const gridMs = SCAN_MS - (endedAtMs % SCAN_MS);
+    this.nextMs = endedAtMs + Math.max(SCAN_MIN_MS, isStale ? 0 : gridMs, this.#restMs);
   }
 
   searchSoon(): void {

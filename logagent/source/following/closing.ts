@@ -4,7 +4,6 @@ import { identityOf, isDistinct } from "../../checkpoint/record.ts";
 import { nextFlushMs, timeoutsOfFile } from "../../rules/flush-due.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
-import { statOf } from "../disk/stat-of.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 import { mayHaveCopy } from "../identity/cut.ts";
@@ -22,7 +21,7 @@ export function closeFile(file: TailedFile, held: HeldFiles, stamp?: FileStamp):
   takeReplacement(file, held);
   const { record } = file;
   // Another file may have been at the path since a rotated one left it. Only a search may close that gap.
-  if (file.generation.isLive && !file.isDeleted && statAt(record.path, file) !== undefined)
+  if (file.generation.isLive && !file.isDeleted && file.statAt(record.path) !== undefined)
     checkpoints.note(record, { kind: "seen", atMs: clock.wallMs() });
   held.release(file);
   if (!handOn(file, context)) closeSync(file.fd);
@@ -35,7 +34,7 @@ export function stepAside(file: TailedFile, held: HeldFiles): boolean {
   const { record, hold, generation } = file;
   file.givesWaySinceMs = undefined;
   const isFoundAgain = hold.kind !== "bound" && (isDistinct(record) || record.seen + file.doubtedSize === 0);
-  const stamp = hold.kind === "lingering" ? file.stamp() : statAt(generation.lane, file);
+  const stamp = hold.kind === "lingering" ? file.stamp() : file.statAt(generation.lane);
   if (!isFoundAgain || stamp === undefined) {
     file.isBehindCopies = false;
     return false;
@@ -68,14 +67,6 @@ function noteStamp(file: TailedFile, stamp: FileStamp, { entry }: SourceContext)
       ? nextFlushMs(timeoutsOfFile(entry, record.path), file.flushed)
       : Number.POSITIVE_INFINITY;
   generation.lastClose = { stamp, grownAtMs, flushAtMs: grownAtMs + waitMs };
-}
-
-/** Undefined: the file is not at this path. */
-function statAt(path: string, file: TailedFile): FileStamp | undefined {
-  const stats = statOf(path);
-  return stats !== undefined && stats.ino === file.record.ino && stats.dev === file.record.dev
-    ? stats
-    : undefined;
 }
 
 /** The file may have grown, or may have been deleted, since the last look. */

@@ -34,7 +34,11 @@ export class HeldFiles {
   }
 
   get isWide(): boolean {
-    return this.#files.size >= (this.context.deps.wideFilesMin ?? WIDE_FILES_MIN);
+    return this.isWideWith(this.#files.size);
+  }
+
+  isWideWith(files: number): boolean {
+    return files >= (this.context.deps.wideFilesMin ?? WIDE_FILES_MIN);
   }
 
   /** Goes up whenever a file is opened or closed. */

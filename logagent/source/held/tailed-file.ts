@@ -2,6 +2,8 @@ import type { CheckpointRecord, LossReason } from "../../checkpoint/record.ts";
 import type { Flush } from "../../framing/types.ts";
 import { NO_FLUSH } from "../../framing/types.ts";
 import type { ContentLedger } from "../context/content-ledger.ts";
+import type { FileStamp } from "../disk/file-stamp.ts";
+import { statOf } from "../disk/stat-of.ts";
 import { Cursor } from "../held/cursor.ts";
 import type { Generation } from "../lanes/generation.ts";
 import type { DescriptorHolder, HoldState } from "../shared/open-files.ts";
@@ -136,6 +138,12 @@ export class TailedFile extends SeenFile implements DescriptorHolder {
     if (this.paddedTo !== undefined) return;
     if (this.failedReads > 0) this.doubtedSize = Math.max(this.doubtedSize, size);
     else if (size > this.size) this.lookAt(0);
+  }
+
+  /** Asks the kernel. Undefined: the file is not at this path. */
+  statAt(path: string): FileStamp | undefined {
+    const stats = statOf(path);
+    return stats?.ino === this.record.ino && stats.dev === this.record.dev ? stats : undefined;
   }
 
   /** Sets the time of the next look; 0 is the next poll. */

@@ -12,7 +12,11 @@ import { noteSeen } from "./unread.ts";
 
 /** After a look: checks that the file still has its content, and reports bytes that were cut off unread. Throws what `read` throws. */
 export function followContent(file: TailedFile, look: FileLook, context: SourceContext): void {
-  if (file.usage === "overwritten" && !file.generation.isLive) {
+  if (
+    file.usage === "overwritten" &&
+    !file.generation.isLive &&
+    file.statAt(file.generation.lane) === undefined
+  ) {
     if (look.touched) replaceContent(file, "rewritten in place", context);
     return;
   }

@@ -1,5 +1,6 @@
 import { invariant } from "../../../base/invariant.ts";
 import { Slice } from "../../../base/slice.ts";
+import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { isWrittenUnseen } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { sameStamp } from "../disk/file-stamp.ts";
@@ -85,13 +86,11 @@ export class Scanner {
     for (const left of deps.leftFiles?.takeFor(entry.path) ?? []) openLeft(left, this.#held);
     const plan = await this.survey.take(options);
     this.#clearProblems(plan);
+    const plannedAtMs = deps.clock.monotonicMs();
     await this.#act(plan, options);
-    if (
-      plan.steps.length > 0 &&
-      !Iterator.from(deps.checkpoints.recordsOf(entry.path)).every((record) =>
-        deps.checkpoints.isDurable(record),
-      )
-    )
+    timing.leaveOut(deps.clock.monotonicMs() - plannedAtMs);
+    const isDurable = (record: CheckpointRecord) => deps.checkpoints.isDurable(record);
+    if (plan.steps.length > 0 && ![...deps.checkpoints.recordsOf(entry.path)].every(isDurable))
       void deps.checkpoints.persisted();
     this.#held.series.link();
     const { unsureLanes } = plan.look;

@@ -75,7 +75,7 @@ export class Survey {
     this.folders = folders;
     this.isPlain =
       isPlain &&
-      held.isWide &&
+      held.isWideWith(present.size) &&
       folders.length <= STAMPED_FOLDERS_MAX &&
       folders.every((folder) => scans.mounts.showsChangesIn(folder));
     const isSteady = this.#isSteady(present);

@@ -16,9 +16,9 @@ test("keepHeap() packs the heap once after each burst, and never during one", as
   const { heap, after } = start();
   assert.equal((await after(PACK_AGAIN_MS, { coreShare: 0.5 })).packs, 0);
   assert.equal((await after(3 * PACK_AGAIN_MS)).packs, 1);
-  heap.bytes = 300;
+  heap.bytes = LARGE_HEAP_BYTES;
   assert.equal((await after(CALM_MS)).packs, 2);
-  heap.bytes = 300;
+  heap.bytes = LARGE_HEAP_BYTES;
   assert.equal((await after(PACK_AGAIN_MS - CALM_MS)).packs, 2);
   assert.equal((await after(CALM_MS)).packs, 3);
 });
@@ -33,7 +33,7 @@ test("keepHeap() gives room only to a large heap, and only while the agent is bu
 
 function start() {
   const clock = new ManualClock();
-  const heap = { cpuMs: 0, bytes: 300, packs: 0, isRoomy: false };
+  const heap = { cpuMs: 0, bytes: LARGE_HEAP_BYTES, packs: 0, isRoomy: false };
   const pack = () => void Object.assign(heap, { bytes: 100, packs: heap.packs + 1 });
   const setRoomy = (isRoomy: boolean) => void Object.assign(heap, { isRoomy });
   void keepHeap(
