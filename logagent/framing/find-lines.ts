@@ -1,4 +1,4 @@
-import { scanLines } from "../simd/scan-lines.ts";
+import { scanLines } from "../hot-path/scan-lines.ts";
 import { type LineCoding, UTF_8_LINES } from "./line-coding.ts";
 import { LINE_START, type LinePosition, type PartMark } from "./types.ts";
 

@@ -1,5 +1,7 @@
 import { CodedError, errorCode } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
+import type { Compression } from "../../hot-path/batch-header.ts";
+import { BATCH_HEADER_BYTES, NO_PRODUCER } from "../../hot-path/batch-header.ts";
 import {
   type Batch,
   DeliveryError,
@@ -17,8 +19,6 @@ import { ClusterPin } from "./cluster/cluster-pin.ts";
 import { Dialer } from "./connection/dial.ts";
 import { protocolError } from "./kafka-errors.ts";
 import { CODES, outcomeOf } from "./outcomes.ts";
-import type { Compression } from "./records/batch-header.ts";
-import { BATCH_HEADER_BYTES, NO_PRODUCER } from "./records/batch-header.ts";
 import { HeaderTemplates, KafkaBatch, newKafkaBatch } from "./records/kafka-batch.ts";
 import { RecordBuffers } from "./records/record-buffers.ts";
 import { Timestamps } from "./timestamps.ts";

@@ -2,6 +2,7 @@ import type { Admin, Kafka, Producer } from "kafkajs";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
 import { SharedPromise } from "../../../base/shared-promise.ts";
+import type { Compression } from "../../hot-path/batch-header.ts";
 import {
   type Batch,
   DeliveryError,
@@ -12,7 +13,6 @@ import {
 import { OauthTokens } from "../kafka/connection/oauth-tokens.ts";
 import { connectionError, loginError, protocolError, rootCause } from "../kafka/kafka-errors.ts";
 import { CODES } from "../kafka/outcomes.ts";
-import type { Compression } from "../kafka/records/batch-header.ts";
 import { Timestamps } from "../kafka/timestamps.ts";
 import { BATCH_BYTES_MAX, type KafkaOptions, missingTopic, warningsOf } from "../kafka/topic-facts.ts";
 import type { SinkDeps } from "../options.ts";

@@ -1,8 +1,8 @@
 import type { Kafka, SASLOptions } from "kafkajs";
 import { readTlsFiles } from "../../../base/tls-files.ts";
+import { compress, decompress } from "../../hot-path/compress.ts";
 import { tlsFileError } from "../kafka/kafka-errors.ts";
 import { CLIENT_ID } from "../kafka/protocol/api.ts";
-import { compress, decompress } from "../kafka/records/compress.ts";
 import type { KafkaOptions } from "../kafka/topic-facts.ts";
 import { REQUEST_TIMEOUT_MS_DEFAULT } from "../kafka/topic-facts.ts";
 

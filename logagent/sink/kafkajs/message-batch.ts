@@ -1,9 +1,9 @@
 import type { Message } from "kafkajs";
 import { partHeader } from "../../framing/part-header.ts";
 import { type RuntimeStamps, STREAM_NAMES } from "../../framing/runtime-stamps.ts";
+import type { Compression } from "../../hot-path/batch-header.ts";
 import { BatchLedger } from "../batch-ledger.ts";
 import type { Batch } from "../destination.ts";
-import type { Compression } from "../kafka/records/batch-header.ts";
 import { PART_HEADER_BYTES_MAX, STAMP_HEADERS_BYTES_MAX } from "../kafka/records/header-template.ts";
 import type { TimedBatch } from "../kafka/timestamps.ts";
 import { READ_AT_HEADER } from "../kafka/timestamps.ts";

@@ -1,4 +1,4 @@
-import { read, readSync } from "node:fs";
+import { readBytes } from "../../hot-path/read-bytes.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 import { FINGERPRINT_BYTES, hashOf, holdsRead, isSameBytes, TAIL_BYTES } from "../identity/file-hash.ts";
@@ -88,8 +88,5 @@ export function readOnce(
   position: number,
 ): number | Promise<number> {
   const isQuick = bytes.byteLength <= SMALL_CHUNK_BYTES && failedReads === 0;
-  if (isQuick) return readSync(fd, bytes, 0, bytes.byteLength, position);
-  return new Promise((resolve, reject) => {
-    read(fd, bytes, 0, bytes.byteLength, position, (error, got) => (error ? reject(error) : resolve(got)));
-  });
+  return readBytes(fd, bytes, { position, isQuick });
 }

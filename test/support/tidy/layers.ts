@@ -15,7 +15,7 @@ const STORE_STEPS: readonly (readonly string[])[] = [
   ["."],
 ];
 const AGENT_STEPS: readonly (readonly string[])[] = [
-  ["simd"],
+  ["hot-path"],
   ["framing"],
   ["container"],
   ["rules"],

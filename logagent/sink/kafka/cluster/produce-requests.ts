@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { sleepUnlessAborted } from "../../../../base/clock.ts";
+import { BATCH_HEADER_BYTES } from "../../../hot-path/batch-header.ts";
 import type { ProducerStamp } from "../../destination.ts";
 import { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";
@@ -8,7 +9,6 @@ import { connectionError, isCutOff } from "../kafka-errors.ts";
 import { CODES, SILENCES } from "../outcomes.ts";
 import type { PartitionAddress, PartitionResult, ProduceRequest } from "../protocol/produce.ts";
 import { PRODUCE, produceApiFor, ZSTD_FROM } from "../protocol/produce.ts";
-import { BATCH_HEADER_BYTES } from "../records/batch-header.ts";
 import type { KafkaBatch } from "../records/kafka-batch.ts";
 import type { Broker, BrokerParts } from "./broker.ts";
 import { RequestLimit } from "./request-limit.ts";

@@ -1,7 +1,7 @@
+import { NO_PRODUCER, sealBatchHeader } from "../../../hot-path/batch-header.ts";
 import { isCutOff } from "../kafka-errors.ts";
 import type { ProduceRequest } from "../protocol/produce.ts";
 import { produceApiFor } from "../protocol/produce.ts";
-import { NO_PRODUCER, sealBatchHeader } from "../records/batch-header.ts";
 import type { Broker } from "./broker.ts";
 
 /** No topic has this partition, or those right below it. */

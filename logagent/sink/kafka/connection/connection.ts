@@ -2,6 +2,7 @@ import type { Socket } from "node:net";
 import type { Clock } from "../../../../base/clock.ts";
 import { sleepUnlessAborted } from "../../../../base/clock.ts";
 import { CodedError } from "../../../../base/errors.ts";
+import { writeRequest } from "../../../hot-path/write-request.ts";
 import { DeliveryError } from "../../destination.ts";
 import { protocolError } from "../kafka-errors.ts";
 import { CODES } from "../outcomes.ts";
@@ -80,9 +81,7 @@ export class KafkaConnection {
     const pending = { ...Promise.withResolvers<Buffer>(), sentAtMs: this.#options.clock.monotonicMs() };
     this.#lastId = id;
     this.#pending.set(id, pending);
-    this.#socket.cork();
-    for (const part of parts) this.#socket.write(part);
-    this.#socket.uncork();
+    writeRequest(this.#socket, parts);
     if (!this.#isWatching) void this.#watch();
     return decodeResponse(api, await pending.promise, version);
   }

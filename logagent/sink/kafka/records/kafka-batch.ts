@@ -1,11 +1,11 @@
 import { invariant } from "../../../../base/invariant.ts";
+import { type Compression, sealBatchHeader } from "../../../hot-path/batch-header.ts";
+import { compress, decompress, withCompressed } from "../../../hot-path/compress.ts";
 import { BatchLedger } from "../../batch-ledger.ts";
 import type { Batch, ProducerStamp } from "../../destination.ts";
 import type { Delivery, ShippedFile } from "../../port.ts";
 import type { TimedBatch } from "../timestamps.ts";
 import { READ_AT_HEADER } from "../timestamps.ts";
-import { type Compression, sealBatchHeader } from "./batch-header.ts";
-import { compress, decompress, withCompressed } from "./compress.ts";
 import type { RecordFields } from "./decoded-records.ts";
 import { readRecords, withHeader, writeRecords } from "./decoded-records.ts";
 import { HeaderTemplate, PART_HEADER_BYTES_MAX, STAMP_HEADERS_BYTES_MAX } from "./header-template.ts";

@@ -1,6 +1,6 @@
 import type { LineSpans } from "../../../framing/types.ts";
-import { encodeRecords } from "../../../simd/encode-records.ts";
-import { simdModule } from "../../../simd/module.ts";
+import { encodeRecords } from "../../../hot-path/encode-records.ts";
+import { simdModule } from "../../../hot-path/simd/module.ts";
 import { copyBytes } from "../../copy-bytes.ts";
 import type { Delivery } from "../../port.ts";
 import { varintBytes, varlong, writeVarint } from "../protocol/varint.ts";

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
+import { CodecContexts } from "../../../../logagent/hot-path/codec-contexts.ts";
+import { CODECS } from "../../../../logagent/hot-path/codecs.ts";
+import { compress, decompress } from "../../../../logagent/hot-path/compress.ts";
 import { KafkaDestination } from "../../../../logagent/sink/kafka/kafka-destination.ts";
-import { CodecContexts } from "../../../../logagent/sink/kafka/records/codec-contexts.ts";
-import { CODECS } from "../../../../logagent/sink/kafka/records/codecs.ts";
-import { compress, decompress } from "../../../../logagent/sink/kafka/records/compress.ts";
 import type { KafkaBatch } from "../../../../logagent/sink/kafka/records/kafka-batch.ts";
 import { SinkBed, within } from "./sink-bed.ts";
 

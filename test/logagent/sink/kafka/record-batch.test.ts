@@ -3,7 +3,7 @@ import { createRequire } from "node:module";
 import { describe, it } from "node:test";
 import { createRecordsBatch, jsCRC32C } from "@platformatic/kafka";
 import fc from "fast-check";
-import { NO_PRODUCER, sealBatchHeader } from "../../../../logagent/sink/kafka/records/batch-header.ts";
+import { NO_PRODUCER, sealBatchHeader } from "../../../../logagent/hot-path/batch-header.ts";
 import { readRecords, writeRecords } from "../../../../logagent/sink/kafka/records/decoded-records.ts";
 import { HeaderTemplate } from "../../../../logagent/sink/kafka/records/header-template.ts";
 import { HeaderTemplates, newKafkaBatch } from "../../../../logagent/sink/kafka/records/kafka-batch.ts";

@@ -3,7 +3,7 @@ import { createRequire } from "node:module";
 import { suite, test } from "node:test";
 import fc from "fast-check";
 import type { LineSpans, PartMark } from "../../../../logagent/framing/types.ts";
-import { NO_PRODUCER } from "../../../../logagent/sink/kafka/records/batch-header.ts";
+import { NO_PRODUCER } from "../../../../logagent/hot-path/batch-header.ts";
 import {
   HeaderTemplates,
   type KafkaBatch,

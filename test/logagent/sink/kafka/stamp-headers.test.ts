@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import { STREAM_NAMES } from "../../../../logagent/framing/runtime-stamps.ts";
 import type { LineSpans, PartMark } from "../../../../logagent/framing/types.ts";
-import { NO_PRODUCER } from "../../../../logagent/sink/kafka/records/batch-header.ts";
+import { NO_PRODUCER } from "../../../../logagent/hot-path/batch-header.ts";
 import { HeaderTemplates, newKafkaBatch } from "../../../../logagent/sink/kafka/records/kafka-batch.ts";
 import { RecordBuffers } from "../../../../logagent/sink/kafka/records/record-buffers.ts";
 import { MessageBatch } from "../../../../logagent/sink/kafkajs/message-batch.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import type { Random } from "../../../../base/random.ts";
+import { NO_PRODUCER } from "../../../../logagent/hot-path/batch-header.ts";
 import type { DeliveryError, ProducerStamp } from "../../../../logagent/sink/destination.ts";
 import { connectionError, protocolError } from "../../../../logagent/sink/kafka/kafka-errors.ts";
-import { NO_PRODUCER } from "../../../../logagent/sink/kafka/records/batch-header.ts";
 import { SENT_MAX, SendWindow, type Step } from "../../../../logagent/sink/send-window.ts";
 import { NONE, SequenceLog } from "./sequence-log.ts";
 

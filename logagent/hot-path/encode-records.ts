@@ -1,4 +1,4 @@
-import { simdModule } from "./module.ts";
+import { simdModule } from "./simd/module.ts";
 
 /** Lines in a chunk, as `LineSpans` has them. */
 interface Lines {

@@ -2,7 +2,6 @@ import { availableParallelism } from "node:os";
 import { promisify } from "node:util";
 import zlib from "node:zlib";
 import PQueue from "p-queue";
-import { BATCH_BYTES_MAX } from "../topic-facts.ts";
 import type { Compression } from "./batch-header.ts";
 import { CodecContexts } from "./codec-contexts.ts";
 import { CODECS } from "./codecs.ts";
@@ -10,14 +9,16 @@ import { CODECS } from "./codecs.ts";
 const zstdDecompress = promisify<zlib.InputType, NonSharedBuffer>(zlib.zstdDecompress);
 const gunzip = promisify<zlib.InputType, NonSharedBuffer>(zlib.gunzip);
 
+/** Only a single line makes a larger batch. */
+const FULL_BATCH_BYTES = 1024 * 1024;
 /** The way through the thread pool costs more than compressing this much. It also parts batches that could share a request. */
 const AT_ONCE_BYTES_MAX = 96 * 1024;
 
 /** Batches that are compressed at one time. One core is left to the main thread, and one of the pool's four threads to the files. */
 const inPool = new PQueue({ concurrency: Math.max(1, Math.min(3, availableParallelism() - 1)) });
 const contexts = {
-  gzip: new CodecContexts(CODECS.gzip, { inputBytesMax: BATCH_BYTES_MAX }),
-  zstd: new CodecContexts(CODECS.zstd, { inputBytesMax: BATCH_BYTES_MAX }),
+  gzip: new CodecContexts(CODECS.gzip, { inputBytesMax: FULL_BATCH_BYTES }),
+  zstd: new CodecContexts(CODECS.zstd, { inputBytesMax: FULL_BATCH_BYTES }),
 };
 
 /**

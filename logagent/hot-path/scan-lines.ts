@@ -1,4 +1,4 @@
-import { simdModule } from "./module.ts";
+import { simdModule } from "./simd/module.ts";
 
 /** For less, the copy into the module costs more than it saves. */
 const BYTES_MIN = 4096;

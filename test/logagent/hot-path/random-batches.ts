@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { seededRandom } from "../../../base/random.ts";
 import { findLines } from "../../../logagent/framing/find-lines.ts";
 import type { LineSpans } from "../../../logagent/framing/types.ts";
-import { simdModule } from "../../../logagent/simd/module.ts";
+import { simdModule } from "../../../logagent/hot-path/simd/module.ts";
 import { HeaderTemplate } from "../../../logagent/sink/kafka/records/header-template.ts";
 import { RecordBatchEncoder } from "../../../logagent/sink/kafka/records/record-batch.ts";
 import { RecordBuffers } from "../../../logagent/sink/kafka/records/record-buffers.ts";
