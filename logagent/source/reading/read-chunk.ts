@@ -1,4 +1,5 @@
-import { readBytes } from "../../hot-path/read-bytes.ts";
+import { systemClock } from "../../../base/clock.ts";
+import { LargeReads, readInPool, readNow } from "../../hot-path/read-bytes.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 import { FINGERPRINT_BYTES, hashOf, holdsRead, isSameBytes, TAIL_BYTES } from "../identity/file-hash.ts";
@@ -81,12 +82,14 @@ async function readInto(file: TailedFile, bytes: Buffer, position: number): Prom
   return { end };
 }
 
-/** A large read would hold up the event loop, and so would one from a disk that tries again and again. */
-export function readOnce(
-  { fd, failedReads }: TailedFile,
-  bytes: Buffer,
-  position: number,
-): number | Promise<number> {
-  const isQuick = bytes.byteLength <= SMALL_CHUNK_BYTES && failedReads === 0;
-  return readBytes(fd, bytes, { position, isQuick });
+/** Only files that have had a backlog are in it. */
+const largeReads = new WeakMap<TailedFile, LargeReads>();
+
+/** A large read may hold up the event loop, and so would one from a disk that tries again and again. */
+export function readOnce(file: TailedFile, bytes: Buffer, position: number): number | Promise<number> {
+  if (file.failedReads > 0) return readInPool(file.fd, bytes, position);
+  if (bytes.byteLength <= SMALL_CHUNK_BYTES) return readNow(file.fd, bytes, position);
+  const reads = largeReads.get(file) ?? new LargeReads(systemClock);
+  largeReads.set(file, reads);
+  return reads.read(file.fd, bytes, position);
 }
