@@ -8,7 +8,11 @@ import { runInNewContext } from "node:vm";
  */
 const SMALL_HEAP_FLAGS = [
   "--semi-space-growth-factor=1",
-  "--heap-growing-percent=20",
+  // Together these let the old generation grow by 20 %. V8 would raise a plain 20 % to 8 MiB at least.
+  "--heap-growing-percent=40",
+  "--incremental-marking-hard-trigger=50",
+  // With inlining, one function can take 10 MB to compile. The compiler's threads never give that back.
+  "--no-maglev-inlining",
   "--no-parallel-scavenge",
 ];
 

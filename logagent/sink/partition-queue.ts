@@ -1,42 +1,18 @@
 import { invariant } from "../../base/invariant.ts";
 import type { BatchLedger } from "./batch-ledger.ts";
-import type { Batch, Destination, TopicInfo } from "./destination.ts";
+import type { Batch } from "./destination.ts";
 import { DeliveryError } from "./destination.ts";
 import { Gate } from "./gate.ts";
 import { mend } from "./mend.ts";
-import type { QueueDeps } from "./options.ts";
 import type { Delivery, ShippedFile } from "./port.ts";
+import type { QueueHost, QueueParts } from "./queue-host.ts";
 import type { Now, Step } from "./send-window.ts";
 import { SendWindow } from "./send-window.ts";
 
 /** This keeps five batches on their way. More would only take memory: the file holds the lines as well. */
-export const QUEUED_BYTES_MAX = 6 * 1024 * 1024;
-
-/** What a queue asks of its topic. */
-export interface QueueHost {
-  readonly name: string;
-  readonly info: TopicInfo;
-  /** How often the topic was described so far. */
-  readonly descriptions: number;
-  /** Has the topic described again. Then the host calls `wake()`. */
-  refresh(): void;
-  isWanted(file: ShippedFile): boolean;
-  /** Trouble of this partition, or undefined when it is over. */
-  trouble(partition: number, error: DeliveryError | undefined): void;
-  /** The topic refused these lines for good. They are among the dead letters. */
-  refused(lines: BatchLedger, error: DeliveryError): void;
-  /** These lines have left the queue, and their bytes are free again. */
-  freed(lines: BatchLedger): void;
-}
-
-export interface QueueParts {
-  readonly destination: Destination;
-  readonly deps: QueueDeps;
-  /** Resolves when batches that are not full have waited long enough. */
-  readonly linger: () => Promise<void>;
-  /** Aborted when the sink closes. */
-  readonly signal: AbortSignal;
-}
+const QUEUED_BYTES_MAX = 6 * 1024 * 1024;
+/** Of these, what may wait for the codec. Only there lines take all the memory that they are charged for. */
+export const UNPREPARED_BYTES_MAX = 2 * 1024 * 1024;
 
 interface Closed {
   readonly batch: Batch;
@@ -58,6 +34,7 @@ export class PartitionQueue {
   #openCompression: Delivery["compression"];
   #closedBatches = 0;
   #queuedBytes = 0;
+  #unpreparedBytes = 0;
   #isRunning = false;
   #isStuck = false;
   #hasUnwanted = false;
@@ -77,7 +54,7 @@ export class PartitionQueue {
   }
 
   get isFull(): boolean {
-    return this.#queuedBytes >= QUEUED_BYTES_MAX;
+    return this.#queuedBytes >= QUEUED_BYTES_MAX || this.#unpreparedBytes >= UNPREPARED_BYTES_MAX;
   }
 
   /** Of all its batches. */
@@ -133,11 +110,19 @@ export class PartitionQueue {
     const batch = this.#open;
     if (batch === undefined) return;
     this.#open = undefined;
-    const prepared = batch.prepare();
+    const prepared = this.#prepare(batch);
     // Looked at when its turn comes; a failure until then is not unhandled.
     prepared.catch(() => undefined);
     this.#window.add({ batch, prepared, number: ++this.#closedBatches }, batch.ledger.lines);
     this.wake();
+  }
+
+  async #prepare(batch: Batch): Promise<void> {
+    this.#unpreparedBytes += batch.ledger.chargedBytes;
+    await batch.prepare();
+    const wasFull = this.isFull;
+    this.#unpreparedBytes -= batch.ledger.chargedBytes;
+    if (wasFull && !this.isFull) this.#host.hasRoomAgain();
   }
 
   async #run(): Promise<void> {

@@ -7,9 +7,9 @@ import { DeliveryError } from "./destination.ts";
 import type { ByteAccount, FairBytes } from "./fair-bytes.ts";
 import { Gate } from "./gate.ts";
 import { partitionFor } from "./partition-for.ts";
-import type { QueueHost, QueueParts } from "./partition-queue.ts";
-import { PartitionQueue, QUEUED_BYTES_MAX } from "./partition-queue.ts";
+import { PartitionQueue, UNPREPARED_BYTES_MAX } from "./partition-queue.ts";
 import type { Delivery, ShippedFile, TopicStatus } from "./port.ts";
+import type { QueueHost, QueueParts } from "./queue-host.ts";
 import type { TroubleLog } from "./trouble-log.ts";
 
 /** A topic is asked about again after this time at most: its partitions may have grown. */
@@ -138,6 +138,10 @@ export class TopicQueues implements QueueHost {
     void this.#describe();
   }
 
+  hasRoomAgain(): void {
+    this.#parts.bytes.wake();
+  }
+
   isWanted(file: ShippedFile): boolean {
     return !this.#unwanted.has(file);
   }
@@ -176,7 +180,7 @@ export class TopicQueues implements QueueHost {
   #hasRoomFor(shares: readonly Share[]): boolean {
     if (!this.#admission.isOpen) return false;
     // Mostly no partition holds anything up, and the lines need no look.
-    if (this.#troubles.size + this.#leftovers.size === 0 && this.#account.heldBytes < QUEUED_BYTES_MAX)
+    if (this.#troubles.size + this.#leftovers.size === 0 && this.#account.heldBytes < UNPREPARED_BYTES_MAX)
       return true;
     return shares.every(
       ({ delivery, key, hash }) =>

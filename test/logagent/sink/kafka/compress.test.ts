@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { CodecContexts } from "../../../../logagent/hot-path/codec-contexts.ts";
 import { CODECS } from "../../../../logagent/hot-path/codecs.ts";
 import { compress, decompress } from "../../../../logagent/hot-path/compress.ts";
 import { KafkaDestination } from "../../../../logagent/sink/kafka/kafka-destination.ts";
-import type { KafkaBatch } from "../../../../logagent/sink/kafka/records/kafka-batch.ts";
+import { KafkaBatch } from "../../../../logagent/sink/kafka/records/kafka-batch.ts";
 import { SinkBed, within } from "./sink-bed.ts";
 
 test("a zstd frame says how long it is unpacked", async () => {
@@ -71,3 +72,20 @@ for (const name of ["gzip", "zstd"] as const) {
     assert.equal(used.size, 1);
   });
 }
+
+test("a partition takes no more lines while 2 MiB wait for the codec, and goes on behind it", async (t) => {
+  const codec = Promise.withResolvers<void>();
+  const { prepare } = KafkaBatch.prototype;
+  t.mock.method(KafkaBatch.prototype, "prepare", function (this: KafkaBatch) {
+    return codec.promise.then(() => prepare.call(this));
+  });
+  await using bed = await SinkBed.start({ compression: "zstd" });
+  bed.cluster.maxMessageBytes = 1_000_000;
+  await bed.deliver(35, "x".repeat(100_000));
+  const next = bed.deliver(1);
+  assert.equal(await Promise.race([next, nextTurn("waits")]), "waits");
+  codec.resolve();
+  await next;
+  await bed.flush();
+  bed.assertExactlyOnce();
+});
