@@ -1,4 +1,5 @@
 // Ships a rotating file to a real broker, flat out, and shows whether the agent's memory stays flat. It needs about 4 GB of disk.
+// Memory grows in the first minutes, while V8 compiles. So a short run misses the goal for growth.
 //
 //     node bench/long-run.ts [--minutes 60] [--compression gzip|zstd|none]
 import assert from "node:assert/strict";

@@ -11,8 +11,10 @@ const SMALL_HEAP_FLAGS = [
   // Together these let the old generation grow by 20 %. V8 would raise a plain 20 % to 8 MiB at least.
   "--heap-growing-percent=40",
   "--incremental-marking-hard-trigger=50",
-  // With inlining, one function can take 10 MB to compile. The compiler's threads never give that back.
+  // With all its inlining, one function can take 10 MB to compile. The compiler's threads never give that back.
   "--no-maglev-inlining",
+  "--max-inlined-bytecode-size-cumulative=300",
+  "--max-inlined-bytecode-size-absolute=600",
   "--no-parallel-scavenge",
 ];
 
