@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { PutRequest, WatchResponse } from "../store/proto/gen/rpc.ts";
+import { median } from "./runner/turns.ts";
 
 const MEASURE_MS = 200;
 const ROUNDS = 7;
@@ -70,10 +71,6 @@ function nanosecondsPerRun(run: () => unknown): number {
   }
   if (kept === undefined) throw new Error("Cannot measure: the operation gave nothing");
   return Number(now - start) / runs;
-}
-
-function median(values: number[]): number {
-  return values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
 }
 
 function examplePut(): PutRequest {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { connect } from "node:http2";
+import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { Metadata } from "@grpc/grpc-js";
@@ -223,13 +223,7 @@ for (const { name, withAdapter } of ADAPTERS) {
         mock.method(Buffer, "alloc"),
       ];
       const session = connect(`http://127.0.0.1:${port}`);
-      const stream = session.request({
-        ":method": "POST",
-        ":path": "/s.S/Large",
-        "content-type": "application/grpc",
-        te: "trailers",
-      });
-      stream.end(Buffer.alloc(5));
+      const stream = emptyRequest(session, "/s.S/Large");
       let received = 0;
       for await (const chunk of stream) received += chunk.length;
       session.close();
@@ -246,13 +240,7 @@ for (const { name, withAdapter } of ADAPTERS) {
     };
     await withAdapter(table, async ({ client, port, logs }) => {
       const session = connect(`http://127.0.0.1:${port}`);
-      const stream = session.request({
-        ":method": "POST",
-        ":path": "/s.S/Large",
-        "content-type": "application/grpc",
-        te: "trailers",
-      });
-      stream.end(Buffer.alloc(5));
+      const stream = emptyRequest(session, "/s.S/Large");
       await once(stream, "data");
       session.destroy();
       assert.equal(String(await unary(client, "/s.S/Small", Buffer.alloc(0))), "small");
@@ -295,13 +283,7 @@ for (const { name, withAdapter } of ADAPTERS) {
       session.on("error", () => undefined);
       await once(session, "connect");
       session.setLocalWindowSize(2 ** 31 - 1);
-      const stream = session.request({
-        ":method": "POST",
-        ":path": "/t/Big",
-        "content-type": "application/grpc",
-      });
-      stream.on("error", () => undefined);
-      stream.end(Buffer.alloc(5));
+      emptyRequest(session, "/t/Big").on("error", () => undefined);
       await called.promise;
       await setImmediate();
       await adapter.stop();
@@ -317,4 +299,9 @@ for (const { name, withAdapter } of ADAPTERS) {
       });
     });
   });
+}
+
+function emptyRequest(session: ClientHttp2Session, path: string): ClientHttp2Stream {
+  const headers = { ":method": "POST", ":path": path, "content-type": "application/grpc", te: "trailers" };
+  return session.request(headers).end(Buffer.alloc(5));
 }
