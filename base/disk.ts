@@ -23,6 +23,8 @@ export interface DiskFile {
   read(target: Uint8Array, position: number): Promise<number>;
   /** Writes all the buffers one after another at `position`; they belong to the disk until the promise settles. */
   write(buffers: readonly Uint8Array[], position: number): Promise<void>;
+  /** One write on the caller's thread, which a busy disk may hold up. Returns the bytes that it took. Not every disk has it. */
+  writeNow?(bytes: Uint8Array, position: number): number;
   truncate(length: number): Promise<void>;
   /**
    * fdatasync: after it, data and length survive a power cut. An error here is final: what is on disk is unknown, and

@@ -1,4 +1,4 @@
-import { constants } from "node:fs";
+import { constants, writeSync } from "node:fs";
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import type { SharedDisk, SharedFile } from "./disk.ts";
 import { errorCode } from "./errors.ts";
@@ -37,6 +37,7 @@ function nodeFile(handle: FileHandle, path: string): SharedFile {
       return done;
     },
     write: (buffers, position) => writeAll(handle, buffers, position),
+    writeNow: (bytes, position) => writeSync(handle.fd, bytes, 0, bytes.length, position),
     truncate: (length) => handle.truncate(length),
     sync: () => handle.datasync(),
     claim: async () => (await tryFlock(handle.fd, "exclusive")).kind !== "taken",

@@ -1,3 +1,4 @@
+import { setFlagsFromString } from "node:v8";
 import { systemClock } from "../base/clock.ts";
 import { CodedError, errorMessage } from "../base/errors.ts";
 import { hostPortText } from "../base/host-port.ts";
@@ -42,6 +43,8 @@ export async function main(argv: string[]): Promise<number> {
 }
 
 async function run({ settings, warnings }: Run): Promise<number> {
+  // One thread collects the young generation with less CPU than several that wait for each other.
+  setFlagsFromString("--no-parallel-scavenge");
   const logger = createLogger({ name: "logstore", level: settings.logLevel });
   for (const { message, names } of warnings) logger.warn({ names }, message);
   const stop = stopRequest(logger);

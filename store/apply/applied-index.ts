@@ -3,8 +3,8 @@ import type { Backend } from "../backend/port.ts";
 import { readUint64, writeUint64 } from "../backend/uint64.ts";
 import type { EntryId } from "../raft/types.ts";
 
-const INDEX_KEY = Buffer.from("consistent_index");
-const TERM_KEY = Buffer.from("term");
+const INDEX_KEY = "consistent_index";
+const TERM_KEY = "term";
 
 /** Which Raft entry the backend's data goes up to. Recorded with every entry, so that any commit holds both or neither. */
 export class AppliedIndex {

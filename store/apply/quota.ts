@@ -1,5 +1,5 @@
 import type { PutRequest, RequestOp, TxnRequest } from "../proto/gen/rpc.ts";
-import type { RaftRequest } from "./types.ts";
+import type { PlainPut, RaftRequest } from "./types.ts";
 
 /** etcd storage/quota.go DefaultQuotaBytes. */
 export const DEFAULT_QUOTA_BYTES = 2 * 1024 * 1024 * 1024;
@@ -9,8 +9,12 @@ const KEY_OVERHEAD_BYTES = 256;
 const LEASE_OVERHEAD_BYTES = 64;
 
 /** What a request may add to the backend, in bytes; 0 when it adds nothing. */
-export function requestCostBytes(request: RaftRequest): number {
+export function requestCostBytes(request: RaftRequest | PlainPut): number {
   switch (request.$case) {
+    case "plainPut":
+      return (
+        KEY_OVERHEAD_BYTES + request.keyEnd - request.keyStart + request.bytes.length - request.valueStart
+      );
     case "put":
       return putCostBytes(request.value);
     case "txn":

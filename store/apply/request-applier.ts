@@ -17,12 +17,12 @@ import {
   type PutRequest,
   type TxnRequest,
 } from "../proto/gen/rpc.ts";
-import type { MvccWatchHub } from "../watch/mvcc-watch-hub.ts";
+import { type MvccWatchHub, NO_STEPS } from "../watch/mvcc-watch-hub.ts";
 import type { AlarmStore } from "./alarm-store.ts";
 import { requestCostBytes } from "./quota.ts";
 import { encodeDeleteRangeResponse, encodePutResponse } from "./response-encoding.ts";
 import { checkPlan, checkPutAgainstState, planTxn, runDeleteRange, runPlan, runPut } from "./transaction.ts";
-import type { RaftRequest } from "./types.ts";
+import type { PlainPut, RaftRequest } from "./types.ts";
 
 /** What the requests of the log act on. */
 export interface StateParts {
@@ -33,13 +33,19 @@ export interface StateParts {
   readonly hub: MvccWatchHub;
 }
 
+/** A marshalled response, or the steps that lead to it. */
+type Response = Buffer | Generator<undefined, Buffer>;
+
 /**
  * Carries out one request of the log, in steps, and gives its marshalled response without the header (etcd etcdserver/apply).
+ * A put that nobody watches needs no steps.
  * Throws StoreError, and has then changed nothing. The watch hub is told of what changed before it returns.
  */
-export function applyRequest(request: RaftRequest, parts: StateParts): Generator<undefined, Buffer> {
+export function applyRequest(request: RaftRequest | PlainPut, parts: StateParts): Response {
   refuseUnderAlarm(request, parts.alarms);
   switch (request.$case) {
+    case "plainPut":
+      return applyPlainPut(request, parts);
     case "put":
       return applyPut(request.value, parts);
     case "deleteRange":
@@ -74,25 +80,41 @@ function* applyRare(request: RareRequest, parts: StateParts): Generator<undefine
   }
 }
 
-const NEVER_REFUSED: ReadonlySet<RaftRequest["$case"]> = new Set([
+const NEVER_REFUSED: ReadonlySet<(RaftRequest | PlainPut)["$case"]> = new Set([
   "alarm",
   "leaseCheckpoint",
   "clusterMemberAttrSet",
 ]);
 
 /** CORRUPT refuses what reads or writes keys; NOSPACE what could add a byte (etcd apply/corrupt.go, capped.go). */
-function refuseUnderAlarm(request: RaftRequest, alarms: AlarmStore): void {
-  if (NEVER_REFUSED.has(request.$case)) return;
+function refuseUnderAlarm(request: RaftRequest | PlainPut, alarms: AlarmStore): void {
+  if (alarms.list(AlarmType.NONE).length === 0 || NEVER_REFUSED.has(request.$case)) return;
   if (alarms.has(AlarmType.CORRUPT)) throw new StoreError("Corrupt");
   if (alarms.has(AlarmType.NOSPACE) && requestCostBytes(request) > 0) throw new StoreError("NoSpace");
 }
 
-function* applyPut(request: PutRequest, parts: StateParts): Generator<undefined, Buffer> {
+function applyPut(request: PutRequest, parts: StateParts): Response {
   checkPutAgainstState(request, parts.store, parts.lessor);
   const txn = parts.store.beginWrite();
   const previous = runPut(request, parts.store, txn);
-  yield* endWrite(txn, parts);
-  return previous === undefined ? EMPTY_BYTES : encodePutResponse(previous, undefined);
+  const response = previous === undefined ? EMPTY_BYTES : encodePutResponse(previous, undefined);
+  return endPut(txn, parts, response);
+}
+
+function applyPlainPut({ bytes, keyStart, keyEnd, valueStart }: PlainPut, parts: StateParts): Response {
+  const txn = parts.store.beginWrite();
+  txn.put(bytes.toString("latin1", keyStart, keyEnd), bytes.subarray(valueStart), 0n);
+  return endPut(txn, parts, EMPTY_BYTES);
+}
+
+function endPut(txn: WriteTxn, parts: StateParts, response: Buffer): Response {
+  const telling = endWrite(txn, parts);
+  return telling === NO_STEPS ? response : after(telling, response);
+}
+
+function* after(steps: Generator<undefined, void>, response: Buffer): Generator<undefined, Buffer> {
+  yield* steps;
+  return response;
 }
 
 function* applyDeleteRange(request: DeleteRangeRequest, parts: StateParts): Generator<undefined, Buffer> {

@@ -1,4 +1,3 @@
-import { CodedError } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
 import type { RunSteps } from "../../base/steps.ts";
 import { isFormerFormat, writeFormatVersion } from "../backend/format.ts";
@@ -8,29 +7,28 @@ import { ReplicatedLessor } from "../lease/replicated-lessor.ts";
 import { MemberTable } from "../membership/member-table.ts";
 import type { Member } from "../membership/types.ts";
 import { MvccStore } from "../mvcc/mvcc-store.ts";
-import { EMPTY_BYTES } from "../proto/binary-reader.ts";
 import { StoreError } from "../proto/errors.ts";
-import { InternalRaftRequest } from "../proto/gen/internal.ts";
 import { AlarmType, type RangeRequest, type TxnRequest } from "../proto/gen/rpc.ts";
 import { decodeConfChange } from "../raft/conf-change.ts";
 import type { ConfState, Entry } from "../raft/types.ts";
 import { MvccWatchHub } from "../watch/mvcc-watch-hub.ts";
 import { AlarmStore } from "./alarm-store.ts";
 import { AppliedIndex } from "./applied-index.ts";
+import { applyData, done, NO_REQUEST_ID, refused } from "./apply-data.ts";
 import { hashBuckets } from "./backend-hash.ts";
 import { EntryBoundary } from "./entry-boundary.ts";
 import { MemberChangeApplier } from "./member-change-applier.ts";
 import { DEFAULT_QUOTA_BYTES, requestCostBytes } from "./quota.ts";
-import { applyRequest, type StateParts } from "./request-applier.ts";
+import type { StateParts } from "./request-applier.ts";
 import { StateFlusher } from "./state-flusher.ts";
 import { checkPlan, planTxn, readPlan } from "./transaction.ts";
 import type {
   Applied,
-  ApplyOutcome,
   Configure,
   EncodedRange,
   KvHash,
   OpenedStateMachine,
+  PlainPut,
   RaftRequest,
   StateMachine,
   StateMachineOptions,
@@ -54,9 +52,6 @@ export function openStateMachine(options: StateMachineOptions): OpenedStateMachi
   };
   return { state: new MvccStateMachine(options, parts), watchHub: hub, lessor };
 }
-
-/** A request that nobody waits for, or none at all. */
-const NO_REQUEST_ID = 0n;
 
 class MvccStateMachine implements StateMachine {
   readonly #backend: Backend;
@@ -127,14 +122,15 @@ class MvccStateMachine implements StateMachine {
 
   *apply(entry: Entry, configure: Configure): Generator<undefined, Applied> {
     if (this.#installing !== undefined) invariant(false, "nothing is applied while a snapshot is installed");
-    if (entry.index <= this.appliedIndex) return this.#done(NO_REQUEST_ID);
+    if (entry.index <= this.appliedIndex) return done(NO_REQUEST_ID, this.#parts);
     if (entry.index !== this.appliedIndex + 1) {
       invariant(false, `entry ${entry.index} follows ${this.appliedIndex}, the last one applied`);
     }
     this.#boundary.enter();
     try {
-      const applied =
-        entry.kind === "confChange" ? this.#applyConfChange(entry, configure) : yield* this.#applyData(entry);
+      const begun =
+        entry.kind === "confChange" ? this.#applyConfChange(entry, configure) : applyData(entry, this.#parts);
+      const applied = "outcome" in begun ? begun : yield* begun;
       this.#applied.advance(entry.index, entry.term);
       this.#boundary.leave();
       return applied;
@@ -192,7 +188,7 @@ class MvccStateMachine implements StateMachine {
     return this.#installing === undefined && this.#parts.store.compactStep();
   }
 
-  hasRoom(request: RaftRequest): boolean {
+  hasRoom(request: RaftRequest | PlainPut): boolean {
     const cost = requestCostBytes(request);
     if (cost === 0 || this.#quotaBytes < 0) return true;
     return this.#backend.size().inUseBytes + this.#backend.pendingBytes + cost < this.#quotaBytes;
@@ -246,34 +242,9 @@ class MvccStateMachine implements StateMachine {
 
   #applyConfChange({ data }: Entry, configure: Configure): Applied {
     const { requestId, response, refusal } = this.#configuration.apply(decodeConfChange(data), configure);
-    return refusal === undefined ? this.#done(requestId, response) : this.#refused(requestId, refusal);
-  }
-
-  *#applyData(entry: Entry): Generator<undefined, Applied> {
-    if (entry.data.length === 0) return this.#done(NO_REQUEST_ID);
-    const { header, request } = InternalRaftRequest.decode(entry.data);
-    if (request === undefined) {
-      throw new CodedError(
-        "EUNKNOWNENTRY",
-        `Cannot apply entry ${entry.index}: it carries no request that this version knows; a newer one wrote it`,
-      );
-    }
-    const requestId = header?.ID ?? NO_REQUEST_ID;
-    try {
-      return this.#done(requestId, yield* applyRequest(request, this.#parts));
-    } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
-      return this.#refused(requestId, error);
-    }
-  }
-
-  #refused(requestId: bigint, error: StoreError): Applied {
-    return { requestId, outcome: { kind: "refused", revision: this.revision, error } };
-  }
-
-  #done(requestId: bigint, response: Uint8Array = EMPTY_BYTES): Applied {
-    const outcome: ApplyOutcome = { kind: "done", revision: this.revision, response };
-    return { requestId, outcome };
+    return refusal === undefined
+      ? done(requestId, this.#parts, response)
+      : refused(requestId, this.#parts, refusal);
   }
 
   #refuseReads(): void {

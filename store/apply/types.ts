@@ -71,7 +71,7 @@ export interface StateMachine {
    * member and answers NoSpace. Asked before proposing, because sizes differ between members; what apply itself refuses
    * is decided by the replicated alarm alone.
    */
-  hasRoom(request: RaftRequest): boolean;
+  hasRoom(request: RaftRequest | PlainPut): boolean;
   /** Figures of the backend file for Status, in bytes (StatusResponse.dbSize, dbSizeInUse, dbSizeQuota). */
   size(): { readonly totalBytes: number; readonly inUseBytes: number; readonly quotaBytes: number };
   /** The part of compaction that is not replicated: deletes a bounded number of old records; false when none is left. */
@@ -134,4 +134,13 @@ export interface OpenedStateMachine {
   readonly state: StateMachine;
   readonly watchHub: WatchHub;
   readonly lessor: Lessor;
+}
+
+/** Where key and value lie in a PutRequest that has both and nothing else. The value ends with the bytes. */
+export interface PlainPut {
+  readonly $case: "plainPut";
+  readonly bytes: Buffer;
+  readonly keyStart: number;
+  readonly keyEnd: number;
+  readonly valueStart: number;
 }

@@ -2,10 +2,10 @@ import { asBuffer } from "../../base/as-buffer.ts";
 
 /**
  * Byte strings as JavaScript strings, one char a byte. They compare with `<` as the bytes do, hash well as map keys, and
- * cost one byte a char in memory.
+ * cost one byte a char in memory. A string stays as it is.
  */
-export function latin1FromBytes(bytes: Uint8Array): string {
-  return asBuffer(bytes).toString("latin1");
+export function latin1FromBytes(bytes: Uint8Array | string): string {
+  return typeof bytes === "string" ? bytes : asBuffer(bytes).toString("latin1");
 }
 
 /** The bytes again, in a buffer of their own. */

@@ -8,7 +8,7 @@ import { nodeDisk } from "../../base/node-disk.ts";
 import { checkFormatVersion } from "./format.ts";
 import { checkLmdbFile } from "./lmdb-file.ts";
 import { Overlay } from "./overlay.ts";
-import { type Backend, type BackendPair, BUCKETS, type Bucket } from "./port.ts";
+import { type Backend, type BackendKey, type BackendPair, BUCKETS, type Bucket } from "./port.ts";
 import type { WriteLayer } from "./write-layer.ts";
 
 /** A key is bytes, or the same as a latin1 string. Keys that are read are bytes. */
@@ -73,11 +73,11 @@ export class LmdbBackend implements Backend {
     return backend;
   }
 
-  get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
+  get(bucket: Bucket, key: BackendKey): Uint8Array | undefined {
     const write = this.#overlay.get(bucket, key);
     if (write !== undefined) return write ?? undefined;
     // LMDB lends its own buffer and sets its `length`. A copy into Node's pool costs far less than the new memory that get() takes.
-    const lent = this.#bucket(bucket).getBinaryFast(asBuffer(key));
+    const lent = this.#bucket(bucket).getBinaryFast(typeof key === "string" ? key : asBuffer(key));
     return lent && Buffer.from(lent.subarray(0, lent.length));
   }
 
@@ -89,7 +89,7 @@ export class LmdbBackend implements Backend {
     return this.#overlay.merge(bucket, { from, to }, limit, pairs as Iterable<BackendPair>);
   }
 
-  put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
+  put(bucket: Bucket, key: BackendKey, value: Uint8Array): void {
     this.#overlay.set(bucket, key, value);
   }
 
@@ -190,9 +190,9 @@ export class LmdbBackend implements Backend {
     let committed: Promise<boolean> | undefined;
     for (const bucket of BUCKETS) {
       const database = this.#bucket(bucket);
-      for (const [key, write] of layer.in(bucket).entries()) {
+      layer.in(bucket).visit((key, write) => {
         committed = write === null ? database.remove(key) : database.put(key, asBuffer(write));
-      }
+      });
     }
     try {
       await committed;

@@ -7,7 +7,7 @@ import { checkFormatVersion } from "./format.ts";
 import { bytesFromLatin1, latin1FromBytes } from "./latin1.ts";
 import { decodeMemFile, encodeMemFile, MemFile, type MemTree } from "./mem-file.ts";
 import { Overlay } from "./overlay.ts";
-import { type Backend, type BackendPair, BUCKETS, type Bucket } from "./port.ts";
+import { type Backend, type BackendKey, type BackendPair, BUCKETS, type Bucket } from "./port.ts";
 import type { WriteLayer } from "./write-layer.ts";
 
 export { MemFile } from "./mem-file.ts";
@@ -48,7 +48,7 @@ export class MemBackend implements Backend {
     );
   }
 
-  get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
+  get(bucket: Bucket, key: BackendKey): Uint8Array | undefined {
     this.#assertOpen();
     const write = this.#overlay.get(bucket, key);
     if (write !== undefined) return write ?? undefined;
@@ -60,7 +60,7 @@ export class MemBackend implements Backend {
     return this.#overlay.merge(bucket, { from, to }, limit, pairsOf(this.file.tree(bucket), from, to));
   }
 
-  put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
+  put(bucket: Bucket, key: BackendKey, value: Uint8Array): void {
     this.#assertOpen();
     this.#overlay.set(bucket, key, value);
   }
@@ -147,10 +147,10 @@ export class MemBackend implements Backend {
     await this.#neverAfterCrash();
     for (const bucket of BUCKETS) {
       const tree = this.file.tree(bucket);
-      for (const [key, write] of layer.in(bucket).entries()) {
+      layer.in(bucket).visit((key, write) => {
         if (write === null) tree.delete(key);
         else tree.set(key, write);
-      }
+      });
     }
     this.#overlay.drop(layer);
   }

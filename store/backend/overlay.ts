@@ -1,6 +1,6 @@
 import { invariant } from "../../base/invariant.ts";
 import { bytesFromLatin1, latin1FromBytes } from "./latin1.ts";
-import type { BackendPair, Bucket } from "./port.ts";
+import type { BackendKey, BackendPair, Bucket } from "./port.ts";
 import { type SortedWrites, type Write, WriteLayer } from "./write-layer.ts";
 
 /**
@@ -16,12 +16,12 @@ export class Overlay {
     return this.#frozen.reduce((sum, layer) => sum + layer.bytes, this.#pending.bytes);
   }
 
-  set(bucket: Bucket, key: Uint8Array, write: Write): void {
+  set(bucket: Bucket, key: BackendKey, write: Write): void {
     this.#pending.set(bucket, latin1FromBytes(key), write);
   }
 
   /** The newest write to a key; undefined when no layer holds one. */
-  get(bucket: Bucket, key: Uint8Array): Write | undefined {
+  get(bucket: Bucket, key: BackendKey): Write | undefined {
     const text = latin1FromBytes(key);
     const write = this.#pending.in(bucket).get(text);
     if (write !== undefined) return write;

@@ -8,16 +8,19 @@ export type Bucket = (typeof BUCKETS)[number];
 /** In the order of their names in etcd's schema; a new one changes the file format. */
 export const BUCKETS = ["key", "meta", "lease", "alarm", "members", "members_removed", "auth"] as const;
 
+/** Bytes, or the same as a latin1 string, which costs less. */
+export type BackendKey = Uint8Array | string;
+
 export interface Backend {
   /** The value, owned by the backend and not to be written to; undefined when absent. */
-  get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined;
+  get(bucket: Bucket, key: BackendKey): Uint8Array | undefined;
   /**
    * Pairs with `from` <= key < `to` in order; `to` undefined: to the end of the bucket. At most `limit` (0: all). To be
    * walked in the same turn of the event loop, and without writing to the bucket meanwhile.
    */
   range(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined, limit: number): Iterable<BackendPair>;
   /** `value` is the backend's from then on; `key` is copied. */
-  put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void;
+  put(bucket: Bucket, key: BackendKey, value: Uint8Array): void;
   delete(bucket: Bucket, key: Uint8Array): void;
   /**
    * Makes every write so far durable; resolves when it is. Writes made meanwhile belong to the next commit. A rejection is

@@ -51,9 +51,8 @@ export class SortedWrites {
     this.#writes[at] = write;
   }
 
-  *entries(): Generator<[string, Write]> {
-    for (let at = 0; at < this.#keys.length; at++)
-      yield [this.#keys[at] as string, this.#writes[at] as Write];
+  visit(visit: (key: string, write: Write) => void): void {
+    for (let at = 0; at < this.#keys.length; at++) visit(this.#keys[at] as string, this.#writes[at] as Write);
   }
 
   /** Keys in order, and the position of the first one at or above `from`; the list is the layer's own. */

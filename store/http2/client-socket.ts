@@ -46,7 +46,6 @@ export class ClientSocket implements ConnectionHost {
     this.#connection = new Connection(this, owner.options);
     const destroy = () => this.destroy();
     socket.on("data", (chunk: Buffer) => this.#receive(chunk));
-    socket.on("drain", () => this.wake());
     socket.on("end", destroy).on("error", destroy).on("close", destroy);
   }
 
@@ -62,7 +61,7 @@ export class ClientSocket implements ConnectionHost {
     const socket = this.#socket;
     if (!socket.writable || socket.writableNeedDrain) return;
     this.#connection.writeTo(writer);
-    if (writer.length > 0) socket.write(writer.take());
+    if (writer.length > 0 && !socket.write(writer.take())) socket.once("drain", () => this.wake());
     // Reading goes on. A close with unread bytes would reset the connection, and the client could lose our last frames.
     if (this.#connection.isOver) socket.end();
   }

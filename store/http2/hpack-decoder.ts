@@ -2,9 +2,10 @@ import { STATIC_FIELDS } from "./hpack-tables.ts";
 import { HTTP2_LIMITS } from "./http2-limits.ts";
 import { decodeHuffman } from "./huffman.ts";
 import { ConnectionError, ERROR, type Span } from "./protocol.ts";
-import { checkedField, type Field, type HeaderBlock, headerBlockOf } from "./request-head.ts";
+import type { Field, HeaderBlock } from "./request-head.ts";
+import { sharedBlock, sharedField } from "./shared-heads.ts";
 
-const STATIC_TABLE = STATIC_FIELDS.map(([name, value]) => checkedField(name, value));
+const STATIC_TABLE = STATIC_FIELDS.map(([name, value]) => sharedField(name, value));
 /** The default of SETTINGS_HEADER_TABLE_SIZE. */
 const TABLE_BYTES_MAX = 4096;
 const CACHED_BLOCKS_MAX = 8;
@@ -26,7 +27,7 @@ export class HpackDecoder {
     this.#cache ??= [];
     const cache = this.#cache;
     for (const { packed, block } of cache) if (isSame(packed, span)) return block;
-    const block = headerBlockOf(this.#fields(new BlockReader(span)));
+    const block = sharedBlock(this.#fields(new BlockReader(span)));
     const isTableSame = this.#cache === cache;
     if (isTableSame && span.end - span.start <= CACHED_BLOCK_BYTES_MAX) {
       if (cache.length === CACHED_BLOCKS_MAX) cache.shift();
@@ -69,7 +70,7 @@ export class HpackDecoder {
     if (first >> 5 === 1) throw unreadable("a table size is out of place");
     const isIndexed = first >= 0x40;
     const index = reader.integer(isIndexed ? 6 : 4);
-    const field = checkedField(index === 0 ? reader.text() : this.#lookUp(index).name, reader.text());
+    const field = sharedField(index === 0 ? reader.text() : this.#lookUp(index).name, reader.text());
     if (isIndexed) {
       this.#table.push(field);
       this.#tableBytes += sizeOf(field);

@@ -43,7 +43,8 @@ export class OpenStreams {
     if (stream.isClosed) return;
     stream.isClosed = true;
     this.#size -= 1;
-    if (this.#streams.length > 2 * this.#size) this.#streams = this.values();
+    // slice() gives back the room that filter() has reserved.
+    if (this.#streams.length > 2 * this.#size) this.#streams = this.values().slice();
   }
 
   /** Returns a copy. */

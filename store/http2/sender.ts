@@ -20,7 +20,8 @@ export class Sender implements StreamOwner {
   readonly #host: { wake(): void };
   readonly #streams = new OpenStreams();
   #control: ControlFrame[] | undefined;
-  #ready: Set<Stream> | undefined;
+  /** A stream that is closed meanwhile stays in it for a while. */
+  #ready: Stream[] | undefined;
   /** Streams that wait for the connection's window. One that waits for its own window is in no list. */
   #starved: Set<Stream> | undefined;
   #window = DEFAULT_WINDOW_BYTES;
@@ -54,9 +55,11 @@ export class Sender implements StreamOwner {
 
   /** Forgets a stream, and sends nothing. */
   close(stream: Stream): void {
-    this.#ready?.delete(stream);
     this.#starved?.delete(stream);
     this.#forget(stream);
+    // A client that reads nothing must not make the queue grow.
+    if (this.#ready !== undefined && this.#ready.length > 2 * this.#streams.size)
+      this.#ready = this.#ready.filter(({ isClosed }) => !isClosed);
   }
 
   reset(streamId: number, code: ErrorCode): void {
@@ -74,8 +77,9 @@ export class Sender implements StreamOwner {
 
   schedule(stream: Stream): void {
     if (this.#starved?.has(stream)) return;
-    this.#ready ??= new Set();
-    this.#ready.add(stream);
+    this.#ready ??= [];
+    if (!stream.isReady) this.#ready.push(stream);
+    stream.isReady = true;
     this.#host.wake();
   }
 
@@ -124,15 +128,17 @@ export class Sender implements StreamOwner {
     return frames;
   }
 
-  #writeRound(round: Set<Stream>, writer: FrameWriter): number {
+  #writeRound(round: Stream[], writer: FrameWriter): number {
     let frames = 0;
-    // A stream that has more to send goes to the end of the set, and the loop meets it again.
-    for (const stream of round) {
-      if (isFull(writer)) return frames;
-      round.delete(stream);
-      frames += this.#takeTurn(stream, writer);
-    }
+    let taken = 0;
+    // A stream that has more to send goes into the next round.
     this.#ready = undefined;
+    for (; taken < round.length && !isFull(writer); taken += 1) {
+      const stream = round[taken]!;
+      stream.isReady = false;
+      if (!stream.isClosed) frames += this.#takeTurn(stream, writer);
+    }
+    if (taken < round.length) this.#ready = round.slice(taken).concat(this.#ready ?? []);
     return frames;
   }
 

@@ -35,6 +35,8 @@ export class Stream {
   hasRequestEnded = false;
   hasAnswerEnded = false;
   isClosed = false;
+  /** It waits in the queue of those that can send. */
+  isReady = false;
   /** These three wait to be sent, in this order. */
   head: Uint8Array | undefined;
   body: Uint8Array[] | undefined;

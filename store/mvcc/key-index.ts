@@ -26,6 +26,8 @@ export class KeyIndex {
   #modifiedMain = 0;
   #modifiedSub = 0;
   #generations: Generation[] = [];
+  /** The last generation, unless the key is deleted. A put that goes through the list waits twice more for memory. */
+  #living: Generation | undefined;
 
   constructor(key: string) {
     this.key = key;
@@ -35,7 +37,8 @@ export class KeyIndex {
   static restored(key: string, state: KeyState): KeyIndex {
     const index = new KeyIndex(key);
     const { main, sub, createRevision, version } = state;
-    index.#generations = [{ version, createRevision, revisions: [main, sub] }];
+    index.#living = { version, createRevision, revisions: [main, sub] };
+    index.#generations = [index.#living];
     index.#modifiedMain = main;
     index.#modifiedSub = sub;
     return index;
@@ -44,29 +47,30 @@ export class KeyIndex {
   /** The index of a key whose earliest kept record is a deletion. */
   static restoredTombstone(key: string, { main, sub }: Revision): KeyIndex {
     const index = KeyIndex.restored(key, { main, sub, createRevision: 0, version: 1 });
-    index.#generations = [...index.#generations, emptyGeneration()];
+    index.#endLife();
     return index;
   }
 
-  put(main: number, sub: number): void {
+  /** Returns the counters of the key. They hold until its next change. */
+  put(main: number, sub: number): Pick<KeyState, "createRevision" | "version"> {
     if (main < this.#modifiedMain || (main === this.#modifiedMain && sub <= this.#modifiedSub)) {
       invariant(false, `revision ${main}.${sub} is above ${this.#modifiedMain}.${this.#modifiedSub}`);
     }
-    const last = this.#generations.at(-1);
-    if (last === undefined || last.revisions.length === 0) this.#beginLife(main, sub);
+    if (this.#living === undefined) this.#living = this.#beginLife(main, sub);
     else {
-      last.revisions.push(main, sub);
-      last.version += 1;
+      this.#living.revisions.push(main, sub);
+      this.#living.version += 1;
     }
     this.#modifiedMain = main;
     this.#modifiedSub = sub;
+    return this.#living;
   }
 
   /** Ends the key's life; false, and nothing changes, when it is deleted already. */
   tombstone(main: number, sub: number): boolean {
     if (this.#generations.at(-1)?.revisions.length === 0) return false;
     this.put(main, sub);
-    this.#generations = [...this.#generations, emptyGeneration()];
+    this.#endLife();
     return true;
   }
 
@@ -128,9 +132,15 @@ export class KeyIndex {
   }
 
   /** Takes the place of the empty generation that the last deletion left. Literals, because push() reserves 16 more. */
-  #beginLife(main: number, sub: number): void {
+  #beginLife(main: number, sub: number): Generation {
     const life = { version: 1, createRevision: main, revisions: [main, sub] };
     this.#generations = this.#generations.length === 0 ? [life] : this.#generations.with(-1, life);
+    return life;
+  }
+
+  #endLife(): void {
+    this.#living = undefined;
+    this.#generations = [...this.#generations, emptyGeneration()];
   }
 
   #generationAt(revision: number): Generation | undefined {

@@ -22,6 +22,19 @@ export function encodeRevisionKey(main: number, sub: number, tombstone: boolean)
   return key;
 }
 
+/** The key of a put as a latin1 string. */
+export function revisionKeyText(main: number, sub: number): string {
+  const high = Math.floor(main / 2 ** 32);
+  // biome-ignore format: a line for each four bytes; no transaction has 2^32 changes
+  return String.fromCharCode(
+    0, high >>> 16, (high >>> 8) & 0xff, high & 0xff,
+    main >>> 24, (main >>> 16) & 0xff, (main >>> 8) & 0xff, main & 0xff,
+    SEPARATOR,
+    0, 0, 0, 0,
+    sub >>> 24, (sub >>> 16) & 0xff, (sub >>> 8) & 0xff, sub & 0xff,
+  );
+}
+
 /** The first 8 bytes of a revision key: where the changes of `main` begin. */
 export function encodeMainRevision(main: number): Buffer {
   const prefix = Buffer.allocUnsafe(8);

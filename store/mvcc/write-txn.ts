@@ -3,9 +3,10 @@ import { bytesFromLatin1, latin1FromBytes } from "../backend/latin1.ts";
 import type { Backend } from "../backend/port.ts";
 import { EMPTY_BYTES } from "../proto/binary-reader.ts";
 import { KeyValue } from "../proto/gen/kv.ts";
+import { encodeRecord } from "./encode-record.ts";
 import { KeyIndex } from "./key-index.ts";
 import type { KeyRange } from "./key-range.ts";
-import { encodeRevisionKey } from "./revision.ts";
+import { encodeRevisionKey, revisionKeyText } from "./revision.ts";
 import type { TreeIndex } from "./tree-index.ts";
 import type { Change, LeaseBindings } from "./types.ts";
 
@@ -22,7 +23,7 @@ const NO_LEASE = 0n;
  */
 export class WriteTxn {
   readonly beginRevision: number;
-  readonly #changes: Change[] = [];
+  #changes: Change[] = [];
   readonly #index: TreeIndex;
   readonly #backend: Backend;
   readonly #leases: LeaseBindings;
@@ -46,26 +47,26 @@ export class WriteTxn {
     return this.#changes;
   }
 
-  /** `lease` exists, or is 0n for none. `key` and `value` are copied. */
-  put(key: Buffer, value: Buffer, lease: bigint): void {
+  /** `lease` exists, or is 0n for none. `key` (bytes or latin1) and `value` are copied. */
+  put(key: Buffer | string, value: Buffer, lease: bigint): void {
     const revision = this.beginRevision + 1;
     const sub = this.#changes.length;
-    const keyText = latin1FromBytes(key);
-    const known = this.#index.get(keyText);
-    const before = known?.at(revision);
-    const record = KeyValue.encode({
-      key,
-      createRevision: before?.createRevision ?? revision,
+    const index = this.#indexOf(latin1FromBytes(key));
+    const { createRevision, version } = index.put(revision, sub);
+    const record = encodeRecord({
+      key: index.key,
+      createRevision,
       modRevision: revision,
-      version: (before?.version ?? 0) + 1,
+      version,
       value,
       lease,
-    }).finish();
-    this.#backend.put("key", encodeRevisionKey(revision, sub, false), record);
-    this.#indexOf(keyText, known).put(revision, sub);
-    const kind = before === undefined ? "create" : "update";
-    this.#changes.push({ key: keyText, revision, kind, record });
-    this.#bindLease(keyText, lease);
+    });
+    this.#backend.put("key", revisionKeyText(revision, sub), record);
+    const change: Change = { key: index.key, revision, kind: version === 1 ? "create" : "update", record };
+    // Most transactions have one change, and a first push() reserves room for 17.
+    if (sub === 0) this.#changes = [change];
+    else this.#changes.push(change);
+    this.#bindLease(index.key, lease);
   }
 
   /** Deletes the keys of a range, in order and in steps; gives how many there were. */
@@ -115,7 +116,8 @@ export class WriteTxn {
     this.#bindLease(key, NO_LEASE);
   }
 
-  #indexOf(key: string, known: KeyIndex | undefined): KeyIndex {
+  #indexOf(key: string): KeyIndex {
+    const known = this.#index.get(key);
     if (known !== undefined) return known;
     const fresh = new KeyIndex(key);
     this.#index.add(fresh);

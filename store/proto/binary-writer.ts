@@ -1,4 +1,5 @@
 import { CodedError } from "../../base/errors.ts";
+import { varintBytes } from "./varint.ts";
 
 /** Small messages are written one behind the other into a slab, and stay there. One that is kept holds its whole slab. */
 const SLAB_BYTES = 32 * 1024;
@@ -187,14 +188,6 @@ export class BinaryWriter {
     }
     this.#varint32(lowRest);
   }
-}
-
-/** Bytes of a length below 2^32 as a varint. */
-export function varintBytes(value: number): number {
-  if (value < 0x80) return 1;
-  if (value < 0x4000) return 2;
-  if (value < 0x200000) return 3;
-  return value < 0x10000000 ? 4 : 5;
 }
 
 function outOfRange(type: string, value: number | bigint): CodedError<"PROTO_RANGE"> {

@@ -1,4 +1,4 @@
-import { varintBytes } from "./binary-writer.ts";
+import { varintBytes, writeField } from "./varint.ts";
 
 /** Laid out between two yields: about a millisecond. */
 const BYTES_A_STEP = 1024 * 1024;
@@ -10,7 +10,7 @@ const BYTES_A_STEP = 1024 * 1024;
 export function encodeMessages(tag: number, messages: readonly Uint8Array[]): Buffer {
   const target = Buffer.allocUnsafe(fieldBytes(messages));
   let at = 0;
-  for (const message of messages) at = writeField(target, at, { tag, message });
+  for (const message of messages) at = writeMessage(target, at, { tag, message });
   return target;
 }
 
@@ -25,7 +25,7 @@ export function* encodeMessagesBetween(
   let at = before.length;
   let yieldAt = at + BYTES_A_STEP;
   for (const message of messages) {
-    at = writeField(target, at, { tag, message });
+    at = writeMessage(target, at, { tag, message });
     if (at < yieldAt) continue;
     yieldAt = at + BYTES_A_STEP;
     yield;
@@ -41,19 +41,12 @@ function fieldBytes(messages: readonly Uint8Array[]): number {
 }
 
 /** Returns the place behind it. */
-function writeField(
+function writeMessage(
   target: Buffer,
   start: number,
   { tag, message }: { readonly tag: number; readonly message: Uint8Array },
 ): number {
-  let at = start;
-  target[at++] = tag;
-  let length = message.length;
-  while (length >= 0x80) {
-    target[at++] = (length & 0x7f) | 0x80;
-    length >>>= 7;
-  }
-  target[at++] = length;
+  const at = writeField(target, start, tag, message.length);
   target.set(message, at);
   return at + message.length;
 }

@@ -75,7 +75,9 @@ export class RaftNode {
   }
 
   get isLearner(): boolean {
-    return this.tracker.progress.get(this.id)?.isLearner ?? false;
+    const { learners } = this.tracker.config;
+    // Each request asks for the status, and a bigint is slow to hash.
+    return learners.size > 0 && learners.has(this.id);
   }
 
   /** May lead: a voter, whose state is whole. */

@@ -68,7 +68,7 @@ export class ApplyQueue {
   }
 
   #begin(): { readonly steps: Generator<undefined, Applied>; readonly bytes: number } | undefined {
-    const [round] = this.#rounds;
+    const round = this.#rounds[0];
     const entry = round?.[this.#begun];
     if (round === undefined || entry === undefined) return undefined;
     this.#begun += 1;

@@ -1,36 +1,44 @@
-/** A caller that waits for a value until a deadline or its signal; it is settled once, and later tries do nothing. */
-export class PendingCall<T> {
+import { type CancelListener, Cancellation, type Waits } from "./cancellation.ts";
+
+/** A caller that waits for a value until a deadline, or until it gives up. It is settled once, and later tries do nothing. */
+export class PendingCall<T> implements CancelListener {
   readonly promise: Promise<T>;
   /** On the monotonic clock. */
   readonly deadlineMs: number;
-  readonly #signal: AbortSignal;
-  readonly #onAbort: () => void;
-  readonly #settlers = Promise.withResolvers<T>();
+  readonly #caller: Waits;
+  readonly #onAbort: (() => void) | undefined;
+  #resolve: ((value: T) => void) | undefined;
+  #reject: ((reason: unknown) => void) | undefined;
 
-  /** `onAbort` runs when the signal ends the wait, so that the owner forgets the call. */
+  /** `onAbort` runs when the caller gives up, so that the owner forgets the call. */
   constructor(options: {
     readonly deadlineMs: number;
-    readonly signal: AbortSignal;
-    readonly onAbort: () => void;
+    readonly caller: Waits;
+    readonly onAbort?: () => void;
   }) {
-    const { deadlineMs, signal, onAbort } = options;
-    this.promise = this.#settlers.promise;
-    this.deadlineMs = deadlineMs;
-    this.#signal = signal;
-    this.#onAbort = () => {
-      this.reject(signal.reason);
-      onAbort();
-    };
-    this.#signal.addEventListener("abort", this.#onAbort);
+    // V8 compiles this form inline, and not Promise.withResolvers().
+    this.promise = new Promise((resolve, reject) => {
+      this.#resolve = resolve;
+      this.#reject = reject;
+    });
+    this.deadlineMs = options.deadlineMs;
+    this.#caller = options.caller;
+    this.#onAbort = options.onAbort;
+    Cancellation.listen(this.#caller, this);
   }
 
   resolve(value: T): void {
-    this.#signal.removeEventListener("abort", this.#onAbort);
-    this.#settlers.resolve(value);
+    Cancellation.unlisten(this.#caller, this);
+    this.#resolve?.(value);
   }
 
   reject(reason: unknown): void {
-    this.#signal.removeEventListener("abort", this.#onAbort);
-    this.#settlers.reject(reason);
+    Cancellation.unlisten(this.#caller, this);
+    this.#reject?.(reason);
+  }
+
+  handleEvent(): void {
+    this.reject(Cancellation.reasonOf(this.#caller));
+    this.#onAbort?.();
   }
 }

@@ -78,7 +78,10 @@ export class ReadyLoop<State extends DrivenState>
       },
       onApplied: (applied) => this.#calls.settle(applied),
     });
-    this.#compaction = new CompactionSteps(() => state.compactStep());
+    this.#compaction = new CompactionSteps(() => state.compactStep(), {
+      clock,
+      onRested: () => this.#schedule(),
+    });
     const onError = (error: unknown) => this.#shutdown.fail(error);
     this.#flusher = new Flusher({ state, core, wal, limits, onError });
     this.#writer = new WalWriter({

@@ -3,6 +3,7 @@ import type { Applied, ApplyOutcome } from "../apply/types.ts";
 import { StoreError } from "../proto/errors.ts";
 import type { ConfChange } from "../raft/conf-change.ts";
 import { NONE, type ProposeOutcome, type RaftCore, type ReadState } from "../raft/types.ts";
+import { Cancellation, type Waits } from "./cancellation.ts";
 import type { Leadership } from "./leadership.ts";
 import type { ProposeOptions } from "./replica.ts";
 import type { ReplicaLimits } from "./replica-limits.ts";
@@ -23,8 +24,6 @@ export interface WaitingCallsOptions {
   readonly onCall: () => void;
 }
 
-type Waits = { readonly signal: AbortSignal };
-
 /** The calls that wait for the core: proposals for their outcome, reads for their index. All have deadlines and bounds. */
 export class WaitingCalls {
   readonly #options: WaitingCallsOptions;
@@ -42,18 +41,19 @@ export class WaitingCalls {
   }
 
   propose(requestId: bigint, data: Uint8Array, options: ProposeOptions): Promise<ApplyOutcome> {
-    return this.#propose(requestId, () => this.#options.core.propose(data), options);
+    return this.#propose(requestId, data, options);
   }
 
   proposeConfChange(requestId: bigint, change: ConfChange, options: Waits): Promise<ApplyOutcome> {
-    return this.#propose(requestId, () => this.#options.core.proposeConfChange(change), options);
+    return this.#propose(requestId, change, options);
   }
 
-  readIndex({ signal }: Waits): Promise<void> {
-    const refusal = this.#refusal(signal, this.#reads.size >= this.#options.limits.waitingReads);
+  readIndex(caller: Waits): Promise<void> {
+    const refusal = this.#refusal(caller, this.#reads.size >= this.#options.limits.waitingReads);
     if (refusal !== undefined) return Promise.reject(refusal);
-    this.#options.onCall();
-    return this.#reads.add({ deadlineMs: this.#deadlineMs(), signal });
+    const { clock, limits, onCall } = this.#options;
+    onCall();
+    return this.#reads.add({ deadlineMs: clock.monotonicMs() + limits.requestTimeoutMs, caller });
   }
 
   /** Gives the core what it has not got yet. */
@@ -111,31 +111,35 @@ export class WaitingCalls {
 
   #propose(
     requestId: bigint,
-    give: () => ProposeOutcome,
-    { signal, leaderTerm }: ProposeOptions,
+    proposal: Uint8Array | ConfChange,
+    caller: ProposeOptions,
   ): Promise<ApplyOutcome> {
-    const { limits, clock, core, isReachable, onCall } = this.#options;
+    const { limits, clock, onCall } = this.#options;
     const isFull = this.#proposals.size >= limits.waitingProposals || this.#isOverloaded();
-    const refusal = this.#refusal(signal, isFull);
+    const refusal = this.#refusal(caller, isFull);
     if (refusal !== undefined) return Promise.reject(refusal);
     onCall();
+    const nowMs = clock.monotonicMs();
     return this.#proposals.add(requestId, {
-      send: () => {
-        const { role, term, leader } = core.status;
-        if (leaderTerm !== undefined && (role !== "leader" || term !== leaderTerm)) return "notLeader";
-        // What would be sent to a leader that is known to be away would be lost: it waits for the next one.
-        return isReachable(leader) ? give() : "noLeader";
-      },
-      nowMs: clock.monotonicMs(),
-      deadlineMs: this.#deadlineMs(),
-      signal,
+      send: () => this.#send(proposal, caller),
+      nowMs,
+      deadlineMs: nowMs + limits.requestTimeoutMs,
+      caller,
     });
   }
 
-  #refusal(signal: AbortSignal, isFull: boolean): unknown {
+  #send(proposal: Uint8Array | ConfChange, { leaderTerm }: ProposeOptions): ProposeOutcome | "notLeader" {
+    const { core, isReachable } = this.#options;
+    const { role, term, leader } = core.status;
+    if (leaderTerm !== undefined && (role !== "leader" || term !== leaderTerm)) return "notLeader";
+    // What would be sent to a leader that is known to be away would be lost: it waits for the next one.
+    if (!isReachable(leader)) return "noLeader";
+    return proposal instanceof Uint8Array ? core.propose(proposal) : core.proposeConfChange(proposal);
+  }
+
+  #refusal(caller: Waits, isFull: boolean): unknown {
     if (this.#isStopped) return new StoreError("Stopped");
-    if (signal.aborted) return signal.reason;
-    return isFull ? new StoreError("TooManyRequests") : undefined;
+    return Cancellation.reasonOf(caller) ?? (isFull ? new StoreError("TooManyRequests") : undefined);
   }
 
   /** More proposals would only make the queue longer (etcd maxGapBetweenApplyAndCommitIndex). */
@@ -143,9 +147,5 @@ export class WaitingCalls {
     const { core, limits, isFlushBehind } = this.#options;
     const { commit, applied } = core.status;
     return commit - applied > limits.unappliedEntries || isFlushBehind();
-  }
-
-  #deadlineMs(): number {
-    return this.#options.clock.monotonicMs() + this.#options.limits.requestTimeoutMs;
   }
 }

@@ -2,14 +2,17 @@ import { invariant } from "../../base/invariant.ts";
 import type { ApplyOutcome } from "../apply/types.ts";
 import { StoreError } from "../proto/errors.ts";
 import type { ProposeOutcome } from "../raft/types.ts";
+import type { Waits } from "./cancellation.ts";
 import { PendingCall } from "./pending-call.ts";
 
 /** "notLeader": this member does not lead as the proposal asks for. */
 type SendOutcome = ProposeOutcome | "notLeader";
 
 const RENEWAL_ADDS_MIN = 2048;
+const words = new DataView(new ArrayBuffer(8));
 
 interface Waiting {
+  readonly requestId: bigint;
   readonly call: PendingCall<ApplyOutcome>;
   readonly sinceMs: number;
   /** Gives it to the core; undefined once the core, or a leader, may have it: from then on it is never sent again. */
@@ -19,7 +22,7 @@ interface Waiting {
 /** The callers of propose, by request id, until their entry is applied. */
 export class WaitingProposals {
   /** In the order of adding, which is that of deadlines. */
-  #calls = new Map<bigint, Waiting>();
+  #calls = new Map<number, Waiting>();
   #unsent = 0;
   #addsUntilRenewal = RENEWAL_ADDS_MIN;
 
@@ -37,30 +40,30 @@ export class WaitingProposals {
       readonly send: () => SendOutcome;
       readonly nowMs: number;
       readonly deadlineMs: number;
-      readonly signal: AbortSignal;
+      readonly caller: Waits;
     },
   ): Promise<ApplyOutcome> {
     if (--this.#addsUntilRenewal === 0) this.#renewMap();
-    const { deadlineMs, signal } = options;
+    const { deadlineMs, caller } = options;
     const call = new PendingCall<ApplyOutcome>({
       deadlineMs,
-      signal,
+      caller,
       onAbort: () => this.#forget(requestId),
     });
-    const waiting = { call, sinceMs: options.nowMs, send: options.send };
+    const waiting = { requestId, call, sinceMs: options.nowMs, send: options.send };
     const { size } = this.#calls;
-    if (this.#calls.set(requestId, waiting).size === size)
+    if (this.#calls.set(keyOf(requestId), waiting).size === size)
       invariant(false, `request id ${requestId} is used once`);
     this.#unsent += 1;
-    if (this.#unsent === 1) this.#send(requestId, waiting);
+    if (this.#unsent === 1) this.#send(waiting);
     return call.promise;
   }
 
   /** There may be a leader now. */
   sendAgain(): void {
     if (this.#unsent === 0) return;
-    for (const [requestId, waiting] of this.#calls) {
-      if (waiting.send !== undefined && !this.#send(requestId, waiting)) return;
+    for (const waiting of this.#calls.values()) {
+      if (waiting.send !== undefined && !this.#send(waiting)) return;
     }
   }
 
@@ -71,7 +74,7 @@ export class WaitingProposals {
 
   /** Rejects what has waited until `nowMs`, with the error for its time of coming. Its entry may still be applied. */
   expire(nowMs: number, errorFor: (sinceMs: number) => StoreError): void {
-    for (const [requestId, { call, sinceMs }] of this.#calls) {
+    for (const { requestId, call, sinceMs } of this.#calls.values()) {
       if (call.deadlineMs > nowMs) return;
       this.#forget(requestId)?.reject(errorFor(sinceMs));
     }
@@ -79,13 +82,13 @@ export class WaitingProposals {
 
   /** Rejects what has not been sent: nothing will come of it. */
   rejectUnsent(error: StoreError): void {
-    for (const [requestId, { send }] of this.#calls) {
+    for (const { requestId, send } of this.#calls.values()) {
       if (send !== undefined) this.#forget(requestId)?.reject(error);
     }
   }
 
   rejectAll(error: StoreError): void {
-    for (const requestId of [...this.#calls.keys()]) this.#forget(requestId)?.reject(error);
+    for (const { requestId } of [...this.#calls.values()]) this.#forget(requestId)?.reject(error);
   }
 
   /**
@@ -98,7 +101,8 @@ export class WaitingProposals {
   }
 
   /** False when it stays unsent. */
-  #send(requestId: bigint, waiting: Waiting): boolean {
+  #send(waiting: Waiting): boolean {
+    const { requestId } = waiting;
     const outcome = waiting.send?.();
     if (outcome === "noLeader" || outcome === "transferring") return false;
     waiting.send = undefined;
@@ -110,9 +114,18 @@ export class WaitingProposals {
   }
 
   #forget(requestId: bigint): PendingCall<ApplyOutcome> | undefined {
-    const waiting = this.#calls.get(requestId);
-    if (waiting?.send !== undefined) this.#unsent -= 1;
-    this.#calls.delete(requestId);
-    return waiting?.call;
+    const key = keyOf(requestId);
+    const waiting = this.#calls.get(key);
+    // An entry of another member may have the same key.
+    if (waiting === undefined || waiting.requestId !== requestId) return undefined;
+    if (waiting.send !== undefined) this.#unsent -= 1;
+    this.#calls.delete(key);
+    return waiting.call;
   }
+}
+
+/** A small integer hashes much faster than a bigint. A member counts its ids up, so those that wait differ in the low bits. */
+function keyOf(requestId: bigint): number {
+  words.setBigUint64(0, requestId, true);
+  return words.getInt32(0, true);
 }

@@ -1,5 +1,6 @@
 import { StoreError } from "../proto/errors.ts";
 import type { ReadState } from "../raft/types.ts";
+import type { Waits } from "./cancellation.ts";
 import { PendingCall } from "./pending-call.ts";
 
 type Readers = Set<PendingCall<void>>;
@@ -30,10 +31,10 @@ export class WaitingReads {
     return size;
   }
 
-  add({ deadlineMs, signal }: { readonly deadlineMs: number; readonly signal: AbortSignal }): Promise<void> {
+  add({ deadlineMs, caller }: { readonly deadlineMs: number; readonly caller: Waits }): Promise<void> {
     const call: PendingCall<void> = new PendingCall({
       deadlineMs,
-      signal,
+      caller,
       onAbort: () => this.#forget(call),
     });
     this.#gathering.add(call);

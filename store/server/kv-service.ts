@@ -1,3 +1,4 @@
+import { findPlainPut } from "../apply/plain-put.ts";
 import { encodeRangeResponse, encodeRangeResponseBehind } from "../apply/response-encoding.ts";
 import type { EncodedRange } from "../apply/types.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn, isReadOnly } from "../apply/validate.ts";
@@ -101,29 +102,32 @@ class Kv {
     await respond(encodeMessages(RANGE_RESPONSE_TAG, [last]));
   }
 
-  async put(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
+  /** This is no async function, because a thousand suspended ones do not fit into the CPU's cache. */
+  put(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
     const { proposals, replica } = this.#options;
-    const request = { $case: "put", value: decodeRequest(PutRequest, bytes) } as const;
-    checkPut(request.value);
-    if (!replica.state.hasRoom(request)) await proposals.assertRoom(request, context);
-    const { revision, response } = await proposals.propose("put", bytes, context);
-    return this.#options.headers.before(revision, response);
+    try {
+      const request =
+        findPlainPut(bytes) ?? ({ $case: "put", value: decodeRequest(PutRequest, bytes) } as const);
+      if (request.$case === "put") checkPut(request.value);
+      if (replica.state.hasRoom(request)) return proposals.answer("put", bytes, context);
+      return proposals.assertRoom(request, context).then(() => proposals.answer("put", bytes, context));
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   async deleteRange(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
     checkDeleteRange(decodeRequest(DeleteRangeRequest, bytes));
-    const { revision, response } = await this.#options.proposals.propose("deleteRange", bytes, context);
-    return this.#options.headers.before(revision, response);
+    return this.#options.proposals.answer("deleteRange", bytes, context);
   }
 
   async txn(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
-    const { proposals, headers } = this.#options;
+    const { proposals } = this.#options;
     const value = decodeRequest(TxnRequest, bytes);
     checkTxn(value, this.#options.txnOpsMax);
     if (isReadOnly(value)) return this.#readTxn(value, context);
     await proposals.assertRoom({ $case: "txn", value }, context);
-    const { revision, response } = await proposals.propose("txn", bytes, context);
-    return headers.before(revision, response);
+    return proposals.answer("txn", bytes, context);
   }
 
   async compact(bytes: Uint8Array, context: CallContext): Promise<Buffer> {

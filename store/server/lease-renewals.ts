@@ -1,5 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { StoreError } from "../proto/errors.ts";
+import { Cancellation, type Waits } from "../replica/cancellation.ts";
 import { PendingCall } from "../replica/pending-call.ts";
 import type { AskLeader } from "./ask-leader.ts";
 import { decodeLeaseSeconds, encodeLeaseSeconds, LEASE_EXPIRING } from "./leases-at-leader.ts";
@@ -39,13 +40,13 @@ export class LeaseRenewals {
   }
 
   /** The TTL in seconds from now on; 0: the lease is gone. Rejects like {@link AskLeader}. */
-  renew(id: bigint, { signal }: { readonly signal: AbortSignal }): Promise<number> {
+  renew(id: bigint, caller: Waits): Promise<number> {
     if (this.#stopping.signal.aborted) return Promise.reject(new StoreError("Stopped"));
-    if (signal.aborted) return Promise.reject(signal.reason);
+    const reason = Cancellation.reasonOf(caller);
+    if (reason !== undefined) return Promise.reject(reason);
     const call = new PendingCall<number>({
       deadlineMs: this.#clock.monotonicMs() + this.#timeoutMs,
-      signal,
-      onAbort: () => undefined,
+      caller,
     });
     this.#add({ id, call });
     return call.promise;

@@ -56,8 +56,7 @@ async function grant(options: LeaseServiceOptions, bytes: Uint8Array, context: C
   const value = request.ID === 0n ? { ...request, ID: freeLeaseId(options) } : request;
   await options.proposals.assertRoom({ $case: "leaseGrant", value }, context);
   const proposal = value === request ? bytes : LeaseGrantRequest.encode(value).finish();
-  const { revision, response } = await options.proposals.propose("leaseGrant", proposal, context);
-  return options.headers.before(revision, response);
+  return options.proposals.answer("leaseGrant", proposal, context);
 }
 
 /** Chosen here and not at apply, so that every member grants the same id. */
@@ -69,13 +68,12 @@ function freeLeaseId({ lessor, random }: LeaseServiceOptions): bigint {
 }
 
 async function revoke(
-  { proposals, headers }: LeaseServiceOptions,
+  { proposals }: LeaseServiceOptions,
   bytes: Uint8Array,
   context: CallContext,
 ): Promise<Buffer> {
   decodeRequest(LeaseRevokeRequest, bytes);
-  const { revision, response } = await proposals.propose("leaseRevoke", bytes, context);
-  return headers.before(revision, response);
+  return proposals.answer("leaseRevoke", bytes, context);
 }
 
 /** Answers in the order of the requests; a lease that is gone is TTL 0, not an error. */

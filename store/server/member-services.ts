@@ -71,6 +71,7 @@ export interface MemberServicesOptions {
   /** The same, for what their compactions hashed. */
   readonly compactHashCheckMs?: number;
   readonly onFatal: (error: unknown) => void;
+  readonly onWatchOpened?: () => void;
   readonly onProposalFailed?: () => void;
 }
 

@@ -18,7 +18,7 @@ export class OutboundQueue {
   #bytes = 0;
   #sending: Promise<void> | undefined;
   #failure: Error | undefined;
-  #roomWaiters: (() => void)[] = [];
+  #room: PromiseWithResolvers<void> | undefined;
 
   constructor(options: {
     readonly respond: (message: Uint8Array) => Promise<void>;
@@ -45,7 +45,8 @@ export class OutboundQueue {
   /** Resolves when the queue is not full, or will never be sent. */
   async room(): Promise<void> {
     while (this.isFull && this.#failure === undefined) {
-      await new Promise<void>((resolve) => this.#roomWaiters.push(resolve));
+      this.#room ??= Promise.withResolvers();
+      await this.#room.promise;
     }
   }
 
@@ -84,8 +85,7 @@ export class OutboundQueue {
   }
 
   #wakeWaiters(): void {
-    const waiters = this.#roomWaiters;
-    this.#roomWaiters = [];
-    for (const wake of waiters) wake();
+    this.#room?.resolve();
+    this.#room = undefined;
   }
 }

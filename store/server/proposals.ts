@@ -1,14 +1,16 @@
-import type { ApplyOutcome, RaftRequest } from "../apply/types.ts";
+import type { ApplyOutcome, PlainPut, RaftRequest } from "../apply/types.ts";
 import { StoreError } from "../proto/errors.ts";
 import { AlarmRequest, AlarmRequest_AlarmAction, AlarmType } from "../proto/gen/rpc.ts";
 import type { ProposeOptions, Replica } from "../replica/replica.ts";
 import { encodeRaftRequest, type RaftRequestKind } from "./raft-request.ts";
+import { ResponseHeaders } from "./response-header.ts";
 
 type Done = Extract<ApplyOutcome, { kind: "done" }>;
 
 /** The way of every write: size limit, quota, log entry, proposal, answer. */
 export class Proposals {
   readonly #replica: Replica;
+  readonly #headers: ResponseHeaders;
   readonly #requestBytesMax: number;
   readonly #onFailure: () => void;
   #pending = 0;
@@ -20,6 +22,7 @@ export class Proposals {
     readonly onFailure?: () => void;
   }) {
     this.#replica = options.replica;
+    this.#headers = new ResponseHeaders(options.replica);
     this.#requestBytesMax = options.requestBytesMax;
     this.#onFailure = options.onFailure ?? (() => undefined);
   }
@@ -34,28 +37,22 @@ export class Proposals {
    * RequestTooLarge, what {@link Replica.propose} rejects with, and the refusal of apply.
    */
   async propose(kind: RaftRequestKind, request: Uint8Array, options: ProposeOptions): Promise<Done> {
-    const requestId = this.#replica.nextRequestId();
-    const data = encodeRaftRequest(kind, requestId, request);
-    if (data.length > this.#requestBytesMax) throw new StoreError("RequestTooLarge");
-    let outcome: ApplyOutcome;
-    this.#pending += 1;
-    try {
-      outcome = await this.#replica.propose(requestId, data, options);
-    } catch (error) {
-      this.#onFailure();
-      throw error;
-    } finally {
-      this.#pending -= 1;
-    }
-    if (outcome.kind === "refused") throw outcome.error;
-    return outcome;
+    return this.#done(await this.#send(kind, request, options).catch(this.#failed));
+  }
+
+  /** The same, and resolves with the client's whole answer. It throws RequestTooLarge at once. */
+  answer(kind: RaftRequestKind, request: Uint8Array, options: ProposeOptions): Promise<Buffer> {
+    return this.#send(kind, request, options).then(this.#answered, this.#failed);
   }
 
   /**
    * Throws NoSpace when the request would take the backend over its quota, after raising the alarm NOSPACE for this member,
    * which makes every member refuse what grows the store until an operator disarms it.
    */
-  async assertRoom(request: RaftRequest, options: { readonly signal: AbortSignal }): Promise<void> {
+  async assertRoom(
+    request: RaftRequest | PlainPut,
+    options: { readonly signal: AbortSignal },
+  ): Promise<void> {
     const { state, memberId } = this.#replica;
     if (state.hasRoom(request)) return;
     const isRaised = state.alarms.some(
@@ -71,4 +68,30 @@ export class Proposals {
     }
     throw new StoreError("NoSpace");
   }
+
+  #send(kind: RaftRequestKind, request: Uint8Array, options: ProposeOptions): Promise<ApplyOutcome> {
+    const requestId = this.#replica.nextRequestId();
+    const data = encodeRaftRequest(kind, requestId, request);
+    if (data.length > this.#requestBytesMax) throw new StoreError("RequestTooLarge");
+    const outcome = this.#replica.propose(requestId, data, options);
+    this.#pending += 1;
+    return outcome;
+  }
+
+  #done(outcome: ApplyOutcome): Done {
+    this.#pending -= 1;
+    if (outcome.kind === "refused") throw outcome.error;
+    return outcome;
+  }
+
+  readonly #answered = (outcome: ApplyOutcome): Buffer => {
+    const { revision, response } = this.#done(outcome);
+    return this.#headers.before(revision, response);
+  };
+
+  readonly #failed = (error: unknown): never => {
+    this.#pending -= 1;
+    this.#onFailure();
+    throw error;
+  };
 }

@@ -1,4 +1,5 @@
-import { BinaryWriter } from "../proto/binary-writer.ts";
+import { Slab } from "../proto/slab.ts";
+import { varintBytes, writeVarint } from "../proto/varint.ts";
 
 /** Field numbers of InternalRaftRequest (internal.proto). */
 const FIELDS = {
@@ -16,19 +17,29 @@ export type RaftRequestKind = keyof typeof FIELDS;
 
 const HEADER_KEY = (100 << 3) | 2;
 const HEADER_ID_KEY = (1 << 3) | 0;
+/** The log keeps thousands of entries. Between answers, each of them would hold a whole slab. */
+const entries = new Slab();
+const words = new DataView(new ArrayBuffer(8));
 
 /**
  * A log entry for a request: header, and the request's own bytes as the client sent them, without decoding and encoding
  * them again (internal.proto InternalRaftRequest). The result is the caller's.
  */
 export function encodeRaftRequest(kind: RaftRequestKind, requestId: bigint, request: Uint8Array): Buffer {
-  return new BinaryWriter()
-    .uint32(HEADER_KEY)
-    .fork()
-    .uint32(HEADER_ID_KEY)
-    .uint64(requestId)
-    .join()
-    .uint32((FIELDS[kind] << 3) | 2)
-    .bytes(request)
-    .finish();
+  words.setBigUint64(0, requestId);
+  // The id is cut behind the first four bytes of its varint, so that both parts are numbers.
+  const low = words.getUint32(4) & 0xfffffff;
+  const high = words.getUint32(0) * 16 + (words.getUint32(4) >>> 28);
+  const headerBytes = 1 + (high === 0 ? varintBytes(low) : 4 + varintBytes(high));
+  const key = (FIELDS[kind] << 3) | 2;
+  const requestBytes = varintBytes(key) + varintBytes(request.length) + request.length;
+  const entry = entries.take(varintBytes(HEADER_KEY) + 1 + headerBytes + requestBytes);
+  let at = writeVarint(entry, 0, HEADER_KEY);
+  entry[at++] = headerBytes;
+  entry[at++] = HEADER_ID_KEY;
+  if (high > 0) for (let shift = 0; shift < 28; shift += 7) entry[at++] = (low >> shift) | 0x80;
+  at = writeVarint(entry, at, high > 0 ? high : low);
+  at = writeVarint(entry, at, key);
+  entry.set(request, writeVarint(entry, at, request.length));
+  return entry;
 }

@@ -1,4 +1,3 @@
-import { findMember } from "../membership/types.ts";
 import { StoreError } from "../proto/errors.ts";
 import { RangeRequest } from "../proto/gen/rpc.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -17,7 +16,8 @@ export function refuseLearner(
   table: ServiceTable,
   replica: Pick<Replica, "memberId"> & { readonly state: Pick<Replica["state"], "members"> },
 ): ServiceTable {
-  const isLearner = () => findMember(replica.state.members, replica.memberId)?.isLearner === true;
+  const isLearner = () =>
+    replica.state.members.some((member) => member.isLearner && member.id === replica.memberId);
   return new Map([...table].map(([path, handler]) => [path, checked(path, handler, isLearner)]));
 }
 

@@ -42,14 +42,15 @@ function checked(handler: Handler, options: RequireLeaderOptions): Handler {
 }
 
 function whileLed(call: StreamHandler, { leaderLoss }: RequireLeaderOptions): StreamHandler {
-  return async (requests, respond, context) => {
-    const led = new StoppableCall(requests, context);
-    const forget = leaderLoss.onLost(() => led.stop(new StoreError("NoLeader")));
-    try {
-      await call(led, respond, led);
-    } finally {
-      forget();
-      led.close();
-    }
+  const led: StreamHandler = (requests, respond, context) => {
+    const running = call(requests, respond, context);
+    const forget = leaderLoss.onLost(() => context.stop?.(new StoreError("NoLeader")));
+    running.then(forget, forget);
+    return running;
+  };
+  return (requests, respond, context) => {
+    if (context.stop !== undefined) return led(requests, respond, context);
+    const stoppable = new StoppableCall(requests, context);
+    return led(stoppable, respond, stoppable).finally(() => stoppable.close());
   };
 }

@@ -1,5 +1,6 @@
 import { BinaryWriter } from "../proto/binary-writer.ts";
 import { ResponseHeader } from "../proto/gen/rpc.ts";
+import { varintBytes, writeField } from "../proto/varint.ts";
 import type { Replica } from "../replica/replica.ts";
 
 const EMPTY = Buffer.alloc(0);
@@ -23,13 +24,21 @@ export class ResponseHeaders {
 
   /** The header field with `revision` and today's term, and `body` behind it, in a buffer of the caller's. */
   before(revision: number, body: Uint8Array = EMPTY): Buffer {
-    return this.begin(revision).raw(body).finish();
+    const { term } = this.#replica.status;
+    const length =
+      this.#ids.length + (revision === 0 ? 0 : 1 + varintBytes(revision)) + 1 + varintBytes(term);
+    const answer = Buffer.allocUnsafe(2 + length + body.length);
+    let at = writeField(answer, 0, HEADER_TAG, length);
+    answer.set(this.#ids, at);
+    at += this.#ids.length;
+    if (revision !== 0) at = writeField(answer, at, REVISION_KEY, revision);
+    at = writeField(answer, at, RAFT_TERM_KEY, term);
+    if (body.length > 0) answer.set(body, at);
+    return answer;
   }
 
   /** A writer that holds the header field. The caller adds the other fields. */
   begin(revision: number): BinaryWriter {
-    const writer = new BinaryWriter().uint32(HEADER_TAG).fork().raw(this.#ids);
-    if (revision !== 0) writer.uint32(REVISION_KEY).int64(revision);
-    return writer.uint32(RAFT_TERM_KEY).uint64(this.#replica.status.term).join();
+    return new BinaryWriter().raw(this.before(revision));
   }
 }

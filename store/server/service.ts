@@ -17,6 +17,8 @@ export interface CallContext {
   readonly signal: AbortSignal;
   /** The client's address, for logs. */
   readonly peer: string;
+  /** Aborts the signal, and makes the requests throw. Not every adapter has it. */
+  stop?(reason: unknown): void;
 }
 
 /** Takes and gives one marshalled message; throws StoreError or {@link CallError}. The request bytes are the handler's to keep. */

@@ -1,19 +1,24 @@
+import { type CancelListener, Cancellation } from "../replica/cancellation.ts";
 import type { CallContext } from "./service.ts";
 
 /**
- * The context and the requests of a stream that the store can end while its client is silent. Each idle watch has one, so it is
- * a single object, and it makes a signal only when the handler asks for one.
+ * The context and the requests of a stream that the store can end while its client is silent. It is for adapters whose calls
+ * have no `stop()`.
  */
-export class StoppableCall implements CallContext, AsyncIterableIterator<Uint8Array> {
+export class StoppableCall
+  extends Cancellation
+  implements CallContext, CancelListener, AsyncIterableIterator<Uint8Array>
+{
   readonly #outer: CallContext;
   readonly #requests: AsyncIterator<Uint8Array>;
-  #controller: AbortController | undefined;
-  #reason: unknown;
   #rejectNext: ((reason: unknown) => void) | undefined;
 
   constructor(requests: AsyncIterable<Uint8Array>, outer: CallContext) {
+    super();
     this.#outer = outer;
     this.#requests = requests[Symbol.asyncIterator]();
+    if (Cancellation.reasonOf(outer) === undefined) Cancellation.listen(outer, this);
+    else this.handleEvent();
   }
 
   get metadata(): CallContext["metadata"] {
@@ -24,25 +29,20 @@ export class StoppableCall implements CallContext, AsyncIterableIterator<Uint8Ar
     return this.#outer.peer;
   }
 
-  get signal(): AbortSignal {
-    if (this.#controller === undefined) {
-      this.#controller = new AbortController();
-      const { signal } = this.#outer;
-      if (this.#reason !== undefined || signal.aborted) this.stop(signal.reason);
-      else signal.addEventListener("abort", () => this.stop(signal.reason), { once: true });
-    }
-    return this.#controller.signal;
+  /** The client has given up. */
+  handleEvent(): void {
+    this.stop(Cancellation.reasonOf(this.#outer));
   }
 
   /** The signal is aborted, and the requests throw. The first reason counts. */
   stop(reason: unknown): void {
-    this.#reason ??= reason;
-    this.#controller?.abort(this.#reason);
-    this.#rejectNext?.(this.#reason);
+    this.cancel(reason);
+    this.#rejectNext?.(reason);
   }
 
   next(): Promise<IteratorResult<Uint8Array>> {
-    if (this.#reason !== undefined) return Promise.reject(this.#reason);
+    const reason = Cancellation.reasonOf(this);
+    if (reason !== undefined) return Promise.reject(reason);
     return new Promise((resolve, reject) => {
       this.#rejectNext = reject;
       this.#requests.next().then(resolve, reject);

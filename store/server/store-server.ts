@@ -23,6 +23,7 @@ import { MemberServices } from "./member-services.ts";
 import { StoreMetrics } from "./metrics.ts";
 import { type OpenedMember, openMember } from "./open-member.ts";
 import { fetchMembers, PeerCalls } from "./peer-calls.ts";
+import { YoungGeneration } from "./young-generation.ts";
 
 export interface StoreServerOptions {
   readonly settings: StoreSettings;
@@ -71,6 +72,8 @@ export class StoreServer implements AsyncDisposable {
     this.#member = member;
     this.#clock = clock;
     const requestBytesMax = flags["max-request-bytes"];
+    const { signal } = this.#stopping;
+    const young = new YoungGeneration({ clock, signal });
     this.#services = new MemberServices({
       ...options,
       member,
@@ -88,6 +91,7 @@ export class StoreServer implements AsyncDisposable {
       corruptCheckMs: flags["corrupt-check-time"],
       compactHashCheckMs: settings.featureGates.CompactHashCheck ? flags["compact-hash-check-time"] : 0,
       progressIntervalMs: flags["watch-progress-notify-interval"],
+      onWatchOpened: () => young.watchOpened(),
       onProposalFailed: () => metrics.proposalFailed(),
     });
     const { proposals, table } = this.#services;
@@ -107,7 +111,6 @@ export class StoreServer implements AsyncDisposable {
     });
     this.#http = new HttpEndpoints({ replica, metrics });
     const policy = autoCompactionPolicy(settings.autoCompaction, clock.monotonicMs());
-    const { signal } = this.#stopping;
     this.#compacting =
       policy === undefined
         ? Promise.resolve()

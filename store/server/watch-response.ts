@@ -1,4 +1,4 @@
-import { varintBytes } from "../proto/binary-writer.ts";
+import { varintBytes } from "../proto/varint.ts";
 import type { EventBatch } from "../watch/types.ts";
 import type { ResponseHeaders } from "./response-header.ts";
 

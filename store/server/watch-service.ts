@@ -22,6 +22,7 @@ export interface WatchServiceOptions {
   readonly responseBytesMax: number;
   /** Bytes of responses that wait for a slow client, by stream, before its watchers are set aside. */
   readonly streamBufferBytesMax: number;
+  readonly onWatchOpened?: () => void;
 }
 
 /** The service Watch (etcd rpc.proto): any number of watchers on one stream. */
@@ -31,8 +32,10 @@ export function watchService(options: WatchServiceOptions): ServiceTable {
       "/etcdserverpb.Watch/Watch",
       {
         kind: "stream",
-        call: (requests, respond, context) =>
-          new WatchStream(options, respond).serve(requests, () => cancelled(context)),
+        call: (requests, respond, context) => {
+          options.onWatchOpened?.();
+          return new WatchStream(options, respond).serve(requests, () => cancelled(context));
+        },
       },
     ],
   ]);

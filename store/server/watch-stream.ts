@@ -52,11 +52,28 @@ export class WatchStream {
   }
 
   /** Serves until the requests fail, or until they and `linger` have ended. All watchers are gone after it. */
-  async serve(requests: AsyncIterable<Uint8Array>, linger?: () => Promise<void>): Promise<void> {
+  serve(requests: AsyncIterable<Uint8Array>, linger?: () => Promise<void>): Promise<void> {
     const iterator = requests[Symbol.asyncIterator]();
+    // A `for await` would hold its frame, the last request and the buffer around it for as long as the stream is idle.
+    return new Promise((resolve) => {
+      const fail = (error: unknown) => resolve(this.#end(iterator, () => Promise.reject(error)));
+      const take = async (next: IteratorResult<Uint8Array>): Promise<void> => {
+        if (next.done === true) return resolve(this.#end(iterator, linger));
+        try {
+          // Answers to requests are queued too: a client that only asks and never reads is not read from either.
+          await this.#queue.room();
+          this.#handle(decodeRequest(WatchRequest, next.value));
+          iterator.next().then(take, fail);
+        } catch (error) {
+          fail(error);
+        }
+      };
+      iterator.next().then(take, fail);
+    });
+  }
+
+  async #end(iterator: AsyncIterator<Uint8Array>, linger: (() => Promise<void>) | undefined): Promise<void> {
     try {
-      // A `for await` would hold the last request, and the buffer around it, for as long as the stream is idle.
-      while (await iterator.next().then((next) => this.#take(next)));
       await linger?.();
       this.#cancelAll();
       await this.#queue.drained();
@@ -66,15 +83,6 @@ export class WatchStream {
       this.#queue.discard();
       await iterator.return?.();
     }
-  }
-
-  /** False: there are no more requests. */
-  async #take(next: IteratorResult<Uint8Array>): Promise<boolean> {
-    if (next.done === true) return false;
-    // Answers to requests are queued too: a client that only asks and never reads is not read from either.
-    await this.#queue.room();
-    this.#handle(decodeRequest(WatchRequest, next.value));
-    return true;
   }
 
   #handle({ requestUnion: request }: WatchRequest): void {

@@ -10,6 +10,8 @@ export interface WatcherHost {
   end(watcher: HubWatcher): void;
 }
 
+const PLAIN: Wanted = { prevKv: false, noPut: false, noDelete: false };
+
 /** One watcher. It keeps nothing of its spec's buffers, which are views of what a socket has read. */
 export class HubWatcher implements Watcher {
   readonly range: KeyRange;
@@ -24,7 +26,7 @@ export class HubWatcher implements Watcher {
   constructor(spec: WatchSpec, outlet: WatchOutlet, host: WatcherHost) {
     const { prevKv, noPut, noDelete, startRevision } = spec;
     this.range = keyRange(spec.key, spec.rangeEnd);
-    this.wanted = { prevKv, noPut, noDelete };
+    this.wanted = prevKv || noPut || noDelete ? { prevKv, noPut, noDelete } : PLAIN;
     this.outlet = outlet;
     this.nextRevision = startRevision > 0 ? startRevision : host.revision() + 1;
     this.#startRevision = startRevision;

@@ -14,7 +14,7 @@ const WATCHERS_A_STEP = 500;
 /** Changes matched with watchers between two yields: a few milliseconds. */
 const CHANGES_A_STEP = 500;
 /** A generator that has ended can be shared. */
-const NO_STEPS = (function* (): Generator<undefined, void> {
+export const NO_STEPS = (function* (): Generator<undefined, void> {
   yield* [];
 })();
 

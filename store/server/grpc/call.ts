@@ -2,6 +2,7 @@ import { ERROR, type Span } from "../../http2/protocol.ts";
 import type { RequestHead } from "../../http2/request-head.ts";
 import type { Stream, StreamListener } from "../../http2/stream.ts";
 import { GRPC_CODE, StoreError } from "../../proto/errors.ts";
+import { Cancellation } from "../../replica/cancellation.ts";
 import { type GrpcAdapterOptions, RECEIVE_OVERHEAD_BYTES } from "../grpc-adapter.ts";
 import { type GrpcStatus, statusOf } from "../grpc-status.ts";
 import type { CallContext, Handler } from "../service.ts";
@@ -35,24 +36,28 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 const CANCELLED = new DOMException("The call is over", "AbortError");
 
 /** One gRPC call on its stream: messages, size limits, deadline, cancellation and status. */
-export class Call implements StreamListener {
+export class Call extends Cancellation implements StreamListener, CallContext {
   readonly stream: Stream;
   readonly inbox: Inbox;
-  readonly context: CallContext;
+  readonly metadata: CallContext["metadata"];
   exchange: Exchange | undefined;
   readonly #caller: Caller;
   readonly #path: string;
-  readonly #controller = new AbortController();
   #deadline: NodeJS.Timeout | undefined;
   #hasBegun = false;
   #needsAbort = true;
 
   constructor(stream: Stream, head: RequestHead, caller: Caller) {
+    super();
     this.stream = stream;
     this.inbox = new Inbox(caller);
-    this.context = { metadata: head.headers, signal: this.#controller.signal, peer: caller.peer };
+    this.metadata = head.headers;
     this.#caller = caller;
     this.#path = head.path;
+  }
+
+  get peer(): string {
+    return this.#caller.peer;
   }
 
   /** True when nothing more can be sent. */
@@ -68,7 +73,7 @@ export class Call implements StreamListener {
     this.inbox.add(data);
     this.exchange?.onRequestBytes();
     this.inbox.keep();
-    if (this.#caller.unreadBytes > UNREAD_BYTES_MAX + this.#messageBytesMax) {
+    if (this.#caller.unreadBytes > UNREAD_BYTES_MAX + this.#messageBytesMax()) {
       this.refuse({
         code: GRPC_CODE.resourceExhausted,
         details: "logstore: too many unread requests on this connection",
@@ -81,20 +86,27 @@ export class Call implements StreamListener {
   }
 
   onStop(): void {
-    this.#abort(new StoreError("Stopped"));
+    this.stop(new StoreError("Stopped"));
   }
 
   onClose(): void {
     if (this.#deadline !== undefined) clearTimeout(this.#deadline);
     this.inbox.clear();
-    this.#abort(CANCELLED);
+    this.stop(CANCELLED);
+  }
+
+  stop(reason: unknown): void {
+    if (!this.#needsAbort) return;
+    this.#needsAbort = false;
+    this.cancel(reason);
+    this.exchange?.onAbort?.(reason);
   }
 
   /** Returns true if a whole message is in the inbox. Otherwise it asks for the rest, or refuses the call. */
   wantMessage(): boolean {
     const { inbox, stream } = this;
-    if (inbox.messageBytes > this.#messageBytesMax) {
-      const details = `Received message larger than max (${inbox.messageBytes} vs ${this.#messageBytesMax})`;
+    if (inbox.messageBytes > this.#messageBytesMax()) {
+      const details = `Received message larger than max (${inbox.messageBytes} vs ${this.#messageBytesMax()})`;
       this.refuse({ code: GRPC_CODE.resourceExhausted, details });
     } else if (inbox.hasMessage) return true;
     else if (stream.hasRequestEnded && inbox.length > 0) {
@@ -105,11 +117,11 @@ export class Call implements StreamListener {
 
   /** Takes a whole compressed message from the inbox. `use` gets it later, unless the call is over by then. */
   unpack(use: (message: Buffer) => void): void {
-    const encoding = this.context.metadata.get("grpc-encoding") ?? "identity";
+    const encoding = this.metadata.get("grpc-encoding") ?? "identity";
     this.#caller.unpacking = Promise.resolve(this.#caller.unpacking)
       .then(async () => {
         if (this.isOver) return;
-        const message = await decompress(this.inbox.take(), { encoding, bytesMax: this.#messageBytesMax });
+        const message = await decompress(this.inbox.take(), { encoding, bytesMax: this.#messageBytesMax() });
         if (!this.isOver) use(message);
       })
       .catch((error: unknown) => this.refuse(this.#statusOf(error)));
@@ -140,10 +152,10 @@ export class Call implements StreamListener {
   /** Ends the call without its handler, which sees a cancelled call. */
   refuse(status: GrpcStatus): void {
     this.#end(trailersOf(status));
-    this.#abort(CANCELLED);
+    this.stop(CANCELLED);
   }
 
-  get #messageBytesMax(): number {
+  #messageBytesMax(): number {
     return this.#caller.options.requestBytesMax + RECEIVE_OVERHEAD_BYTES;
   }
 
@@ -156,13 +168,6 @@ export class Call implements StreamListener {
   #end(trailers: Uint8Array): void {
     this.inbox.clear();
     this.stream.end(this.#hasBegun ? trailers : trailersOnly(trailers));
-  }
-
-  #abort(reason: unknown): void {
-    if (!this.#needsAbort) return;
-    this.#needsAbort = false;
-    this.#controller.abort(reason);
-    this.exchange?.onAbort?.(reason);
   }
 
   #statusOf(error: unknown): GrpcStatus {

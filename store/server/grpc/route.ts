@@ -40,7 +40,7 @@ function beginCall(stream: Stream, head: RequestHead, caller: Caller): StreamLis
   } else {
     const exchange = new StreamExchange(call);
     call.exchange = exchange;
-    void exchange.run(handler.call);
+    exchange.run(handler.call);
   }
   return call;
 }

@@ -1,4 +1,5 @@
 import { invariant } from "../../../base/invariant.ts";
+import { Cancellation } from "../../replica/cancellation.ts";
 import type { StreamHandler } from "../service.ts";
 import type { Call, Exchange } from "./call.ts";
 
@@ -15,13 +16,15 @@ export class StreamExchange implements Exchange, AsyncIterableIterator<Uint8Arra
     this.#call = call;
   }
 
-  /** Never rejects. */
-  async run(handle: StreamHandler): Promise<void> {
+  run(handle: StreamHandler): void {
+    const fail = (error: unknown) => this.#call.fail("stream", error);
     try {
-      await handle(this, (message) => this.#respond(message), this.#call.context);
-      this.#call.succeed("stream");
+      handle(this, (message) => this.#respond(message), this.#call).then(
+        () => this.#call.succeed("stream"),
+        fail,
+      );
     } catch (error) {
-      this.#call.fail("stream", error);
+      fail(error);
     }
   }
 
@@ -31,8 +34,8 @@ export class StreamExchange implements Exchange, AsyncIterableIterator<Uint8Arra
 
   /** Rejects with the signal's reason when the call is over. */
   next(): Promise<IteratorResult<Uint8Array>> {
-    const { signal } = this.#call.context;
-    if (signal.aborted) return Promise.reject(signal.reason);
+    const reason = Cancellation.reasonOf(this.#call);
+    if (reason !== undefined) return Promise.reject(reason);
     invariant(this.#reader === undefined, "a handler reads one request at a time");
     const reader = Promise.withResolvers<IteratorResult<Uint8Array>>();
     this.#reader = reader;
@@ -71,8 +74,8 @@ export class StreamExchange implements Exchange, AsyncIterableIterator<Uint8Arra
 
   #respond(message: Uint8Array): Promise<void> {
     const call = this.#call;
-    const { signal } = call.context;
-    if (signal.aborted) return Promise.reject(signal.reason);
+    const reason = Cancellation.reasonOf(call);
+    if (reason !== undefined) return Promise.reject(reason);
     call.send(message);
     // After the end, a writer waits for the abort. Otherwise its loop would never let the event loop turn.
     if (!call.stream.isFull && !call.isOver) return HAS_ROOM;

@@ -25,17 +25,20 @@ export class UnaryExchange implements Exchange {
       if (stream.hasRequestEnded) call.refuse(NOT_ONE_MESSAGE);
     } else if (inbox.length > PREFIX_BYTES + inbox.messageBytes) call.refuse(NOT_ONE_MESSAGE);
     else if (!stream.hasRequestEnded) stream.askForMore();
-    else if (inbox.isCompressed) call.unpack((message) => void this.#run(message));
-    else void this.#run(inbox.take());
+    else if (inbox.isCompressed) call.unpack((message) => this.#run(message));
+    else this.#run(inbox.take());
   }
 
-  async #run(request: Buffer): Promise<void> {
+  #run(request: Buffer): void {
     const call = this.#call;
+    const fail = (error: unknown) => call.fail("unary", error);
     try {
-      call.send(await this.#handle(request, call.context));
-      call.succeed("unary");
+      this.#handle(request, call).then((answer) => {
+        call.send(answer);
+        call.succeed("unary");
+      }, fail);
     } catch (error) {
-      call.fail("unary", error);
+      fail(error);
     }
   }
 }

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { CompactionSteps } from "../../../store/replica/compaction-steps.ts";
+import { ManualClock } from "../../support/manual-clock.ts";
 import { ClusterBed } from "./cluster-bed.ts";
 import { put } from "./replica-bed.ts";
 
 const { signal } = new AbortController();
+const pace = { clock: new ManualClock(), onRested: () => undefined };
 
 suite("CompactionSteps", () => {
   test("holding() lets no step be done, keeps who waits waiting, and is followed by one", async () => {
@@ -12,7 +14,7 @@ suite("CompactionSteps", () => {
     const steps = new CompactionSteps(() => {
       left -= 1;
       return left > 0;
-    });
+    }, pace);
     let isDone = false;
     const done = steps.done({ signal }).then(() => {
       isDone = true;
@@ -32,8 +34,33 @@ suite("CompactionSteps", () => {
     assert.equal(steps.isDue, true);
   });
 
+  for (const [stepMs, restMs] of [
+    [2, 4],
+    [5000, 10],
+  ] as const) {
+    test(`step() of ${stepMs} ms is followed by a rest of ${restMs} ms, whatever is applied`, async ({
+      mock,
+    }) => {
+      const clock = new ManualClock();
+      const sleep = mock.method(clock, "sleep");
+      const rested = Promise.withResolvers<void>();
+      const step = () => {
+        clock.advance(stepMs);
+        return true;
+      };
+      const steps = new CompactionSteps(step, { clock, onRested: rested.resolve });
+      steps.step();
+      steps.applied();
+      assert.equal(steps.isDue, false);
+      assert.deepEqual(sleep.mock.calls[0]?.arguments, [restMs]);
+      clock.advance(restMs);
+      await rested.promise;
+      assert.equal(steps.isDue, true);
+    });
+  }
+
   test("holding() ends with its work, also when that fails", async () => {
-    const steps = new CompactionSteps(() => false);
+    const steps = new CompactionSteps(() => false, pace);
     steps.step();
     await assert.rejects(
       steps.holding(() => Promise.reject(new Error("no disk"))),

@@ -21,7 +21,7 @@ class Bed {
       },
       nowMs,
       deadlineMs: nowMs + 100,
-      signal,
+      caller: { signal },
     });
   }
 
@@ -168,6 +168,14 @@ suite("WaitingProposals", () => {
     bed.outcome = "accepted";
     bed.proposals.sendAgain();
     assert.deepEqual([bed.takeSent(), bed.proposals.size], [[], 0]);
+  });
+
+  test("settle() passes over another member's id that has the same counter", async () => {
+    const bed = new Bed();
+    const own = bed.add((1n << 48n) | 5n);
+    bed.proposals.settle((2n << 48n) | 5n, { ...DONE, revision: 7 });
+    bed.proposals.settle((1n << 48n) | 5n, DONE);
+    assert.deepEqual(await own, DONE);
   });
 
   test("a request id that is waited for already trips", () => {

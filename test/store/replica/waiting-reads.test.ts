@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { WaitingReads } from "../../../store/replica/waiting-reads.ts";
 
-const options = { deadlineMs: 100, signal: new AbortController().signal };
+const options = { deadlineMs: 100, caller: new AbortController() };
 
 /** Reads, and a core that takes every question. */
 class Bed {
@@ -27,7 +27,7 @@ class Bed {
 
   /** A reader whose name is noted when it is served. */
   add(name: string, signal?: AbortSignal): Promise<void> {
-    const reader = this.reads.add({ ...options, signal: signal ?? options.signal });
+    const reader = this.reads.add({ ...options, caller: signal === undefined ? options.caller : { signal } });
     return reader.then(() => void this.served.push(name));
   }
 }

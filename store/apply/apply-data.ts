@@ -1,0 +1,51 @@
+import { CodedError } from "../../base/errors.ts";
+import { EMPTY_BYTES } from "../proto/binary-reader.ts";
+import { StoreError } from "../proto/errors.ts";
+import type { Entry } from "../raft/types.ts";
+import { decodeEntry } from "./plain-put.ts";
+import { applyRequest, type StateParts } from "./request-applier.ts";
+import type { Applied } from "./types.ts";
+
+/** A request that nobody waits for, or none at all. */
+export const NO_REQUEST_ID = 0n;
+
+/** Carries out the request in an entry. Returns its outcome, or the steps that lead to it. Throws CodedError EUNKNOWNENTRY. */
+export function applyData(entry: Entry, parts: StateParts): Applied | Generator<undefined, Applied> {
+  if (entry.data.length === 0) return done(NO_REQUEST_ID, parts);
+  const { header, request } = decodeEntry(entry.data);
+  if (request === undefined) {
+    throw new CodedError(
+      "EUNKNOWNENTRY",
+      `Cannot apply entry ${entry.index}: it carries no request that this version knows; a newer one wrote it`,
+    );
+  }
+  const requestId = header?.ID ?? NO_REQUEST_ID;
+  try {
+    const begun = applyRequest(request, parts);
+    return begun instanceof Uint8Array ? done(requestId, parts, begun) : finish(requestId, parts, begun);
+  } catch (error) {
+    return refused(requestId, parts, error);
+  }
+}
+
+export function done(requestId: bigint, { store }: StateParts, response: Uint8Array = EMPTY_BYTES): Applied {
+  return { requestId, outcome: { kind: "done", revision: store.revision, response } };
+}
+
+/** Throws an error that is no StoreError. */
+export function refused(requestId: bigint, { store }: StateParts, error: unknown): Applied {
+  if (!(error instanceof StoreError)) throw error;
+  return { requestId, outcome: { kind: "refused", revision: store.revision, error } };
+}
+
+function* finish(
+  requestId: bigint,
+  parts: StateParts,
+  steps: Generator<undefined, Buffer>,
+): Generator<undefined, Applied> {
+  try {
+    return done(requestId, parts, yield* steps);
+  } catch (error) {
+    return refused(requestId, parts, error);
+  }
+}
