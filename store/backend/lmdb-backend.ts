@@ -6,6 +6,7 @@ import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
 import { nodeDisk } from "../../base/node-disk.ts";
 import { checkFormatVersion } from "./format.ts";
+import { BUCKET_ENCODING, copyLent } from "./lmdb-encoding.ts";
 import { checkLmdbFile } from "./lmdb-file.ts";
 import { Overlay } from "./overlay.ts";
 import { type Backend, type BackendKey, type BackendPair, BUCKETS, type Bucket } from "./port.ts";
@@ -15,20 +16,6 @@ import type { WriteLayer } from "./write-layer.ts";
 type Bytes = Database<Buffer, Buffer | string>;
 
 const BINARY = { keyEncoding: "binary", encoding: "binary", cache: false } as const;
-
-/** The overlay's keys go straight into LMDB's instructions, without a buffer for each. */
-const BUCKET_ENCODING = {
-  encoding: "binary",
-  cache: false,
-  keyEncoder: {
-    writeKey(key: Uint8Array | string, target: Uint8Array, start: number): number {
-      if (typeof key !== "string") target.set(key, start);
-      else for (let i = 0; i < key.length; i++) target[start + i] = key.charCodeAt(i);
-      return start + key.length;
-    },
-    readKey: (source: Uint8Array, start: number, end: number) => Buffer.from(source.subarray(start, end)),
-  },
-} as const;
 
 /**
  * The backend in an LMDB file, a bucket a sub-database. LMDB shows a write only once its transaction is committed; until
@@ -76,9 +63,8 @@ export class LmdbBackend implements Backend {
   get(bucket: Bucket, key: BackendKey): Uint8Array | undefined {
     const write = this.#overlay.get(bucket, key);
     if (write !== undefined) return write ?? undefined;
-    // LMDB lends its own buffer and sets its `length`. A copy into Node's pool costs far less than the new memory that get() takes.
     const lent = this.#bucket(bucket).getBinaryFast(typeof key === "string" ? key : asBuffer(key));
-    return lent && Buffer.from(lent.subarray(0, lent.length));
+    return lent && copyLent(lent);
   }
 
   range(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined, limit: number): Iterable<BackendPair> {

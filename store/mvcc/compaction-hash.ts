@@ -19,6 +19,7 @@ export class CompactionHasher {
   readonly #compactRevision: number;
   #isAnythingKept = false;
   #hash = crc32c("key");
+  #unhashed: Uint8Array[] = [];
 
   constructor(compactRevision: number) {
     this.#compactRevision = compactRevision;
@@ -34,7 +35,13 @@ export class CompactionHasher {
     // What the compaction before has dropped, or not yet, does not count; unless nothing is kept at all, then all of it.
     if (at.main <= this.#compactRevision && this.#isAnythingKept && !isKept) return;
     if (at.main === this.#compactRevision && at.tombstone) return;
-    this.#hash = crc32c(value, crc32c(key, this.#hash));
+    this.#unhashed.push(key, value);
+  }
+
+  /** Hashes what was added, in one native call. To be called after each page of records. */
+  endPage(): void {
+    if (this.#unhashed.length > 0) this.#hash = crc32c(Buffer.concat(this.#unhashed), this.#hash);
+    this.#unhashed = [];
   }
 
   at(revision: number): CompactionHash {

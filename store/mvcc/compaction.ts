@@ -7,7 +7,7 @@ import { readPage } from "./record-page.ts";
 import { decodeRevisionKey, encodeMainRevision, encodeRevisionKey } from "./revision.ts";
 import type { TreeIndex } from "./tree-index.ts";
 
-const KEYS_A_STEP = 2000;
+const KEYS_A_STEP = 1000;
 /** Hashes of finished compactions that are kept, the newest ones (etcd mvcc/hash.go). */
 const HASHES_MAX = 10;
 
@@ -117,6 +117,7 @@ export class Compaction {
       hasher.add(pair, at, isKept);
       if (!isKept) this.#backend.delete("key", pair.key);
     }
+    hasher.endPage();
     if (rest !== undefined) return { kind: "records", target, cursor: rest, hasher };
     if (!this.#isResumed) this.#hashes = [...this.#hashes, hasher.at(target)].slice(-HASHES_MAX);
     this.#isResumed = false;

@@ -6,7 +6,7 @@ const READ_BYTES = 256 * 1024;
 /** Chunks gather to this before they are written. */
 const WRITE_BYTES = 1024 * 1024;
 /** A sync of the log must not wait behind a whole snapshot: it goes to the disk in parts of this. */
-const SYNC_EVERY_BYTES = 16 * 1024 * 1024;
+const SYNC_EVERY_BYTES = 2 * 1024 * 1024;
 
 /** The first `bytes` of a file, in chunks that are the reader's. Throws CodedError ESNAPSHOT when the file is shorter. */
 export async function* readFileStream(disk: Disk, path: string, bytes: number): AsyncGenerator<Uint8Array> {
