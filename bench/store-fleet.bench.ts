@@ -17,10 +17,15 @@ const EVENT_TIMEOUT_MS = 30_000;
 export const benchmark: Benchmark = async (setting) => {
   const rows: Row[] = [];
   for (const size of setting.isQuick ? [2000] : [2000, 10_000]) {
-    const figures = await inTurns(
-      await bothStores(setting, { members: 1 }, (cluster) => measure(cluster, size)),
-      setting,
-    );
+    const stores = await bothStores(setting, { members: 1 }, (cluster) => measure(cluster, size));
+    // A median would hide the one round that loses a lease.
+    let lost = 0;
+    const ours = async () => {
+      const round = await stores.ours();
+      lost += round.lost;
+      return round;
+    };
+    const figures = await inTurns({ ...stores, ours }, setting);
     const row = (work: string, figure: keyof typeof figures.ours, cells: Pick<Row, "unit" | "goal">) =>
       rows.push({
         work: `${size.toLocaleString("en-US")} agents: ${work}`,
@@ -42,7 +47,7 @@ export const benchmark: Benchmark = async (setting) => {
       work: `leases lost by that (etcd: ${figures.etcd.lost})`,
       unit: "leases",
       better: "less",
-      ours: figures.ours.lost,
+      ours: lost,
       goal: { figure: 0 },
     });
   }

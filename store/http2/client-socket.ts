@@ -21,6 +21,8 @@ export interface SocketOwner {
   };
   /** Asks for a later call of `flush()`. */
   schedule(client: ClientSocket): void;
+  /** Asks for a call of `wake()` within `pingAckMs`. */
+  scheduleSoon(client: ClientSocket): void;
   forget(client: ClientSocket): void;
 }
 
@@ -53,6 +55,10 @@ export class ClientSocket implements ConnectionHost {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     this.#owner.schedule(this);
+  }
+
+  wakeSoon(): void {
+    this.#owner.scheduleSoon(this);
   }
 
   /** Writes once, unless the socket is full. */

@@ -40,6 +40,8 @@ export interface ConnectionHost {
   readonly onRequest: RequestHandler;
   /** Asks for a later call of `writeTo()`. */
   wake(): void;
+  /** The same within `pingAckMs`. */
+  wakeSoon(): void;
 }
 
 const NO_DATA: Span = { bytes: NO_BYTES, start: 0, end: 0 };
@@ -233,7 +235,7 @@ export class Connection implements FrameHandler {
   #onOther(frame: Frame): void {
     this.#watchdog.wasted();
     if ((frame.flags & FLAG.ack) !== 0) return;
-    if (frame.type === FRAME.ping) this.#sender.send(pingAck(frame));
+    if (frame.type === FRAME.ping) this.#sender.answerPing(pingAck(frame));
     if (frame.type === FRAME.settings) this.#onSettings(readSettings(frame));
   }
 

@@ -38,4 +38,6 @@ export const HTTP2_LIMITS = {
   handshakeMs: 120_000,
   /** From the end of a connection until the client has closed its side. */
   lingerMs: 2_000,
+  /** How long the answer to a ping may wait for other bytes. */
+  pingAckMs: 10,
 } as const;

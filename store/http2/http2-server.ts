@@ -6,12 +6,13 @@ import { HTTP2_LIMITS } from "./http2-limits.ts";
 const TICK_MS_MAX = 1_000;
 const TICK_MS_MIN = 50;
 
-/** Serves HTTP/2 on the sockets that it is given. They share one timer and one writer. */
+/** Serves HTTP/2 on the sockets that it is given. They share their timers and one writer. */
 export class Http2Server implements SocketOwner {
   readonly options: SocketOwner["options"];
   readonly #clients = new Set<ClientSocket>();
   readonly #writer = new FrameWriter();
   readonly #scheduled: ClientSocket[] = [];
+  readonly #soon = new Set<ClientSocket>();
   #ticker: NodeJS.Timeout | undefined;
 
   constructor(options: SocketOwner["options"]) {
@@ -39,12 +40,22 @@ export class Http2Server implements SocketOwner {
     if (this.#scheduled.push(client) === 1) setImmediate(this.#flush);
   }
 
+  scheduleSoon(client: ClientSocket): void {
+    if (this.#soon.size === 0) setTimeout(this.#wakeWaiting, HTTP2_LIMITS.pingAckMs).unref();
+    this.#soon.add(client);
+  }
+
   forget(client: ClientSocket): void {
     this.#clients.delete(client);
     if (this.#clients.size > 0) return;
     clearInterval(this.#ticker);
     this.#ticker = undefined;
   }
+
+  readonly #wakeWaiting = (): void => {
+    for (const client of this.#soon) client.wake();
+    this.#soon.clear();
+  };
 
   readonly #flush = (): void => {
     const clients = this.#scheduled.splice(0, HTTP2_LIMITS.writesPerTurn);

@@ -15,9 +15,14 @@ import {
 } from "./protocol.ts";
 import { Stream, type StreamOwner } from "./stream.ts";
 
+interface Host {
+  wake(): void;
+  wakeSoon(): void;
+}
+
 /** Holds the open streams of a connection, and decides what leaves next. Streams take turns, one DATA frame each. */
 export class Sender implements StreamOwner {
-  readonly #host: { wake(): void };
+  readonly #host: Host;
   readonly #streams = new OpenStreams();
   #control: ControlFrame[] | undefined;
   /** A stream that is closed meanwhile stays in it for a while. */
@@ -28,8 +33,9 @@ export class Sender implements StreamOwner {
   #initialWindow = DEFAULT_WINDOW_BYTES;
   #owesTableSize = false;
   #highestResetId = 0;
+  #hasDataSincePing = false;
 
-  constructor(host: { wake(): void }) {
+  constructor(host: Host) {
     this.#host = host;
   }
 
@@ -73,6 +79,15 @@ export class Sender implements StreamOwner {
     this.#control ??= [];
     this.#control.push(frame);
     this.#host.wake();
+  }
+
+  /** gRPC's clients ping after each answer, to measure the line. That ping is answered with the next write, which halves the writes. */
+  answerPing(ack: ControlFrame): void {
+    if (this.#hasDataSincePing && this.#control === undefined) {
+      this.#control = [ack];
+      this.#host.wakeSoon();
+    } else this.send(ack);
+    this.#hasDataSincePing = false;
   }
 
   schedule(stream: Stream): void {
@@ -165,6 +180,7 @@ export class Sender implements StreamOwner {
       writer.begin({ type: FRAME.data, flags, streamId: stream.id }, length);
       moveBody(stream, length, writer);
       this.#window -= length;
+      this.#hasDataSincePing = true;
     }
     if (isLast) this.#finish(stream, writer);
     else this.#awaitTurn(stream);

@@ -206,6 +206,7 @@ export class ReplicatedLessor implements Lessor, LeaseBindings {
 
   /** Apply knows no clock: a lease that it granted lives from the first moment after that the leader tells the time. */
   #dateGranted(nowMs: number): void {
+    if (this.#undated.size === 0) return;
     for (const lease of this.#undated) this.#setDeadline(lease, nowMs + lease.grantedTtlSeconds * 1000);
     this.#undated.clear();
   }

@@ -84,8 +84,9 @@ function keepAlive({ renewals, headers, replica }: LeaseServiceOptions): StreamH
       // The revision of before the renewal: a client must never see a renewal at a revision after the revocation.
       const { revision } = replica.state;
       const TTL = await renewals.renew(ID, context);
-      const writer = headers.begin(revision);
-      await respond(LeaseKeepAliveResponse.encode({ header: undefined, ID, TTL }, writer).finish());
+      await respond(
+        headers.before(revision, LeaseKeepAliveResponse.encode({ header: undefined, ID, TTL }).finish()),
+      );
     }
   };
 }

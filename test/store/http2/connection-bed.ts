@@ -60,7 +60,7 @@ export function connectionBed(options: Partial<ConnectionOptions> = {}, hello: B
     isAwake = true;
   };
   const connection = new Connection(
-    { onRequest, wake },
+    { onRequest, wake, wakeSoon: () => undefined },
     { streamsMax: 65_536, keepalive: { intervalMs: 0, timeoutMs: 0 }, ...options },
   );
   connection.receive(hello);

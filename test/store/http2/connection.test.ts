@@ -230,3 +230,12 @@ test("Connection.drain() finishes an answer, and never runs a call that crosses 
   assert.deepEqual(bodyOf(await send(grow(1, 100)), 1), message(TEXT));
   assert.deepEqual([handled, connection.isOver], [[GRPC_CODE.ok], true]);
 });
+
+test("Connection answers the ping behind an answer with its next write, and other pings at once", async () => {
+  const { send } = connectionBed();
+  const acks = async (bytes: Buffer) => (await send(bytes)).filter(({ type }) => type === FRAME.ping).length;
+  const seen: number[] = [];
+  for (const bytes of [PING, request(1, ECHO), PING, request(3, ECHO), PING, PING])
+    seen.push(await acks(bytes));
+  assert.deepEqual(seen, [1, 0, 0, 1, 0, 2]);
+});

@@ -6,6 +6,8 @@ import { setImmediate } from "node:timers/promises";
 import { Metadata } from "@grpc/grpc-js";
 import { CodedError } from "../../../base/errors.ts";
 import { GRPC_CODE, StoreError } from "../../../store/proto/errors.ts";
+import type { RaftStatus } from "../../../store/raft/types.ts";
+import { requireLeader } from "../../../store/server/require-leader.ts";
 import { CallError, type Handler } from "../../../store/server/service.ts";
 import { TcpProxy } from "../../support/tcp-proxy.ts";
 import { ADAPTERS, failure, identity, MIB, patterned, REQUEST_BYTES_MAX, unary } from "./adapter-bed.ts";
@@ -144,6 +146,35 @@ for (const { name, withAdapter } of ADAPTERS) {
     });
   });
 
+  test(`${name} ends a silent stream that requires a leader when the leader is lost`, async () => {
+    const listeners = new Set<() => void>();
+    const listen: Handler = {
+      kind: "stream",
+      call: async (requests, respond) => {
+        await respond(Buffer.from("hello"));
+        for await (const _ of requests);
+      },
+    };
+    const table = requireLeader(new Map([["/s.S/Listen", listen]]), {
+      replica: { status: { leader: 1n } as RaftStatus },
+      leaderLoss: {
+        onLost: (listener) => {
+          listeners.add(listener);
+          return () => listeners.delete(listener);
+        },
+      },
+    });
+    await withAdapter(Object.fromEntries(table), async ({ client }) => {
+      const metadata = new Metadata();
+      metadata.add("hasleader", "true");
+      const call = client.makeBidiStreamRequest("/s.S/Listen", identity, identity, metadata);
+      await once(call, "data");
+      for (const listener of listeners) listener();
+      const [error] = await once(call, "error");
+      assert.deepEqual([error.details, listeners.size], ["etcdserver: no leader", 0]);
+    });
+  });
+
   test(`${name} holds a handler back while its client does not read`, async () => {
     const message = Buffer.alloc(64 * 1024);
     let sent = 0;
@@ -231,6 +262,23 @@ for (const { name, withAdapter } of ADAPTERS) {
       const largest = allocated.flatMap(({ mock: { calls } }) => calls.map(({ arguments: [size] }) => size));
       assert.ok(Math.max(...largest) <= MIB, `allocated ${Math.max(...largest)} bytes at once`);
     });
+  });
+
+  test(`${name} answers a ping behind an answer, though nothing else is to be written`, async () => {
+    await withAdapter(
+      { "/s.S/Echo": { kind: "unary", call: async (request) => request } },
+      async ({ port }) => {
+        const session = connect(`http://127.0.0.1:${port}`);
+        for (const payload of ["12345678", "abcdefgh"]) {
+          await emptyRequest(session, "/s.S/Echo").toArray();
+          const echo = await new Promise((resolve) =>
+            session.ping(Buffer.from(payload), (error, _, bytes) => resolve(error ?? bytes)),
+          );
+          assert.equal(String(echo), payload);
+        }
+        session.close();
+      },
+    );
   });
 
   test(`${name} lets go of a large answer whose client has gone`, async () => {
