@@ -21,6 +21,8 @@ export interface SocketOwner {
   };
   /** Asks for a later call of `flush()`. */
   schedule(client: ClientSocket): void;
+  /** Asks for a call of `wake()` within `pingAckMs`. */
+  scheduleSoon(client: ClientSocket): void;
   forget(client: ClientSocket): void;
 }
 
@@ -46,7 +48,6 @@ export class ClientSocket implements ConnectionHost {
     this.#connection = new Connection(this, owner.options);
     const destroy = () => this.destroy();
     socket.on("data", (chunk: Buffer) => this.#receive(chunk));
-    socket.on("drain", () => this.wake());
     socket.on("end", destroy).on("error", destroy).on("close", destroy);
   }
 
@@ -56,13 +57,17 @@ export class ClientSocket implements ConnectionHost {
     this.#owner.schedule(this);
   }
 
+  wakeSoon(): void {
+    this.#owner.scheduleSoon(this);
+  }
+
   /** Writes once, unless the socket is full. */
   flush(writer: FrameWriter): void {
     this.#isScheduled = false;
     const socket = this.#socket;
     if (!socket.writable || socket.writableNeedDrain) return;
     this.#connection.writeTo(writer);
-    if (writer.length > 0) socket.write(writer.take());
+    if (writer.length > 0 && !socket.write(writer.take())) socket.once("drain", () => this.wake());
     // Reading goes on. A close with unread bytes would reset the connection, and the client could lose our last frames.
     if (this.#connection.isOver) socket.end();
   }

@@ -15,20 +15,27 @@ import {
 } from "./protocol.ts";
 import { Stream, type StreamOwner } from "./stream.ts";
 
+interface Host {
+  wake(): void;
+  wakeSoon(): void;
+}
+
 /** Holds the open streams of a connection, and decides what leaves next. Streams take turns, one DATA frame each. */
 export class Sender implements StreamOwner {
-  readonly #host: { wake(): void };
+  readonly #host: Host;
   readonly #streams = new OpenStreams();
   #control: ControlFrame[] | undefined;
-  #ready: Set<Stream> | undefined;
+  /** A stream that is closed meanwhile stays in it for a while. */
+  #ready: Stream[] | undefined;
   /** Streams that wait for the connection's window. One that waits for its own window is in no list. */
   #starved: Set<Stream> | undefined;
   #window = DEFAULT_WINDOW_BYTES;
   #initialWindow = DEFAULT_WINDOW_BYTES;
   #owesTableSize = false;
   #highestResetId = 0;
+  #hasDataSincePing = false;
 
-  constructor(host: { wake(): void }) {
+  constructor(host: Host) {
     this.#host = host;
   }
 
@@ -54,9 +61,11 @@ export class Sender implements StreamOwner {
 
   /** Forgets a stream, and sends nothing. */
   close(stream: Stream): void {
-    this.#ready?.delete(stream);
     this.#starved?.delete(stream);
     this.#forget(stream);
+    // A client that reads nothing must not make the queue grow.
+    if (this.#ready !== undefined && this.#ready.length > 2 * this.#streams.size)
+      this.#ready = this.#ready.filter(({ isClosed }) => !isClosed);
   }
 
   reset(streamId: number, code: ErrorCode): void {
@@ -72,10 +81,20 @@ export class Sender implements StreamOwner {
     this.#host.wake();
   }
 
+  /** gRPC's clients ping after each answer, to measure the line. That ping is answered with the next write, which halves the writes. */
+  answerPing(ack: ControlFrame): void {
+    if (this.#hasDataSincePing && this.#control === undefined) {
+      this.#control = [ack];
+      this.#host.wakeSoon();
+    } else this.send(ack);
+    this.#hasDataSincePing = false;
+  }
+
   schedule(stream: Stream): void {
     if (this.#starved?.has(stream)) return;
-    this.#ready ??= new Set();
-    this.#ready.add(stream);
+    this.#ready ??= [];
+    if (!stream.isReady) this.#ready.push(stream);
+    stream.isReady = true;
     this.#host.wake();
   }
 
@@ -124,15 +143,17 @@ export class Sender implements StreamOwner {
     return frames;
   }
 
-  #writeRound(round: Set<Stream>, writer: FrameWriter): number {
+  #writeRound(round: Stream[], writer: FrameWriter): number {
     let frames = 0;
-    // A stream that has more to send goes to the end of the set, and the loop meets it again.
-    for (const stream of round) {
-      if (isFull(writer)) return frames;
-      round.delete(stream);
-      frames += this.#takeTurn(stream, writer);
-    }
+    let taken = 0;
+    // A stream that has more to send goes into the next round.
     this.#ready = undefined;
+    for (; taken < round.length && !isFull(writer); taken += 1) {
+      const stream = round[taken]!;
+      stream.isReady = false;
+      if (!stream.isClosed) frames += this.#takeTurn(stream, writer);
+    }
+    if (taken < round.length) this.#ready = round.slice(taken).concat(this.#ready ?? []);
     return frames;
   }
 
@@ -159,6 +180,7 @@ export class Sender implements StreamOwner {
       writer.begin({ type: FRAME.data, flags, streamId: stream.id }, length);
       moveBody(stream, length, writer);
       this.#window -= length;
+      this.#hasDataSincePing = true;
     }
     if (isLast) this.#finish(stream, writer);
     else this.#awaitTurn(stream);

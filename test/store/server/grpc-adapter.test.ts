@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { connect } from "node:http2";
+import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { Metadata } from "@grpc/grpc-js";
 import { CodedError } from "../../../base/errors.ts";
 import { GRPC_CODE, StoreError } from "../../../store/proto/errors.ts";
+import type { RaftStatus } from "../../../store/raft/types.ts";
+import { requireLeader } from "../../../store/server/require-leader.ts";
 import { CallError, type Handler } from "../../../store/server/service.ts";
 import { TcpProxy } from "../../support/tcp-proxy.ts";
 import { ADAPTERS, failure, identity, MIB, patterned, REQUEST_BYTES_MAX, unary } from "./adapter-bed.ts";
@@ -144,6 +146,35 @@ for (const { name, withAdapter } of ADAPTERS) {
     });
   });
 
+  test(`${name} ends a silent stream that requires a leader when the leader is lost`, async () => {
+    const listeners = new Set<() => void>();
+    const listen: Handler = {
+      kind: "stream",
+      call: async (requests, respond) => {
+        await respond(Buffer.from("hello"));
+        for await (const _ of requests);
+      },
+    };
+    const table = requireLeader(new Map([["/s.S/Listen", listen]]), {
+      replica: { status: { leader: 1n } as RaftStatus },
+      leaderLoss: {
+        onLost: (listener) => {
+          listeners.add(listener);
+          return () => listeners.delete(listener);
+        },
+      },
+    });
+    await withAdapter(Object.fromEntries(table), async ({ client }) => {
+      const metadata = new Metadata();
+      metadata.add("hasleader", "true");
+      const call = client.makeBidiStreamRequest("/s.S/Listen", identity, identity, metadata);
+      await once(call, "data");
+      for (const listener of listeners) listener();
+      const [error] = await once(call, "error");
+      assert.deepEqual([error.details, listeners.size], ["etcdserver: no leader", 0]);
+    });
+  });
+
   test(`${name} holds a handler back while its client does not read`, async () => {
     const message = Buffer.alloc(64 * 1024);
     let sent = 0;
@@ -223,13 +254,7 @@ for (const { name, withAdapter } of ADAPTERS) {
         mock.method(Buffer, "alloc"),
       ];
       const session = connect(`http://127.0.0.1:${port}`);
-      const stream = session.request({
-        ":method": "POST",
-        ":path": "/s.S/Large",
-        "content-type": "application/grpc",
-        te: "trailers",
-      });
-      stream.end(Buffer.alloc(5));
+      const stream = emptyRequest(session, "/s.S/Large");
       let received = 0;
       for await (const chunk of stream) received += chunk.length;
       session.close();
@@ -239,6 +264,23 @@ for (const { name, withAdapter } of ADAPTERS) {
     });
   });
 
+  test(`${name} answers a ping behind an answer, though nothing else is to be written`, async () => {
+    await withAdapter(
+      { "/s.S/Echo": { kind: "unary", call: async (request) => request } },
+      async ({ port }) => {
+        const session = connect(`http://127.0.0.1:${port}`);
+        for (const payload of ["12345678", "abcdefgh"]) {
+          await emptyRequest(session, "/s.S/Echo").toArray();
+          const echo = await new Promise((resolve) =>
+            session.ping(Buffer.from(payload), (error, _, bytes) => resolve(error ?? bytes)),
+          );
+          assert.equal(String(echo), payload);
+        }
+        session.close();
+      },
+    );
+  });
+
   test(`${name} lets go of a large answer whose client has gone`, async () => {
     const table: Record<string, Handler> = {
       "/s.S/Large": { kind: "unary", call: async () => Buffer.alloc(64 * MIB) },
@@ -246,13 +288,7 @@ for (const { name, withAdapter } of ADAPTERS) {
     };
     await withAdapter(table, async ({ client, port, logs }) => {
       const session = connect(`http://127.0.0.1:${port}`);
-      const stream = session.request({
-        ":method": "POST",
-        ":path": "/s.S/Large",
-        "content-type": "application/grpc",
-        te: "trailers",
-      });
-      stream.end(Buffer.alloc(5));
+      const stream = emptyRequest(session, "/s.S/Large");
       await once(stream, "data");
       session.destroy();
       assert.equal(String(await unary(client, "/s.S/Small", Buffer.alloc(0))), "small");
@@ -295,13 +331,7 @@ for (const { name, withAdapter } of ADAPTERS) {
       session.on("error", () => undefined);
       await once(session, "connect");
       session.setLocalWindowSize(2 ** 31 - 1);
-      const stream = session.request({
-        ":method": "POST",
-        ":path": "/t/Big",
-        "content-type": "application/grpc",
-      });
-      stream.on("error", () => undefined);
-      stream.end(Buffer.alloc(5));
+      emptyRequest(session, "/t/Big").on("error", () => undefined);
       await called.promise;
       await setImmediate();
       await adapter.stop();
@@ -317,4 +347,9 @@ for (const { name, withAdapter } of ADAPTERS) {
       });
     });
   });
+}
+
+function emptyRequest(session: ClientHttp2Session, path: string): ClientHttp2Stream {
+  const headers = { ":method": "POST", ":path": path, "content-type": "application/grpc", te: "trailers" };
+  return session.request(headers).end(Buffer.alloc(5));
 }
