@@ -116,10 +116,7 @@ export class CheckpointStore implements AsyncDisposable {
     return this.#records.find(identity);
   }
 
-  /**
-   * Adds a record under a new id. Nothing may be sent under that id until `isDurable()` says so. It is written at once
-   * all the same: a file that waits for its turn is found by its record alone, if it is rotated while no agent runs.
-   */
+  /** Adds a record under a new id. Nothing may be sent under it until `isDurable()`. Large checkpoints wait for `writeNewIds()`. */
   mint(fields: Omit<CheckpointRecord, "id" | "account">): CheckpointRecord {
     const account = newAccount(fields.seen, fields.offset);
     const record = {
@@ -133,6 +130,11 @@ export class CheckpointStore implements AsyncDisposable {
     this.#fresh.add(record, this.#writer.version);
     this.#writer.hurry();
     return record;
+  }
+
+  /** A file that waits for its turn is found by its record alone, if it is rotated while no agent runs. */
+  writeNewIds(): void {
+    if (this.#fresh.size > 0) void this.persisted();
   }
 
   /** Are the id of a record and its first fingerprint on disk, or has their write failed? If not, wait for `persisted()`. */

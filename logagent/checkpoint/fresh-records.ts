@@ -5,6 +5,10 @@ export class FreshRecords {
   /** Record → the version of the checkpoints that has it. */
   readonly #versions = new Map<CheckpointRecord, number>();
 
+  get size(): number {
+    return this.#versions.size;
+  }
+
   has(record: CheckpointRecord): boolean {
     return this.#versions.has(record);
   }

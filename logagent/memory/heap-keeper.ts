@@ -7,9 +7,9 @@ export const CALM_LOOKS = 5;
 /** Only thousands of files fill so much. Each collection has to visit them all, so a small heap would double the time of a burst. */
 export const LARGE_HEAP_BYTES = 40 * 1024 * 1024;
 const BUSY_CORE_SHARE = 0.5;
-/** The heap is packed again when it has grown by so much. That holds up the event loop, so it has a minimum interval. */
+/** The heap is shrunk again when it has grown by so much. That holds up the event loop, so it has a minimum interval. */
 const GROWTH_BYTES = 12 * 1024 * 1024;
-export const PACK_AGAIN_MS = 60_000;
+export const SHRINK_AGAIN_MS = 60_000;
 
 export interface HeapKeeperDeps {
   readonly clock: Clock;
@@ -18,7 +18,7 @@ export interface HeapKeeperDeps {
   readonly heapBytes: () => number;
   /** Lets the heap grow freely, or keeps it small again. Undefined: the agent has a memory limit. */
   readonly setRoomy: ((isRoomy: boolean) => void) | undefined;
-  readonly pack: () => void;
+  readonly shrink: () => void;
 }
 
 /**
@@ -26,10 +26,10 @@ export interface HeapKeeperDeps {
  * room, so a quiet agent would keep that garbage. Ends with the signal.
  */
 export async function keepHeap(
-  { clock, cpuMs, heapBytes, setRoomy, pack }: HeapKeeperDeps,
+  { clock, cpuMs, heapBytes, setRoomy, shrink }: HeapKeeperDeps,
   signal: AbortSignal,
 ): Promise<void> {
-  let packed = { bytes: 0, atMs: Number.NEGATIVE_INFINITY };
+  let shrunk = { bytes: 0, atMs: Number.NEGATIVE_INFINITY };
   let calmLooks = 0;
   let wasRoomy = false;
   for (;;) {
@@ -43,9 +43,9 @@ export async function keepHeap(
     calmLooks = coreShare < CALM_CORE_SHARE ? calmLooks + 1 : 0;
     if (calmLooks < CALM_LOOKS) continue;
     calmLooks = 0;
-    if (clock.monotonicMs() - packed.atMs < PACK_AGAIN_MS || heapBytes() < packed.bytes + GROWTH_BYTES)
+    if (clock.monotonicMs() - shrunk.atMs < SHRINK_AGAIN_MS || heapBytes() < shrunk.bytes + GROWTH_BYTES)
       continue;
-    pack();
-    packed = { bytes: heapBytes(), atMs: clock.monotonicMs() };
+    shrink();
+    shrunk = { bytes: heapBytes(), atMs: clock.monotonicMs() };
   }
 }

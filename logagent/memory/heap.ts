@@ -22,6 +22,7 @@ const SMALL_HEAP_FLAGS = [
 const ROOMY_HEAP_FLAGS = [
   "--semi-space-growth-factor=2",
   "--heap-growing-percent=100",
+  "--incremental-marking-hard-trigger=0",
   "--parallel-scavenge",
 ];
 
@@ -46,5 +47,5 @@ export const ownHeap: Omit<HeapKeeperDeps, "clock"> = {
     for (const flag of isRoomy ? ROOMY_HEAP_FLAGS : SMALL_HEAP_FLAGS) setFlagsFromString(flag);
   },
   // Only this kind of collection moves objects together and returns the free pages to the kernel.
-  pack: () => garbageCollector()({ type: "major", execution: "sync", flavor: "last-resort" }),
+  shrink: () => garbageCollector()({ type: "major", execution: "sync", flavor: "last-resort" }),
 };

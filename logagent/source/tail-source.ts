@@ -32,8 +32,8 @@ export class TailSource {
     this.#context = context;
     this.#shipping = new Shipping(context);
     this.#held = new HeldFiles(context, () => {
-      const { isPlain, folders } = this.#scanner.survey;
-      return isPlain ? watches?.silentSinceMs(folders) : undefined;
+      const { trustsFolders, folders } = this.#scanner.survey;
+      return trustsFolders ? watches?.silentSinceMs(folders) : undefined;
     });
     this.#scanner = new Scanner(this.#held);
     this.#following = new Following(this.#held, this.#shipping, this.#stopping.signal);

@@ -21,6 +21,7 @@ import { PatternFiles } from "../../logagent/source/finding/pattern-files.ts";
 import { CROWD_FILES_MIN } from "../../logagent/source/following/following.ts";
 import { LOOK_IDLE_AFTER_MS, LOOK_IDLE_MS, LOOK_MS } from "../../logagent/source/held/look-times.ts";
 import { IN_FULL_MS, SWEEP_SILENT_MS, WIDE_FILES_MIN } from "../../logagent/source/held/quiet-files.ts";
+import { IDLE_MS } from "../../logagent/source/held/rotation-times.ts";
 import { SeenFile } from "../../logagent/source/held/seen-file.ts";
 import { ScanQueue } from "../../logagent/source/shared/scan-queue.ts";
 import { TailSource } from "../../logagent/source/tail-source.ts";
@@ -55,6 +56,21 @@ function mounted(at: string, type: string): string {
 }
 
 suite("a wide task", () => {
+  test("reports the truncation of an idle file whose writes the watch has hidden", async () => {
+    await using bed = await SourceBed.open();
+    writeFileSync(bed.path("lone.log"), "first\n");
+    await using running = await startWide(bed, DEAF);
+    bed.clock.advance(IDLE_MS);
+    await bed.run(running, 2 * SCAN_MS);
+    appendFileSync(bed.path("lone.log"), "hidden\n");
+    writeFileSync(bed.path("lone.log"), "");
+    await bed.run(running, 2 * SWEEP_SILENT_MS);
+    assert.deepEqual(
+      bed.checkpoints.newestLosses.map(({ to }) => to),
+      ["unknown"],
+    );
+  });
+
   test("no longer trusts a watch that has hidden a write", async () => {
     await using bed = await SourceBed.open();
     await using running = await startWide(bed, DEAF);

@@ -18,7 +18,7 @@ export class ScanTiming {
 
   /** The time in which a scan opens files earns no rest. After thousands of new files, the next one would else wait for a minute. */
   leaveOut(ms: number): void {
-    this.#leftOutMs = ms;
+    this.#leftOutMs += ms;
   }
 
   /** `isStale`: files changed places meanwhile. */

@@ -26,7 +26,7 @@ export interface FoundByPattern {
   /** False: a folder could not be read, or a limit was reached. */
   readonly isComplete: boolean;
   /** The files have names only in `folders`, and no link leads to them. */
-  readonly isPlain: boolean;
+  readonly hasNoLinks: boolean;
 }
 
 /** Finds the files of an entry by their names, and says what keeps it from finding more. */
@@ -65,8 +65,8 @@ export class PatternFiles {
     const slips = misspelled === undefined ? [] : [`Cannot find a file: ${misspelled}`];
     const sentences = [...found.problems, ...found.refusals, ...slips];
     this.#context.problems.replace("folder: ", new Map(sentences.map((sentence) => [sentence, sentence])));
-    const isPlain = found.isListed && present.values().every(({ stats }) => stats.nlink === 1n);
-    return { present, isPlain, folders: found.folders, isComplete: found.problems.length === 0 };
+    const hasNoLinks = found.isListed && present.values().every(({ stats }) => stats.nlink === 1n);
+    return { present, hasNoLinks, folders: found.folders, isComplete: found.problems.length === 0 };
   }
 
   /** Which files are at these paths, but for those that other entries ship. */

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../../base/clock.ts";
 import { Slice } from "../../../base/slice.ts";
 import { nextLookMs } from "./look-times.ts";
@@ -88,7 +89,7 @@ export class QuietFiles {
   async #sweep(lastMs: number | undefined): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
     const slice = new Slice(this.#clock);
-    const { size } = this;
+    const changed: TailedFile[] = [];
     let isAll = true;
     this.#sweptAtMs = nowMs;
     this.#dueMs = Number.POSITIVE_INFINITY;
@@ -98,11 +99,23 @@ export class QuietFiles {
         isAll = false;
         continue;
       }
-      if (file.hasChanged()) this.wake(file);
+      if (file.hasChanged()) changed.push(file);
       if (slice.isOver) await slice.giveTurn();
     }
-    if (this.size < size && this.#silentSinceMs() !== undefined)
+    if (changed.length > 0 && (await this.#staysSilent())) {
       this.#distrustedUntilMs = nowMs + DISTRUST_MS;
+      // They may have been written for seconds, so a truncation has to be reported.
+      for (const file of changed) file.usage = "in use";
+    }
+    for (const file of changed) this.wake(file);
     if (isAll) this.#allSweptAtMs = nowMs;
+  }
+
+  /** An event may be on its way. The event loop asks the kernel between two turns. */
+  async #staysSilent(): Promise<boolean> {
+    if (this.#silentSinceMs() === undefined) return false;
+    await nextTurn();
+    await nextTurn();
+    return this.#silentSinceMs() !== undefined;
   }
 }

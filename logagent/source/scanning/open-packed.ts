@@ -24,6 +24,8 @@ export async function openPacked(
   const { path } = opening.file;
   const opened = openSighted(opening, context);
   if (typeof opened === "string") return opened;
+  // Unpacking may take minutes.
+  checkpoints.writeNewIds();
   let fd: number | undefined;
   try {
     fd = await unpack(opened.fd, {

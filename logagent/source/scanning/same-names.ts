@@ -40,7 +40,7 @@ export class SameNames {
    * While the stamp holds: does a search's work if each record belongs to an open, unchanged file without a gap. A search would then
    * only note that they were seen. False: a search is needed.
    */
-  async standsInForSearch(atMs: number): Promise<boolean> {
+  async sweepInPlaceOfSearch(atMs: number): Promise<boolean> {
     const { quiet, files, context } = this.#held;
     const { checkpoints } = context.deps;
     if (quiet.size !== files.size) return false;

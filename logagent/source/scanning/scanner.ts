@@ -1,6 +1,5 @@
 import { invariant } from "../../../base/invariant.ts";
 import { Slice } from "../../../base/slice.ts";
-import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { isWrittenUnseen } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { sameStamp } from "../disk/file-stamp.ts";
@@ -39,7 +38,7 @@ export class Scanner {
   #unsureScans: ReadonlyMap<string, number> = new Map();
   #visitsLeft = 0;
   /** The steps of a wide task's last scan that lacked only a descriptor. */
-  #turnedAway: Step[] = [];
+  readonly #turnedAway = new Set<Step>();
   #isMarked = false;
 
   constructor(held: HeldFiles) {
@@ -54,26 +53,24 @@ export class Scanner {
   }
 
   get mayOpenMore(): boolean {
-    return this.#turnedAway.length > 0 && this.#context.deps.openFiles.free > 0;
+    return this.#turnedAway.size > 0 && this.#context.deps.openFiles.free > 0;
   }
 
-  /** Goes on with the last plan while there is room, because a scan of so many files takes long. A changed file waits for the next scan. */
+  /**
+   * Goes on with the last plan while there is room, because a scan of so many files takes long. The first file that has changed ends
+   * that plan: the files behind it may belong to its series.
+   */
   async openMore({ signal }: Options): Promise<void> {
-    const { clock, openFiles } = this.#context.deps;
-    const slice = new Slice(clock);
-    for (const {
-      generation,
-      sighting: { place },
-    } of this.#turnedAway.splice(0, openFiles.free)) {
+    const { deps, timing } = this.#context;
+    const slice = new Slice(deps.clock);
+    for (const step of this.#turnedAway) {
       if (slice.isOver) await slice.giveTurn();
       if (signal.aborted) return;
-      if (place.kind !== "live" || this.#context.isForeign(generation.lane)) continue;
-      const stats = statOf(place.path);
-      if (stats === undefined || !sameStamp(stats, place.stats) || !this.#askForTurn(generation, false))
-        continue;
-      const result = openPlain({ generation, file: place, hasTurn: true, isUnsure: false }, this.#held);
-      if (result === "changed") this.#context.timing.searchSoon();
-      this.#enter(generation, result);
+      if (!this.#askForTurn(step.generation, false)) continue;
+      this.#turnedAway.delete(step);
+      if (this.#openUnchanged(step)) continue;
+      this.#turnedAway.clear();
+      timing.searchSoon();
     }
     this.#held.series.link();
   }
@@ -81,17 +78,16 @@ export class Scanner {
   /** Rejects with the signal's reason. */
   async scan(options: Options): Promise<void> {
     const { entry, deps, timing, settling } = this.#context;
-    this.#turnedAway = [];
+    this.#turnedAway.clear();
     settling.dropSettled();
     for (const left of deps.leftFiles?.takeFor(entry.path) ?? []) openLeft(left, this.#held);
     const plan = await this.survey.take(options);
     this.#clearProblems(plan);
-    const plannedAtMs = deps.clock.monotonicMs();
-    await this.#act(plan, options);
-    timing.leaveOut(deps.clock.monotonicMs() - plannedAtMs);
-    const isDurable = (record: CheckpointRecord) => deps.checkpoints.isDurable(record);
-    if (plan.steps.length > 0 && ![...deps.checkpoints.recordsOf(entry.path)].every(isDurable))
-      void deps.checkpoints.persisted();
+    try {
+      await this.#act(plan, options);
+    } finally {
+      deps.checkpoints.writeNewIds();
+    }
     this.#held.series.link();
     const { unsureLanes } = plan.look;
     // The next run takes this time as the start of each gap that has no record. So only a sure look may move it on.
@@ -120,7 +116,10 @@ export class Scanner {
       const isPutOff = isUnsure && (this.#unsureScans.get(generation.lane) ?? 0) < UNSURE_SCANS_MAX;
       // A new file may belong to another lane, so it gets no record yet.
       if (isPutOff && generation.record === undefined) continue;
+      const [beganAtMs, isNew] = [clock.monotonicMs(), generation.record === undefined];
       const result = await this.#carryOut(step, { ...options, isUnsure, isPutOff });
+      if (result === "open" || (isNew && result === "waiting"))
+        this.#context.timing.leaveOut(clock.monotonicMs() - beganAtMs);
       if (result === "changed") unsureLanes.add(generation.lane);
       this.#enter(generation, result);
       if (
@@ -129,13 +128,25 @@ export class Scanner {
         this.#held.isWide &&
         this.#held.lanes.of(generation).generations.length === 1
       )
-        this.#turnedAway.push(step);
+        this.#turnedAway.add(step);
     }
     if (openFiles.takeFirstWait())
       this.#context.logger.warn(
         { limit: openFiles.limit },
         "more files have something to ship than may be open: they take turns (said once)",
       );
+  }
+
+  /** False: the file is not as the plan has it. */
+  #openUnchanged({ generation, sighting: { place } }: Step): boolean {
+    if (place.kind !== "live" || this.#context.isForeign(generation.lane)) return false;
+    const stats = statOf(place.path);
+    if (stats === undefined || !sameStamp(stats, place.stats)) return false;
+    this.#enter(
+      generation,
+      openPlain({ generation, file: place, hasTurn: true, isUnsure: false }, this.#held),
+    );
+    return generation.isHeld;
   }
 
   #enter(generation: Generation, result: StepResult): void {

@@ -6,7 +6,7 @@ import { KERNEL_TICK_MS, msOf } from "../disk/kernel-tick.ts";
 import { sightMatch } from "../finding/known-files.ts";
 import type { GapRule, Look, PathFacts } from "../finding/look.ts";
 import { LookingSince } from "../finding/looking-since.ts";
-import type { Present } from "../finding/pattern-files.ts";
+import type { FoundByPattern, Present } from "../finding/pattern-files.ts";
 import { PatternFiles } from "../finding/pattern-files.ts";
 import { renewIdentities } from "../finding/renumbered.ts";
 import type { SearchOptions } from "../finding/search.ts";
@@ -38,7 +38,7 @@ export class Survey {
   /** The folders that would show a new file, as of the last look. */
   folders: readonly string[] = [];
   /** Is the task wide, and do these folders show every change of its files? */
-  isPlain = false;
+  trustsFolders = false;
   readonly #sameNames: SameNames;
   readonly #context: SourceContext;
   readonly #held: HeldFiles;
@@ -58,7 +58,7 @@ export class Survey {
   /** `gapOf` replaces the agent's rule for gaps. Rejects with the signal's reason. */
   async take(options: { readonly signal: AbortSignal; readonly gapOf?: GapRule }): Promise<ScanPlan> {
     const held = this.#held;
-    const { clock, scans } = this.#context.deps;
+    const { clock } = this.#context.deps;
     const atMs = clock.wallMs();
     const look: Look = {
       sightings: new Map(),
@@ -68,16 +68,10 @@ export class Survey {
       packedLanes: new Set(),
     };
     const nothingNew = { look, steps: [], hasSearched: false, atMs };
-    const stamp = this.isPlain ? this.#sameNames.stampOf(this.folders) : undefined;
-    if (this.#sameNames.holds(stamp) && (await this.#needsNoSearch(atMs))) return nothingNew;
+    const stamp = this.trustsFolders ? this.#sameNames.stampOf(this.folders) : undefined;
+    if (this.#sameNames.holds(stamp) && (await this.#skipSearch(atMs))) return nothingNew;
     this.#sameNames.remember(undefined);
-    const { present, folders, isComplete, isPlain } = await this.pattern.look(options);
-    this.folders = folders;
-    this.isPlain =
-      isPlain &&
-      held.isWideWith(present.size) &&
-      folders.length <= STAMPED_FOLDERS_MAX &&
-      folders.every((folder) => scans.mounts.showsChangesIn(folder));
+    const { present, isComplete } = await this.#matchPattern(options);
     const isSteady = this.#isSteady(present);
     if (isSteady && !this.#isSearchDue) {
       this.#sameNames.remember(stamp);
@@ -108,11 +102,24 @@ export class Survey {
     };
   }
 
-  /** While the names are the same. Only a search that is due by time alone can be replaced. */
-  async #needsNoSearch(atMs: number): Promise<boolean> {
+  async #matchPattern(options: { readonly signal: AbortSignal }): Promise<FoundByPattern> {
+    const { mounts } = this.#context.deps.scans;
+    const found = await this.pattern.look(options);
+    const { present, folders, hasNoLinks } = found;
+    this.folders = folders;
+    this.trustsFolders =
+      hasNoLinks &&
+      this.#held.isWideWith(present.size) &&
+      folders.length <= STAMPED_FOLDERS_MAX &&
+      folders.every((folder) => mounts.showsChangesIn(folder));
+    return found;
+  }
+
+  /** While the names are the same. False: a search is needed. Only a search that is due by time alone can be replaced. */
+  async #skipSearch(atMs: number): Promise<boolean> {
     const { timing, deps } = this.#context;
     if (!this.#isSearchDue) return true;
-    if (timing.nextSearchMs === 0 || !(await this.#sameNames.standsInForSearch(atMs))) return false;
+    if (timing.nextSearchMs === 0 || !(await this.#sameNames.sweepInPlaceOfSearch(atMs))) return false;
     timing.nextSearchMs = deps.clock.monotonicMs() + SEARCH_MS;
     this.#searchedAtMs = atMs;
     return true;

@@ -6,21 +6,21 @@ import {
   HEAP_LOOK_MS,
   keepHeap,
   LARGE_HEAP_BYTES,
-  PACK_AGAIN_MS,
+  SHRINK_AGAIN_MS,
 } from "../../../logagent/memory/heap-keeper.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
 const CALM_MS = CALM_LOOKS * HEAP_LOOK_MS;
 
-test("keepHeap() packs the heap once after each burst, and never during one", async () => {
+test("keepHeap() shrinks the heap once after each burst, and never during one", async () => {
   const { heap, after } = start();
-  assert.equal((await after(PACK_AGAIN_MS, { coreShare: 0.5 })).packs, 0);
-  assert.equal((await after(3 * PACK_AGAIN_MS)).packs, 1);
+  assert.equal((await after(SHRINK_AGAIN_MS, { coreShare: 0.5 })).shrinks, 0);
+  assert.equal((await after(3 * SHRINK_AGAIN_MS)).shrinks, 1);
   heap.bytes = LARGE_HEAP_BYTES;
-  assert.equal((await after(CALM_MS)).packs, 2);
+  assert.equal((await after(CALM_MS)).shrinks, 2);
   heap.bytes = LARGE_HEAP_BYTES;
-  assert.equal((await after(PACK_AGAIN_MS - CALM_MS)).packs, 2);
-  assert.equal((await after(CALM_MS)).packs, 3);
+  assert.equal((await after(SHRINK_AGAIN_MS - CALM_MS)).shrinks, 2);
+  assert.equal((await after(CALM_MS)).shrinks, 3);
 });
 
 test("keepHeap() gives room only to a large heap, and only while the agent is busy", async () => {
@@ -33,11 +33,11 @@ test("keepHeap() gives room only to a large heap, and only while the agent is bu
 
 function start() {
   const clock = new ManualClock();
-  const heap = { cpuMs: 0, bytes: LARGE_HEAP_BYTES, packs: 0, isRoomy: false };
-  const pack = () => void Object.assign(heap, { bytes: 100, packs: heap.packs + 1 });
+  const heap = { cpuMs: 0, bytes: LARGE_HEAP_BYTES, shrinks: 0, isRoomy: false };
+  const shrink = () => void Object.assign(heap, { bytes: 100, shrinks: heap.shrinks + 1 });
   const setRoomy = (isRoomy: boolean) => void Object.assign(heap, { isRoomy });
   void keepHeap(
-    { clock, cpuMs: () => heap.cpuMs, heapBytes: () => heap.bytes, pack, setRoomy },
+    { clock, cpuMs: () => heap.cpuMs, heapBytes: () => heap.bytes, shrink, setRoomy },
     new AbortController().signal,
   );
   const after = async (ms: number, { coreShare } = { coreShare: 0 }) => {
