@@ -2,14 +2,14 @@ import { read, readSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../base/clock.ts";
 
-/** A full read within this time has not waited for a slow disk. */
-export const PROMPT_MS = 5;
+/** A full read within this time holds up little. It allows for a wait for the processor on a busy server. */
+export const PROMPT_MS = 20;
 /** After so many prompt reads in a row, the next one is expected to be prompt too. */
 export const PROMPT_READS_MIN = 8;
 
 /**
- * The large reads of one file. They begin in the thread pool, where a slow disk holds up nothing else. But bytes that another core
- * has read must move to this core's cache, which costs more than to encode them. So a file that answers promptly is read on this thread.
+ * The large reads of one file. They begin in the thread pool, where a slow disk holds up nothing else. But the way through
+ * the pool adds about a tenth to the cost of an uncompressed line. So a file that answers promptly is read on this thread.
  */
 export class LargeReads {
   readonly #clock: Pick<Clock, "monotonicMs">;
