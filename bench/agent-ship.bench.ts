@@ -8,7 +8,7 @@ import { inTurns } from "./runner/turns.ts";
 import { bareWork } from "./shipping/bare-work.ts";
 import { brokerLog } from "./shipping/broker-log.ts";
 import type { LogFile } from "./shipping/log-text.ts";
-import { accessLog, writeLog } from "./shipping/log-text.ts";
+import { accessLog, warm, writeLog } from "./shipping/log-text.ts";
 import type { Cost, Shipper } from "./shipping/measure.ts";
 import { measure } from "./shipping/measure.ts";
 import { ourAgent } from "./shipping/our-agent.ts";
@@ -17,11 +17,11 @@ import { kcat, library, SHIPPERS } from "./shipping/peers.ts";
 /** The first quarter counts as the start, so 30 million are measured. */
 const LINES = 40e6;
 /** Real lines have any length, so their file has a size. */
-const TEXT_BYTES = 1.5e9;
+const TEXT_BYTES = 1e9;
 const QUICK_TEXT_BYTES = 0.5e9;
 const QUICK_LINES = 4e6;
 /** The slowest peers would need minutes for the whole file. */
-const PEER_SECONDS = 8;
+const PEER_SECONDS = 6;
 
 const WAYS = {
   "gzip and headers (the default)": { compression: "gzip", headers: true },
@@ -43,15 +43,18 @@ export const benchmark: Benchmark = async (setting) => {
   });
   await using store = await startLogstore();
   const agent = { command: await setting.command("logagent"), endpoint: store.endpoint };
-  const turn = (shipper: Shipper, log: LogFile, secondsMax: number) => () =>
-    measure(shipper, { kafka, kafkaFolder, log, secondsMax });
   const race = (way: Way, log: LogFile, others: Readonly<Record<string, Shipper>> = {}) => {
+    const turn = (shipper: Shipper, secondsMax: number) => () => {
+      // Beside a codec the read counts for little.
+      if (way.compression === "none") warm(log);
+      return measure(shipper, { kafka, kafkaFolder, log, secondsMax });
+    };
     const peers = Object.entries({ kcat: kcat(way.compression), ...others }).map(([name, peer]) => [
       name,
-      turn(peer, log, setting.isQuick ? 2 : PEER_SECONDS),
+      turn(peer, setting.isQuick ? 2 : PEER_SECONDS),
     ]);
     return inTurns<string, keyof Cost>(
-      { ours: turn(ourAgent(agent, way), log, Number.POSITIVE_INFINITY), ...Object.fromEntries(peers) },
+      { ours: turn(ourAgent(agent, way), Number.POSITIVE_INFINITY), ...Object.fromEntries(peers) },
       setting,
     ) as Promise<Costs>;
   };

@@ -1,4 +1,4 @@
-import { closeSync, openSync, writeSync } from "node:fs";
+import { closeSync, openSync, readSync, writeSync } from "node:fs";
 import { seededRandom } from "../../base/random.ts";
 
 const LINE_BYTES = 150;
@@ -45,4 +45,12 @@ export function writeLog(
   for (let left = repeats; left > 0; left -= 1) writeSync(fd, block);
   closeSync(fd);
   return { path, lines: repeats * all.length };
+}
+
+/** A log that was just written is in the page cache. This brings it back there, so that no contestant pays for the disk. */
+export function warm({ path }: LogFile): void {
+  const chunk = Buffer.allocUnsafe(1024 * 1024);
+  const fd = openSync(path, "r");
+  while (readSync(fd, chunk) > 0);
+  closeSync(fd);
 }
