@@ -13,6 +13,9 @@ const gunzip = promisify<zlib.InputType, NonSharedBuffer>(zlib.gunzip);
 const FULL_BATCH_BYTES = 1024 * 1024;
 /** The way through the thread pool costs more than compressing this much. It also parts batches that could share a request. */
 const AT_ONCE_BYTES_MAX = 96 * 1024;
+/** So many small batches in one turn of the event loop. Further ones go to the pool. */
+export const AT_ONCE_BATCHES_MAX = 8;
+let batchesInTurn = 0;
 
 /** Batches that are compressed at one time. One core is left to the main thread, and one of the pool's four threads to the files. */
 const inPool = new PQueue({ concurrency: Math.max(1, Math.min(3, availableParallelism() - 1)) });
@@ -30,7 +33,8 @@ export async function withCompressed<Result>(
   compression: Exclude<Compression, "none">,
   take: (packed: Buffer) => Result,
 ): Promise<Result> {
-  if (bytes.length <= AT_ONCE_BYTES_MAX) return take(CODECS[compression].compressNow(bytes));
+  if (bytes.length <= AT_ONCE_BYTES_MAX && countIntoTurn())
+    return take(CODECS[compression].compressNow(bytes));
   return await inPool.add(() => contexts[compression].compress(bytes, take));
 }
 
@@ -49,4 +53,14 @@ export function decompress(bytes: Buffer, compression: Exclude<Compression, "non
     default:
       return compression satisfies never;
   }
+}
+
+/** False: this turn has had its share. */
+function countIntoTurn(): boolean {
+  if (batchesInTurn === 0)
+    setImmediate(() => {
+      batchesInTurn = 0;
+    });
+  batchesInTurn += 1;
+  return batchesInTurn <= AT_ONCE_BATCHES_MAX;
 }

@@ -1,4 +1,5 @@
 import { CodedError } from "../../base/errors.ts";
+import type { ProducerIdentity, ProducerStamp } from "../hot-path/producer-stamp.ts";
 import type { BatchLedger } from "./batch-ledger.ts";
 import type { Delivery, TopicWarning } from "./port.ts";
 
@@ -32,18 +33,7 @@ export interface Destination {
   close(): Promise<void>;
 }
 
-/** Who numbers batches. Of one id, what has a lower epoch than came before is refused (KIP-98, KIP-360). */
-export interface ProducerIdentity {
-  readonly producerId: bigint;
-  readonly epoch: number;
-  /** It stands for the cluster that gave the id. */
-  readonly issuer?: object;
-}
-
-/** Who sends a batch, and the number of its first record; 31 bits, then 0 again. */
-export interface ProducerStamp extends ProducerIdentity {
-  readonly baseSequence: number;
-}
+export type { ProducerIdentity, ProducerStamp };
 
 export interface SendTarget {
   readonly topic: string;

@@ -8,7 +8,11 @@ const hashes = new WeakMap<ShippedFile, number>();
  * one go by `ip` and `path`, as if that were their key, so that a path's lines keep their order across rotations.
  */
 export function partitionFor(file: ShippedFile, key: Uint8Array | undefined, partitions: number): number {
-  return partitionHash(file, key) % partitions;
+  return partitionOf(partitionHash(file, key), partitions);
+}
+
+export function partitionOf(hash: number, partitions: number): number {
+  return hash % partitions;
 }
 
 /** The part of that choice that does not depend on the number of partitions. */

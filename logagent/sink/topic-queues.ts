@@ -6,7 +6,7 @@ import type { TopicInfo } from "./destination.ts";
 import { DeliveryError } from "./destination.ts";
 import type { ByteAccount, FairBytes } from "./fair-bytes.ts";
 import { Gate } from "./gate.ts";
-import { partitionFor } from "./partition-for.ts";
+import { partitionFor, partitionOf } from "./partition-for.ts";
 import { PartitionQueue, UNPREPARED_BYTES_MAX } from "./partition-queue.ts";
 import type { Delivery, ShippedFile, TopicStatus } from "./port.ts";
 import type { QueueHost, QueueParts } from "./queue-host.ts";
@@ -102,7 +102,7 @@ export class TopicQueues implements QueueHost {
     }
     this.#parts.signal.throwIfAborted();
     for (const { delivery, hash, lineOverheadBytes } of shares)
-      this.#queue(hash % this.info.partitions).append(delivery, lineOverheadBytes);
+      this.#queue(partitionOf(hash, this.info.partitions)).append(delivery, lineOverheadBytes);
   }
 
   /** May lines of a file go to their partition now? */
@@ -184,7 +184,8 @@ export class TopicQueues implements QueueHost {
       return true;
     return shares.every(
       ({ delivery, key, hash }) =>
-        this.takes(delivery.file, key) && this.#queues.get(hash % this.info.partitions)?.isFull !== true,
+        this.takes(delivery.file, key) &&
+        this.#queues.get(partitionOf(hash, this.info.partitions))?.isFull !== true,
     );
   }
 

@@ -1,4 +1,4 @@
-import { systemClock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/clock.ts";
 import { LargeReads, readInPool, readNow } from "../../hot-path/read-bytes.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
@@ -32,7 +32,7 @@ export async function readChunk(
   const { cursor, record, size: sizeBefore } = file;
   const base = cursor.offset - cursor.tail.length;
   const readAtMs = clock.wallMs();
-  const { end: readEnd, failure } = await readInto(file, buffer, base);
+  const { end: readEnd, failure } = await readInto(file, buffer, base, clock);
   if (file.replacement !== undefined) return "replaced";
   const end = writtenEnd(file, buffer.subarray(0, readEnd), base);
   const bytes = buffer.subarray(0, end);
@@ -67,12 +67,16 @@ function writtenEnd({ size, paddedTo }: TailedFile, bytes: Buffer, base: number)
  * Reads a whole buffer, or to the end of the file. A read that stops short of what is known to be there may have come to a page
  * that cannot be read: only the next one tells that from a file that was cut off. Rejects when there is nothing before that.
  */
-async function readInto(file: TailedFile, bytes: Buffer, position: number): Promise<ReadBytes> {
+async function readInto(file: TailedFile, bytes: Buffer, position: number, clock: Clock): Promise<ReadBytes> {
   const { size } = file;
   let end = 0;
   try {
     for (let got = -1; got !== 0 && end < bytes.byteLength && (got === -1 || position + end < size); ) {
-      got = await readOnce(file, bytes.subarray(end), position + end);
+      const rest = bytes.subarray(end);
+      const isLarge = rest.byteLength > SMALL_CHUNK_BYTES && file.failedReads === 0;
+      got = await (isLarge
+        ? largeReadsOf(file, clock).read(file.fd, rest, position + end)
+        : readOnce(file, rest, position + end));
       end += got;
     }
   } catch (error) {
@@ -85,11 +89,18 @@ async function readInto(file: TailedFile, bytes: Buffer, position: number): Prom
 /** Only files that have had a backlog are in it. */
 const largeReads = new WeakMap<TailedFile, LargeReads>();
 
-/** A large read may hold up the event loop, and so would one from a disk that tries again and again. */
-export function readOnce(file: TailedFile, bytes: Buffer, position: number): number | Promise<number> {
-  if (file.failedReads > 0) return readInPool(file.fd, bytes, position);
-  if (bytes.byteLength <= SMALL_CHUNK_BYTES) return readNow(file.fd, bytes, position);
-  const reads = largeReads.get(file) ?? new LargeReads(systemClock);
+function largeReadsOf(file: TailedFile, clock: Clock): LargeReads {
+  const reads = largeReads.get(file) ?? new LargeReads(clock);
   largeReads.set(file, reads);
-  return reads.read(file.fd, bytes, position);
+  return reads;
+}
+
+/** A large read may hold up the event loop, and so would one from a disk that tries again and again. */
+export function readOnce(
+  { fd, failedReads }: TailedFile,
+  bytes: Buffer,
+  position: number,
+): number | Promise<number> {
+  const isQuick = bytes.byteLength <= SMALL_CHUNK_BYTES && failedReads === 0;
+  return isQuick ? readNow(fd, bytes, position) : readInPool(fd, bytes, position);
 }

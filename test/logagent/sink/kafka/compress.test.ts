@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { CodecContexts } from "../../../../logagent/hot-path/codec-contexts.ts";
 import { CODECS } from "../../../../logagent/hot-path/codecs.ts";
-import { compress, decompress } from "../../../../logagent/hot-path/compress.ts";
+import { AT_ONCE_BATCHES_MAX, compress, decompress } from "../../../../logagent/hot-path/compress.ts";
 import { KafkaDestination } from "../../../../logagent/sink/kafka/kafka-destination.ts";
 import { KafkaBatch } from "../../../../logagent/sink/kafka/records/kafka-batch.ts";
 import { SinkBed, within } from "./sink-bed.ts";
@@ -88,4 +88,13 @@ test("a partition takes no more lines while 2 MiB wait for the codec, and goes o
   await next;
   await bed.flush();
   bed.assertExactlyOnce();
+});
+
+test("compress() does only a few small batches of each turn on the main thread", async (t) => {
+  const { mock } = t.mock.method(CODECS.gzip, "compressNow");
+  for (const turn of [1, 2]) {
+    await nextTurn();
+    await Promise.all(Array.from({ length: 30 }, () => compress(Buffer.alloc(1000), "gzip")));
+    assert.equal(mock.callCount(), turn * AT_ONCE_BATCHES_MAX);
+  }
 });
