@@ -63,7 +63,8 @@ inNamespace(import.meta.filename, () => {
       host.address("add", "10.9.0.7");
       await bed.put("10.9.0.7", { topic: "t", format: "json" });
       bed.write("1");
-      await bed.startAgent({ ...host, config: AUTO });
+      const agent = await bed.startAgent({ ...host, config: AUTO });
+      assert.match(await agent.waitForLine("agent started", PATIENCE), /"ip":"10.9.0.7"/);
       const [first] = await records(bed, "t", 1);
       host.address("del", "10.9.0.7");
       host.address("add", "10.9.0.8");
