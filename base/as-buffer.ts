@@ -1,3 +1,6 @@
+// The global `Buffer` is a getter, which each use would call.
+import { Buffer } from "node:buffer";
+
 /** The same memory as a Buffer. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);

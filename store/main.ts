@@ -12,6 +12,7 @@ import { UsageError } from "../conf/store-command-line.ts";
 import { idText } from "./raft/id-text.ts";
 import { type BoundAddress, StoreServer } from "./server/store-server.ts";
 import { ETCD_API_VERSION } from "./server/version.ts";
+import { YoungGeneration } from "./server/young-generation.ts";
 
 type Run = Extract<StoreCommand, { kind: "run" }>;
 
@@ -51,6 +52,12 @@ async function run({ settings, warnings }: Run): Promise<number> {
   const removed = Promise.withResolvers<void>();
   const onFatal = (error: unknown) => dieOf(error, logger);
   process.once("uncaughtException", onFatal);
+  const ended = new AbortController();
+  const young = new YoungGeneration({
+    clock: systemClock,
+    signal: ended.signal,
+    setFlag: setFlagsFromString,
+  });
   try {
     await using server = await StoreServer.open({
       settings,
@@ -59,6 +66,7 @@ async function run({ settings, warnings }: Run): Promise<number> {
       random: systemRandom,
       logger,
       onRemoved: removed.resolve,
+      onWatchOpened: () => young.watchOpened(),
       onFatal,
     });
     const bound = await server.listen(settings);
@@ -70,6 +78,8 @@ async function run({ settings, warnings }: Run): Promise<number> {
     if (!(error instanceof CodedError)) throw error;
     logger.fatal({ code: error.code, reason: error.message }, "cannot run");
     return 1;
+  } finally {
+    ended.abort();
   }
   logger.info("stopped");
   return 0;

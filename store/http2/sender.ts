@@ -148,8 +148,9 @@ export class Sender implements StreamOwner {
     let taken = 0;
     // A stream that has more to send goes into the next round.
     this.#ready = undefined;
-    for (; taken < round.length && !isFull(writer); taken += 1) {
-      const stream = round[taken]!;
+    for (const stream of round) {
+      if (isFull(writer)) break;
+      taken += 1;
       stream.isReady = false;
       if (!stream.isClosed) frames += this.#takeTurn(stream, writer);
     }

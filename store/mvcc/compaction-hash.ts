@@ -45,6 +45,7 @@ export class CompactionHasher {
   }
 
   at(revision: number): CompactionHash {
+    this.endPage();
     return { hash: this.#hash, revision, compactRevision: this.#compactRevision };
   }
 }

@@ -111,7 +111,7 @@ export function advanceCommit(node: RaftNode): boolean {
 }
 
 function addToLog(node: RaftNode, { kind, data }: ProposedEntry): void {
-  node.uncommittedBytes += data.byteLength;
+  node.uncommittedBytes += data.length;
   node.log.push({ term: node.term, index: node.log.lastIndex + 1, kind, data });
 }
 

@@ -114,7 +114,7 @@ export class RaftLog {
     if (entry.index !== this.lastIndex + 1)
       invariant(false, `entry ${entry.index} follows the last one, ${this.lastIndex}`);
     this.#entries.push(entry);
-    this.#unstableBytes += entry.data.byteLength;
+    this.#unstableBytes += entry.data.length;
   }
 
   /**
@@ -214,7 +214,7 @@ export class RaftLog {
     invariant(index <= this.applied, `compacted ${index} is applied, up to ${this.applied}`);
     let [to, bytes] = [index, 0];
     for (; to > this.#compacted.index && index - to < keep.entries; to -= 1) {
-      bytes += this.#entries[to - this.#compacted.index - 1]?.data.byteLength ?? 0;
+      bytes += this.#entries[to - this.#compacted.index - 1]?.data.length ?? 0;
       if (bytes > keep.bytes) break;
     }
     const term = this.term(to);
@@ -262,7 +262,7 @@ export class RaftLog {
   dataBytes(from: number, to: number): number {
     let bytes = 0;
     for (let index = from + 1; index <= to; index += 1) {
-      bytes += this.#entries[index - this.#compacted.index - 1]?.data.byteLength ?? 0;
+      bytes += this.#entries[index - this.#compacted.index - 1]?.data.length ?? 0;
     }
     return bytes;
   }
@@ -278,7 +278,7 @@ export class RaftLog {
     let sum = 0;
     let end = start;
     for (; end < stop; end += 1) {
-      sum += this.#entries[end]?.data.byteLength ?? 0;
+      sum += this.#entries[end]?.data.length ?? 0;
       if (sum > bytes && end > start) break;
     }
     return this.#entries.slice(start, end);

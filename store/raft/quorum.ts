@@ -36,6 +36,7 @@ export function voteResult(voters: JointVoters, voteOf: (id: bigint) => boolean 
 
 function majorityIndex(voters: ReadonlySet<bigint>, ackedOf: (id: bigint) => number | undefined): number {
   if (voters.size === 0) return Number.MAX_SAFE_INTEGER;
+  if (voters.size === 1) for (const id of voters) return ackedOf(id) ?? 0;
   const descending = Array.from(voters, (id) => ackedOf(id) ?? 0).sort((a, b) => b - a);
   return descending[majority(voters.size) - 1] ?? 0;
 }

@@ -3,6 +3,8 @@ import type { RaftNode } from "./raft-node.ts";
 
 /** Sends entries, or the commit, to every other member that may be sent something. */
 export function broadcastAppend(node: RaftNode): void {
+  const { progress } = node.tracker;
+  if (progress.size === 1 && progress.has(node.id)) return;
   for (const id of node.tracker.ids()) if (id !== node.id) sendAppend(node, id);
 }
 

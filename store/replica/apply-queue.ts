@@ -76,6 +76,6 @@ export class ApplyQueue {
       this.#rounds.shift();
       this.#begun = 0;
     }
-    return { steps: this.#state.apply(entry, this.#configure), bytes: entry.data.byteLength };
+    return { steps: this.#state.apply(entry, this.#configure), bytes: entry.data.length };
   }
 }

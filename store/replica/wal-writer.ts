@@ -111,7 +111,7 @@ export class WalWriter {
       writes.push(write);
       for (const entry of write.entries) {
         entries.push(entry);
-        bytes += entry.data.byteLength;
+        bytes += entry.data.length;
       }
     }
     return { writes, entries, mustSync };

@@ -101,6 +101,7 @@ export class MemberServices implements AsyncDisposable {
     this.#state = state;
     this.#turns = turns;
     this.proposals = new Proposals({
+      headers,
       replica,
       requestBytesMax,
       ...(options.onProposalFailed && { onFailure: options.onProposalFailed }),

@@ -19,6 +19,8 @@ const CODE_LABELS = new Map<GrpcCode, string>(
   ]),
 );
 
+const UNCOUNTED_SYNCS_MAX = 256;
+
 /** Metrics under etcd's names, each of them measured; beside them Node's own, of which event loop lag is one. */
 export class StoreMetrics {
   readonly registry = new Registry();
@@ -28,6 +30,7 @@ export class StoreMetrics {
   readonly #proposalsFailed: Counter;
   readonly #leaderChanges: Counter;
   readonly #walSyncs: Histogram;
+  readonly #syncSeconds: number[] = [];
 
   constructor() {
     const registers = [this.registry];
@@ -52,6 +55,7 @@ export class StoreMetrics {
       name: "etcd_disk_wal_fsync_duration_seconds",
       help: "Duration of the write-ahead log's fsyncs.",
       buckets: DISK_BUCKETS_SECONDS,
+      collect: () => this.#countSyncs(),
       registers,
     });
     const version = this.#gauge(
@@ -77,7 +81,8 @@ export class StoreMetrics {
   }
 
   walSynced(seconds: number): void {
-    this.#walSyncs.observe(seconds);
+    // The answers that waited for the sync do not wait for the histogram too.
+    if (this.#syncSeconds.push(seconds) === UNCOUNTED_SYNCS_MAX) this.#countSyncs();
   }
 
   /** From now on a scrape reads these, each at the moment of the scrape. */
@@ -127,6 +132,10 @@ export class StoreMetrics {
       const { unsynced, slow } = watchHub.counts;
       return unsynced + slow;
     });
+  }
+
+  #countSyncs(): void {
+    for (const seconds of this.#syncSeconds.splice(0)) this.#walSyncs.observe(seconds);
   }
 
   #countHandled(): void {

@@ -3,7 +3,7 @@ import { StoreError } from "../proto/errors.ts";
 import { AlarmRequest, AlarmRequest_AlarmAction, AlarmType } from "../proto/gen/rpc.ts";
 import type { ProposeOptions, Replica } from "../replica/replica.ts";
 import { encodeRaftRequest, type RaftRequestKind } from "./raft-request.ts";
-import { ResponseHeaders } from "./response-header.ts";
+import type { ResponseHeaders } from "./response-header.ts";
 
 type Done = Extract<ApplyOutcome, { kind: "done" }>;
 
@@ -18,11 +18,12 @@ export class Proposals {
   /** `requestBytesMax`: of a whole log entry (etcd `--max-request-bytes`). `onFailure` counts, for metrics. */
   constructor(options: {
     readonly replica: Replica;
+    readonly headers: ResponseHeaders;
     readonly requestBytesMax: number;
     readonly onFailure?: () => void;
   }) {
     this.#replica = options.replica;
-    this.#headers = new ResponseHeaders(options.replica);
+    this.#headers = options.headers;
     this.#requestBytesMax = options.requestBytesMax;
     this.#onFailure = options.onFailure ?? (() => undefined);
   }
@@ -40,9 +41,13 @@ export class Proposals {
     return this.#done(await this.#send(kind, request, options).catch(this.#failed));
   }
 
-  /** The same, and resolves with the client's whole answer. It throws RequestTooLarge at once. */
+  /** The same, and resolves with the client's whole answer. */
   answer(kind: RaftRequestKind, request: Uint8Array, options: ProposeOptions): Promise<Buffer> {
-    return this.#send(kind, request, options).then(this.#answered, this.#failed);
+    try {
+      return this.#send(kind, request, options).then(this.#answered, this.#failed);
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   /**

@@ -1,3 +1,4 @@
+import { Buffer } from "node:buffer";
 import { BinaryWriter } from "../proto/binary-writer.ts";
 import { ResponseHeader } from "../proto/gen/rpc.ts";
 import { varintBytes, writeField } from "../proto/varint.ts";

@@ -23,7 +23,7 @@ import { MemberServices } from "./member-services.ts";
 import { StoreMetrics } from "./metrics.ts";
 import { type OpenedMember, openMember } from "./open-member.ts";
 import { fetchMembers, PeerCalls } from "./peer-calls.ts";
-import { YoungGeneration } from "./young-generation.ts";
+import { withQuickWrites } from "./quick-writes.ts";
 
 export interface StoreServerOptions {
   readonly settings: StoreSettings;
@@ -33,6 +33,7 @@ export interface StoreServerOptions {
   readonly logger: Logger;
   /** The member was removed from its cluster: the process is to end. May be called more than once. */
   readonly onRemoved: () => void;
+  readonly onWatchOpened?: () => void;
   /** Nothing can be promised any more: the process must end. */
   readonly onFatal: (error: unknown) => void;
 }
@@ -73,7 +74,6 @@ export class StoreServer implements AsyncDisposable {
     this.#clock = clock;
     const requestBytesMax = flags["max-request-bytes"];
     const { signal } = this.#stopping;
-    const young = new YoungGeneration({ clock, signal });
     this.#services = new MemberServices({
       ...options,
       member,
@@ -91,7 +91,6 @@ export class StoreServer implements AsyncDisposable {
       corruptCheckMs: flags["corrupt-check-time"],
       compactHashCheckMs: settings.featureGates.CompactHashCheck ? flags["compact-hash-check-time"] : 0,
       progressIntervalMs: flags["watch-progress-notify-interval"],
-      onWatchOpened: () => young.watchOpened(),
       onProposalFailed: () => metrics.proposalFailed(),
     });
     const { proposals, table } = this.#services;
@@ -129,6 +128,11 @@ export class StoreServer implements AsyncDisposable {
     const calls = new PeerCalls();
     const bootstrap = bootstrapConfig(settings);
     const tickMs = flags["heartbeat-interval"];
+    let server: StoreServer | undefined;
+    const disk = withQuickWrites(options.disk, {
+      clock,
+      isAlone: () => server?.replica.state.members.length === 1,
+    });
     const member = await openMember({
       ...options,
       dataFolder: settings.dataFolder,
@@ -154,9 +158,9 @@ export class StoreServer implements AsyncDisposable {
         requestTimeoutMs: requestTimeoutMs(settings),
         keptEntries: flags["snapshot-count"],
       },
-      disk: measuredDisk(options.disk, { clock, onSync: (seconds) => metrics.walSynced(seconds) }),
+      disk: measuredDisk(disk, { clock, onSync: (seconds) => metrics.walSynced(seconds) }),
     });
-    const server = new StoreServer(options, { metrics, member, calls, Adapter });
+    server = new StoreServer(options, { metrics, member, calls, Adapter });
     try {
       for (const address of settings.peerAddresses)
         await bind(address, () => member.transport.listen(address));

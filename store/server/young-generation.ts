@@ -1,4 +1,3 @@
-import { setFlagsFromString } from "node:v8";
 import { type Clock, sleepUnlessAborted } from "../../base/clock.ts";
 
 /** So many new watch streams within a period are a crowd. */
@@ -19,11 +18,11 @@ export class YoungGeneration {
   constructor(options: {
     readonly clock: Clock;
     readonly signal: AbortSignal;
-    readonly setFlag?: (flag: string) => void;
+    readonly setFlag: (flag: string) => void;
   }) {
     this.#clock = options.clock;
     this.#signal = options.signal;
-    this.#setFlag = options.setFlag ?? setFlagsFromString;
+    this.#setFlag = options.setFlag;
   }
 
   watchOpened(): void {

@@ -50,7 +50,7 @@ export class FrameEncoder {
 
   encode(batch: WalBatch, seat: FrameSeat): { readonly bytes: Buffer; readonly chain: number } {
     const payloadBytes = batch.entries.reduce(
-      (sum, entry) => sum + ENTRY_HEADER_BYTES + entry.data.byteLength,
+      (sum, entry) => sum + ENTRY_HEADER_BYTES + entry.data.length,
       0,
     );
     const frameBytes = FRAME_HEADER_BYTES + payloadBytes;
@@ -121,12 +121,12 @@ export function startsFrame(sector: Buffer, salt: number): boolean {
 }
 
 function writeEntry(target: Buffer, entry: Entry, at: number): number {
-  target.writeUInt32LE(entry.data.byteLength, at);
+  target.writeUInt32LE(entry.data.length, at);
   target.writeUInt32LE(KINDS.indexOf(entry.kind), at + 4);
   writeSafeUint64(target, entry.term, at + 8);
   writeSafeUint64(target, entry.index, at + 16);
   target.set(entry.data, at + ENTRY_HEADER_BYTES);
-  return at + ENTRY_HEADER_BYTES + entry.data.byteLength;
+  return at + ENTRY_HEADER_BYTES + entry.data.length;
 }
 
 function writeHeader(

@@ -222,7 +222,7 @@ export class Wal implements AsyncDisposable {
   #mustRoll(entries: readonly Entry[]): boolean {
     if (this.#end.position === SECTOR_BYTES) return false;
     if (!this.#end.isFilled && this.#next.isReady) return true;
-    const dataBytes = entries.reduce((sum, entry) => sum + entry.data.byteLength, 0);
+    const dataBytes = entries.reduce((sum, entry) => sum + entry.data.length, 0);
     return this.#end.position + dataBytes >= this.#segmentBytes;
   }
 

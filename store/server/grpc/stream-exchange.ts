@@ -18,11 +18,15 @@ export class StreamExchange implements Exchange, AsyncIterableIterator<Uint8Arra
 
   run(handle: StreamHandler): void {
     const fail = (error: unknown) => this.#call.fail("stream", error);
+    const succeed = () => {
+      try {
+        this.#call.succeed("stream");
+      } catch (error) {
+        fail(error);
+      }
+    };
     try {
-      handle(this, (message) => this.#respond(message), this.#call).then(
-        () => this.#call.succeed("stream"),
-        fail,
-      );
+      handle(this, (message) => this.#respond(message), this.#call).then(succeed, fail);
     } catch (error) {
       fail(error);
     }

@@ -34,8 +34,12 @@ export class UnaryExchange implements Exchange {
     const fail = (error: unknown) => call.fail("unary", error);
     try {
       this.#handle(request, call).then((answer) => {
-        call.send(answer);
-        call.succeed("unary");
+        try {
+          call.send(answer);
+          call.succeed("unary");
+        } catch (error) {
+          fail(error);
+        }
       }, fail);
     } catch (error) {
       fail(error);

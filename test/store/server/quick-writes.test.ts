@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Disk, DiskFile } from "../../../base/disk.ts";
-import { measuredDisk } from "../../../store/server/measured-disk.ts";
+import { withQuickWrites } from "../../../store/server/quick-writes.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
-async function diskBed() {
+async function diskBed({ isAlone } = { isAlone: true }) {
   const clock = new ManualClock();
   const calls: string[] = [];
   const disk = { writeMs: 0, syncMs: 0, bytesMax: 1e6 };
@@ -18,13 +18,13 @@ async function diskBed() {
     sync: async () => clock.advance(disk.syncMs),
   };
   const opener: Partial<Disk> = { open: async () => inner as DiskFile };
-  const file = await measuredDisk(opener as Disk, { clock, onSync: () => undefined }).open("log", {
+  const file = await withQuickWrites(opener as Disk, { clock, isAlone: () => isAlone }).open("log", {
     create: true,
   });
   return { clock, calls, disk, file };
 }
 
-test("measuredDisk() leaves large writes, and the rest of a short one, to the thread pool", async () => {
+test("withQuickWrites() leaves large writes, and the rest of a short one, to the thread pool", async () => {
   const { calls, disk, file } = await diskBed();
   await file.write([Buffer.alloc(4097)], 0);
   disk.bytesMax = 12;
@@ -33,7 +33,7 @@ test("measuredDisk() leaves large writes, and the rest of a short one, to the th
 });
 
 for (const slow of ["writeMs", "syncMs"] as const) {
-  test(`measuredDisk() keeps this thread from the disk for a while after a high ${slow}`, async () => {
+  test(`withQuickWrites() keeps this thread from the disk for a while after a high ${slow}`, async () => {
     const { clock, calls, disk, file } = await diskBed();
     disk[slow] = 100;
     await file.write([Buffer.alloc(1)], 0);
@@ -44,3 +44,9 @@ for (const slow of ["writeMs", "syncMs"] as const) {
     assert.deepEqual(calls, ["now 1 at 0", "pool 1 at 1", "now 1 at 2"]);
   });
 }
+
+test("withQuickWrites() leaves each write of a member with peers to the thread pool", async () => {
+  const { calls, file } = await diskBed({ isAlone: false });
+  await file.write([Buffer.alloc(1)], 0);
+  assert.deepEqual(calls, ["pool 1 at 0"]);
+});
