@@ -80,23 +80,10 @@ export class Relatives {
         found.push({ ...file, origin });
       else this.add({ ...file, lane, origin, verdict: undefined });
     }
-    const isBelow = (path: string) => dirname(dirname(path)) === dirname(lane);
-    const knownNames = known.map(({ path, name }) => ({ ...name, isBelow: isBelow(path) }));
-    const suspects = found.map((file) => ({
-      ...file,
-      name: { ...file.name, isBelow: isBelow(file.path) },
-      isMatched: look.sightings.get(fileKeyOf(file.stats))?.isMatched === true,
-      isCompressed: isCompressedName(file.path),
-    }));
-    const liveBornNs = live?.place.stats.birthtimeNs || undefined;
-    const verdicts = judgeSuspects(suspects, {
-      knownNames,
-      besideNames: beside.map(({ path, name }) => ({ ...name, isCompressed: isCompressedName(path) })),
-      liveBornNs,
-      isLiveKnown: live?.record !== undefined,
-      countsOn,
-    });
-    for (const [at, suspect] of suspects.entries()) this.add({ ...suspect, lane, verdict: verdicts[at] });
+    const verdicts = this.#judge(found, facts, { known, beside, countsOn });
+    for (const [at, file] of found.entries()) this.add({ ...file, lane, verdict: verdicts[at] });
+    // `copytruncate` may have taken its second step since the check above.
+    if (found.length > 0 && !hasComeRound && this.#isTruncatedUnnoticed(facts)) look.unsureLanes.add(lane);
     const areAllNew =
       known.length === 0 &&
       found.length === unknown.length &&
@@ -107,6 +94,36 @@ export class Relatives {
       look.unsureLanes.add(lane);
     // Such a file must not begin a lane under its rotated name.
     if (look.unsureLanes.has(lane)) for (const { path } of unknown) look.unsureLanes.add(path);
+  }
+
+  #judge(
+    found: readonly Found[],
+    { path: lane, live }: PathFacts,
+    {
+      known,
+      beside,
+      countsOn,
+    }: Readonly<Record<"known" | "beside", readonly Omit<Namesake, "identity">[]>> & {
+      readonly countsOn: boolean;
+    },
+  ): readonly Verdict[] {
+    const placed = ({ path, name }: Omit<Namesake, "identity">) => ({
+      ...name,
+      isBelow: dirname(dirname(path)) === dirname(lane),
+    });
+    const suspects = found.map((file) => ({
+      ...file,
+      name: placed(file),
+      isMatched: this.parts.look.sightings.get(fileKeyOf(file.stats))?.isMatched === true,
+      isCompressed: isCompressedName(file.path),
+    }));
+    return judgeSuspects(suspects, {
+      knownNames: known.map(placed),
+      besideNames: beside.map(({ path, name }) => ({ ...name, isCompressed: isCompressedName(path) })),
+      liveBornNs: live?.place.stats.birthtimeNs || undefined,
+      isLiveKnown: live?.record !== undefined,
+      countsOn,
+    });
   }
 
   /** The names of a path's known generations, and the unknown files that are named like them, the oldest first. */

@@ -28,7 +28,7 @@ export async function search(look: Look, held: HeldFiles, options: SearchOptions
   const relatives = new Relatives({ look, view, places, paths, context }, options);
   const newNames = places.size === 0 ? new Set<string>() : logsOfNewFiles(paths);
   const slice = new Slice(context.deps.clock);
-  const searched: string[] = [];
+  const wanted: { readonly facts: PathFacts; readonly isInGap: ReturnType<GapRule> }[] = [];
   for (const facts of paths.values()) {
     if (slice.isOver) await slice.giveTurn(options);
     if (context.isForeign(facts.path)) continue;
@@ -38,10 +38,15 @@ export async function search(look: Look, held: HeldFiles, options: SearchOptions
     );
     const hasNewRelative =
       facts.records.length > 0 && newNames.size > 0 && keysOfLog(facts.path).some((key) => newNames.has(key));
-    if (isInGap === undefined && !missesFile && !hasNewRelative) continue;
-    await relatives.findNamedAfter(facts, isInGap ?? (() => false));
-    searched.push(facts.path);
+    if (isInGap !== undefined || missesFile || hasNewRelative) wanted.push({ facts, isInGap });
   }
+  // The shorter name has the first pick. `app.0.log` may be a log by itself, but `app.1.log` is rather a generation of `app.log`.
+  wanted.sort((a, b) => a.facts.path.length - b.facts.path.length);
+  for (const { facts, isInGap = () => false } of wanted) {
+    if (slice.isOver) await slice.giveTurn(options);
+    await relatives.findNamedAfter(facts, isInGap);
+  }
+  const searched = wanted.map(({ facts }) => facts.path);
   await findOtherNames(relatives, searched, options.searchedAtMs);
 }
 

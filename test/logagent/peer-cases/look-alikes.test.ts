@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import {
   appendFileSync,
+  copyFileSync,
   mkdirSync,
   renameSync,
   statSync,
@@ -10,8 +11,20 @@ import {
 } from "node:fs";
 import { test } from "node:test";
 import { SEARCH_MS } from "../../../logagent/source/context/scan-timing.ts";
+import { Origins } from "../../../logagent/source/copies/origins.ts";
 import type { Running, SourceBed } from "../../support/source-bed.ts";
-import { compress, copyTruncate, kernelTick, losses, openCase, SETTLED_MS, whileDown } from "./tail-case.ts";
+import {
+  compress,
+  copyTruncate,
+  kernelTick,
+  linesAt,
+  losses,
+  numbered,
+  openCase,
+  rotateAgain,
+  SETTLED_MS,
+  whileDown,
+} from "./tail-case.ts";
 
 for (const keepsTime of [true, false]) {
   test(`equal nights are each shipped after a stop, if the compressor ${keepsTime ? "keeps" : "drops"} their times`, async () => {
@@ -91,9 +104,34 @@ test("a generation that is unpacked by hand is not shipped again", async () => {
   assert.deepEqual(await finish(bed, running), ["one", "two"]);
 });
 
-async function start(bed: SourceBed, line: string): Promise<Running> {
+test("a generation that was there at the first start does not take the later ones from their log", async () => {
+  await using bed = await openCase();
+  writeFileSync(bed.path("app.0.log"), "old\n");
+  let running = await start(bed, "app line 0", "*.log");
+  running = await whileDown(bed, running, () => rotateAgain(bed, (age) => `app.${age - 1}.log`, 4, 1));
+  await finish(bed, running);
+  assert.deepEqual(linesAt(bed, "app.log"), numbered("app", 0, 51));
+});
+
+test("a copy is no new generation if the truncation comes in the middle of the search", async ({ mock }) => {
+  await using bed = await openCase();
+  const running = await whileDown(bed, await start(bed, "one"), async () => {
+    await write(bed, "two");
+    copyFileSync(bed.path("app.log"), bed.path("app.log.1"));
+  });
+  // The search asks for orphans before it checks the live file, and again right before it judges the copy.
+  const truncate = () => {
+    writeFileSync(bed.path("app.log"), "three\n");
+    return [];
+  };
+  mock.method(Origins.prototype, "orphansAt").mock.mockImplementationOnce(truncate, 1);
+  assert.deepEqual(await finish(bed, running), ["one", "two", "three"]);
+  assert.deepEqual(losses(bed), []);
+});
+
+async function start(bed: SourceBed, line: string, pattern = "app.log"): Promise<Running> {
   await write(bed, line);
-  const running = bed.start({ path: bed.path("app.log") });
+  const running = bed.start({ path: bed.path(pattern) });
   await bed.step(running);
   return running;
 }
