@@ -1,4 +1,6 @@
 // Agents with many files at work: the first lines of more files than may be open, and a thousand files that all grow.
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { type Load, makeLogs } from "./footprint/logs.ts";
 import { openStage, type Stage } from "./footprint/stage.ts";
 import { agentUnder, BARE_NAME, bareUnder } from "./footprint/under-load.ts";
@@ -20,7 +22,13 @@ export const benchmark: Benchmark = async (setting) => {
   const first = "first lines of 50,000 files under one glob";
   const busy = "1,000 files with 100 lines a second each";
   const rows: readonly Omit<Row, "better">[] = [
-    { work: first, unit: "s", ours: ours.seconds, goal: { figure: 10 } },
+    {
+      work: first,
+      unit: "s",
+      ours: ours.seconds,
+      goal: { figure: 10 },
+      wall: { name: "open, stat, read and close alone", figure: ours.bareSeconds },
+    },
     { work: `${first}: CPU`, unit: "s", ours: ours.cpuSeconds },
     { work: `${first}: peak memory`, unit: "MB", ours: ours.peakMb },
     {
@@ -38,5 +46,7 @@ async function firstLines(stage: Stage, files: number) {
   await using agent = await stage.startAgent((logs) => makeLogs(logs, files));
   const seconds = await agent.shipped(files);
   const { cpuSeconds, peakMb } = usageOf(agent.pid);
-  return { seconds, cpuSeconds, peakMb };
+  const beganAtMs = performance.now();
+  for (const name of readdirSync(agent.logs)) readFileSync(join(agent.logs, name));
+  return { seconds, cpuSeconds, peakMb, bareSeconds: (performance.now() - beganAtMs) / 1000 };
 }
