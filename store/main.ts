@@ -44,8 +44,6 @@ export async function main(argv: string[]): Promise<number> {
 }
 
 async function run({ settings, warnings }: Run): Promise<number> {
-  // One thread collects the young generation with less CPU than several that wait for each other.
-  setFlagsFromString("--no-parallel-scavenge");
   const logger = createLogger({ name: "logstore", level: settings.logLevel });
   for (const { message, names } of warnings) logger.warn({ names }, message);
   const stop = stopRequest(logger);
