@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { startKafka, withAdmin } from "../test/support/kafka.ts";
 import { freePort, temporaryFolder } from "../test/support/process.ts";
 import { openClient, startLogstore } from "../test/support/scene.ts";
 import { inMiB, usageOf } from "./runner/usage.ts";
@@ -17,12 +18,14 @@ const FOLDERS = 100;
 const IDLE_MS = 20_000;
 const WAIT_MAX_MS = 180_000;
 
-const [other, rounds = "3"] = process.argv.slice(2);
+const [other, rounds = "3", only] = process.argv.slice(2);
 if (other === undefined)
-  throw new Error("Name the other checkout: node bench/source-cost.ts OTHER-CHECKOUT [ROUNDS]");
+  throw new Error("Name the other checkout: node bench/source-cost.ts OTHER-CHECKOUT [ROUNDS] [first-line]");
 const checkouts = [resolve(other), resolve(import.meta.dirname, "..")];
 
 await using store = await startLogstore();
+await using kafka = await startKafka();
+await kafka.createTopic("t", { partitions: 1 });
 const client = openClient(store.endpoint);
 const logs = temporaryFolder("source-cost");
 const paths = Array.from({ length: FILES }, (_, at) => join(logs, `${at % FOLDERS}`, `app-${at}.log`));
@@ -50,11 +53,24 @@ for (const name of Object.keys(samples[0]?.[0] ?? {})) {
 
 async function measure(checkout: string): Promise<Record<string, number>> {
   const small = await ship(checkout, [join(logs, "small.log")], { lines: 1 });
+  const toKafka = await withAdmin(kafka.brokers, async (admin) => {
+    const count = async () => Number((await admin.fetchTopicOffsets("t"))[0]?.high);
+    const before = await count();
+    return ship(checkout, [join(logs, "small.log")], {
+      lines: 1,
+      atBroker: async () => (await count()) - before,
+    });
+  });
+  const firstLine = {
+    "from a put to the first line in a file, ms": small.ms,
+    "from a put to the first line in Kafka, ms": toKafka.ms,
+  };
+  if (only === "first-line") return firstLine;
   const large = await ship(checkout, [join(logs, "large.log")], { lines: LINES });
   const files = await ship(checkout, [join(logs, "*", "*.log")], { lines: FILES, idleMs: IDLE_MS });
   const entries = await ship(checkout, paths, { lines: FILES });
   return {
-    "from a put to the first line, ms": small.ms,
+    ...firstLine,
     "CPU for each line, ns": (large.cpuMs * 1e6) / LINES,
     "10,000 files: until all have shipped, ms": files.ms,
     "10,000 files: peak memory, MiB": files.peakMiB,
@@ -67,12 +83,15 @@ async function measure(checkout: string): Promise<Record<string, number>> {
 async function ship(
   checkout: string,
   entries: readonly string[],
-  { lines, idleMs = 0 }: { lines: number; idleMs?: number },
+  { lines, idleMs = 0, atBroker }: { lines: number; idleMs?: number; atBroker?: () => Promise<number> },
 ) {
   const folder = temporaryFolder("source-cost");
   const signal = AbortSignal.timeout(WAIT_MAX_MS);
   const http = `127.0.0.1:${await freePort()}`;
-  const sink = { type: "file", path: join(folder, "out") };
+  const sink =
+    atBroker === undefined ? { type: "file", path: join(folder, "out") } : { brokers: kafka.brokers };
+  const inFile = () =>
+    (statSync(join(folder, "out/t.log"), { throwIfNoEntry: false })?.size ?? 0) / LINE.length;
   const config = {
     ip: "bench",
     store: { endpoints: [store.endpoint] },
@@ -104,8 +123,7 @@ async function ship(
     await sleep(500);
     const began = { ms: performance.now(), cpuMs: cpuMs() };
     await put(entries);
-    while ((statSync(join(sink.path, "t.log"), { throwIfNoEntry: false })?.size ?? 0) < lines * LINE.length)
-      await sleep(1, undefined, { signal });
+    while ((await (atBroker ?? inFile)()) < lines) await sleep(1, undefined, { signal });
     const shipped = { ms: performance.now() - began.ms, cpuMs: cpuMs() - began.cpuMs };
     await sleep(idleMs);
     return {

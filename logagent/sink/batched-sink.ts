@@ -17,6 +17,9 @@ import { TroubleLog } from "./trouble-log.ts";
 const SPARE_SHARE = 1 / 4;
 /** A batch that is not full waits this long at most for more lines. While others are on their way it waits for them as well. */
 const LINGER_MS = 10;
+/** After a silence this long, more lines are not to be expected. The batch then waits only for those that are being read. */
+const SILENCE_MS = 2_000;
+const LINGER_AFTER_SILENCE_MS = 1;
 
 /**
  * The sink of every driver: admits deliveries within the limit of bytes in flight, and hands their lines to the queue of the
@@ -30,6 +33,7 @@ export class BatchedSink implements Sink {
   readonly #topics = new Map<string, TopicQueues>();
   readonly #closing = new AbortController();
   #closed: Promise<void> | undefined;
+  #lingeredAtMs = Number.NEGATIVE_INFINITY;
   #lingering: Promise<void> | undefined;
   #inFlightBytes = 0;
 
@@ -142,7 +146,10 @@ export class BatchedSink implements Sink {
 
   /** All partitions share one timer, so their batches share one request. */
   #linger(): Promise<void> {
-    this.#lingering ??= this.#deps.clock.sleep(LINGER_MS).then(() => {
+    const { clock } = this.#deps;
+    const wasSilent = clock.monotonicMs() - this.#lingeredAtMs >= SILENCE_MS;
+    this.#lingering ??= clock.sleep(wasSilent ? LINGER_AFTER_SILENCE_MS : LINGER_MS).then(() => {
+      this.#lingeredAtMs = clock.monotonicMs();
       this.#lingering = undefined;
     });
     return this.#lingering;
