@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { Disk, DiskFile } from "../../../base/disk.ts";
+import type { Disk } from "../../../base/disk.ts";
+import { wrappedDisk } from "../../../store/server/wrapped-disk.ts";
 import { entry, hardState, texts, WalBed } from "./wal-bed.ts";
 
 /** The power goes, and takes with it whatever was not synced. */
@@ -35,24 +36,9 @@ suite("Wal after a kill, and then a power cut", () => {
 });
 
 function syncsUnlessDying(disk: Disk, state: { readonly isDying: boolean }): Disk {
-  return {
-    open: async (path, options): Promise<DiskFile> => {
-      const file = await disk.open(path, options);
-      return {
-        size: () => file.size(),
-        read: (target, position) => file.read(target, position),
-        write: (buffers, position) => file.write(buffers, position),
-        truncate: (length) => file.truncate(length),
-        sync: () => (state.isDying ? new Promise(() => undefined) : file.sync()),
-        close: () => file.close(),
-      };
-    },
-    list: (folder) => disk.list(folder),
-    makeFolder: (folder) => disk.makeFolder(folder),
-    rename: (from, to) => disk.rename(from, to),
-    remove: (path) => disk.remove(path),
-    syncFolder: (folder) => disk.syncFolder(folder),
-  };
+  return wrappedDisk(disk, (file) => ({
+    sync: () => (state.isDying ? new Promise(() => undefined) : file.sync()),
+  }));
 }
 
 async function turns(): Promise<void> {
