@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { after, suite, test } from "node:test";
+import { after, afterEach, suite, test } from "node:test";
 import { StoreClient } from "../../store/client/client.ts";
 import { eventually } from "../support/process.ts";
 import { ctl, GuideMachine, healthy, memberList, printedVariables, tryCtl } from "./guide-machines.ts";
@@ -12,6 +12,8 @@ const machine = (index: number) => new GuideMachine(`infra${index}`, index);
 const signal = AbortSignal.timeout(150_000);
 
 const WRITE_PAUSE_MS = 25;
+/** The cluster acknowledges so many puts after each step, however fast the machine is. */
+const PUTS_AFTER_STEP = 15;
 
 /** Puts key after key through any of the machines, and keeps those that were acknowledged. */
 class Writer {
@@ -26,6 +28,13 @@ class Writer {
 
   start(): void {
     this.#running = this.#write();
+  }
+
+  /** Waits for so many more acknowledged puts. Does nothing after `stop()`. */
+  async writeMore(puts: number): Promise<void> {
+    if (this.#stopping.signal.aborted) return;
+    const wanted = this.acknowledged.length + puts;
+    await eventually(() => assert.ok(this.acknowledged.length >= wanted, "the cluster takes no puts"));
   }
 
   async stop(): Promise<void> {
@@ -58,6 +67,7 @@ suite("Clustering guide, with flags; then runtime reconfiguration while a client
   ] as const;
   const first = [infra0, infra1, infra2];
   const writer = new Writer(first);
+  afterEach(() => writer.writeMore(PUTS_AFTER_STEP));
   after(async () => {
     await writer.stop();
     for (const one of [...first, infra3, infra4]) await one.stop();
