@@ -481,3 +481,25 @@ suite("TailSource with a disk that cannot read", () => {
     await bed.stop(running);
   });
 });
+
+test("TailSource keeps the read error of a rotated file while its successor ships", async () => {
+  await using bed = await SourceBed.open();
+  const path = bed.path("app.log");
+  writeFileSync(path, LINE.repeat(200));
+  using bad = new BadPage(path, 2);
+  const running = bed.start({ path });
+  await bed.run(running, 1_000);
+  renameSync(path, `${path}.1`);
+  writeFileSync(path, "new\n");
+  await bed.run(running, ROTATE_WAIT_MAX_MS + 5_000);
+  for (const line of ["one", "two"]) {
+    appendFileSync(path, `${line}\n`);
+    await bed.run(running, 1_000);
+    assert.equal(bed.sink.lines().at(-1), line);
+    assert.match(running.context.problems.list().join(), /EIO/);
+  }
+  bad.heal();
+  await bed.run(running, READ_RETRY_MAX_MS + 1_000);
+  assert.deepEqual(running.context.problems.list(), []);
+  await bed.stop(running);
+});

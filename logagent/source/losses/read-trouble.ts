@@ -2,19 +2,40 @@ import { errorMessage } from "../../../base/errors.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { ROTATE_WAIT_MAX_MS } from "../held/rotation-times.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
+import type { Generation } from "../lanes/generation.ts";
 
 /** A file that can't be read is tried again after this time. The time doubles with each failure, up to the maximum. */
 export const READ_RETRY_MS = 1_000;
 export const READ_RETRY_MAX_MS = 30_000;
 
+/** The prefix of the subject of a read problem. */
+export const ABOUT_READ = "read of ";
+
 /** A file could not be looked at, read or delivered. It is tried again at the same offset, for as long as it takes. */
-export function readFailed(file: TailedFile, error: unknown, { deps, problems }: SourceContext): void {
-  const { cursor, failedReads } = file;
-  const { lane, movedAtMs } = file.generation;
-  problems.set(
-    lane,
-    `Cannot ship ${lane} from byte ${cursor.offset} on: ${errorMessage(error)}; it is tried again, and nothing is skipped`,
+export function readFailed(file: TailedFile, error: unknown, context: SourceContext): void {
+  const { cursor, generation } = file;
+  context.problems.set(
+    aboutRead(generation),
+    `Cannot ship ${generation.lane} from byte ${cursor.offset} on: ${errorMessage(error)}; it is tried again, and nothing is skipped`,
   );
+  retryLater(file, context);
+}
+
+export function readWorked(file: TailedFile, { problems }: SourceContext): void {
+  if (file.failedReads > 0) problems.clear(aboutRead(file.generation));
+  file.failedReads = 0;
+  // The lane had a problem if its lines waited for a topic.
+  problems.clear(file.generation.lane);
+}
+
+/** The subject of a read problem. Each generation has one, so a healthy file never clears the problem of another. */
+export function aboutRead({ lane, key }: Generation): string {
+  return `${ABOUT_READ}${lane} (${key})`;
+}
+
+function retryLater(file: TailedFile, { deps }: SourceContext): void {
+  const { cursor, failedReads } = file;
+  const { movedAtMs } = file.generation;
   cursor.rewind();
   cursor.flushed = undefined;
   const nowMs = deps.clock.monotonicMs();
@@ -22,9 +43,4 @@ export function readFailed(file: TailedFile, error: unknown, { deps, problems }:
   const waitEndsMs = movedAtMs === undefined ? retryMs : movedAtMs + ROTATE_WAIT_MAX_MS;
   file.lookAt(waitEndsMs > nowMs ? Math.min(retryMs, waitEndsMs) : retryMs);
   file.failedReads += 1;
-}
-
-export function readWorked(file: TailedFile, { problems }: SourceContext): void {
-  file.failedReads = 0;
-  problems.clear(file.generation.lane);
 }

@@ -8,6 +8,7 @@ import { statOf } from "../disk/stat-of.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import type { Generation } from "../lanes/generation.ts";
 import type { Step } from "../lanes/plan.ts";
+import { ABOUT_READ, aboutRead } from "../losses/read-trouble.ts";
 import { writeOff } from "../losses/write-off.ts";
 import { forgetFinished, noteSightings } from "./bookkeeping.ts";
 import { openPacked } from "./open-packed.ts";
@@ -226,6 +227,9 @@ export class Scanner {
     if (problems.list().length === 0) return;
     const paths = steps.flatMap(({ sighting: { place } }) => ("path" in place ? place.path : []));
     problems.clearOthers("/", new Set([...paths, ...this.#held.files.keys().map(({ lane }) => lane)]));
+    const { files, lanes } = this.#held;
+    const mayFail = (one: Generation) => one.state === "waiting" || (files.get(one)?.failedReads ?? 0) > 0;
+    problems.clearOthers(ABOUT_READ, new Set(lanes.generations.filter(mayFail).map(aboutRead)));
     if (hasSearched)
       problems.clearOthers(ABOUT_ROTATED, new Set(paths.map((path) => `${ABOUT_ROTATED}${path}`)));
   }
