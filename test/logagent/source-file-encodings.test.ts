@@ -3,6 +3,7 @@ import { appendFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { entrySchema } from "../../conf/collect-config.ts";
 import { SourceContext } from "../../logagent/source/context/source-context.ts";
+import { LINGER_MS } from "../../logagent/source/held/rotation-times.ts";
 import { TailSource } from "../../logagent/source/tail-source.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
 
@@ -133,4 +134,16 @@ suite("TailSource, for files that are read in a wrong encoding", () => {
     assert.match(problemsOf(second).join(), /as utf-16le: its text is in utf-16be/);
     await bed.stop(second);
   });
+});
+
+test("TailSource clears the encoding problem of a file that is deleted", async () => {
+  await using bed = await SourceBed.open();
+  writeFileSync(bed.path("a.log"), Buffer.from("some text in another encoding\n".repeat(20), "utf16le"));
+  const running = start(bed);
+  await bed.run(running, 15_000);
+  assert.match(running.context.problems.list().join(), /its text is in/);
+  rmSync(bed.path("a.log"));
+  await bed.run(running, LINGER_MS + 15_000);
+  assert.deepEqual(running.context.problems.list(), []);
+  await bed.stop(running);
 });

@@ -8,6 +8,8 @@ import { readOnce } from "./read-chunk.ts";
 
 /** A wrong encoding is reported for at most this many paths at a time. The latest ones are kept. */
 export const TOLD_MAX = 10;
+/** The prefix of the subject of an encoding problem. The path follows it. */
+export const ABOUT_ENCODING = "encoding of ";
 
 /** Chooses the encoding of each file of an entry, from the entry's setting or the file's byte order mark. */
 export class FileEncodings {
@@ -65,7 +67,7 @@ export class FileEncodings {
 
   /** Reports a problem if the text is clearly not in the encoding that is used to read it. */
   #compare(path: string, encoding: string, head: Buffer): void {
-    const about = (of: string) => `encoding of ${of}`;
+    const about = (of: string) => `${ABOUT_ENCODING}${of}`;
     const seen = otherEncoding(encoding, head);
     if (seen === undefined) {
       if (this.#told.delete(path)) this.#problems.clear(about(path));

@@ -10,6 +10,7 @@ import type { Generation } from "../lanes/generation.ts";
 import type { Step } from "../lanes/plan.ts";
 import { ABOUT_READ, aboutRead } from "../losses/read-trouble.ts";
 import { writeOff } from "../losses/write-off.ts";
+import { ABOUT_ENCODING } from "../reading/file-encodings.ts";
 import { forgetFinished, noteSightings } from "./bookkeeping.ts";
 import { openPacked } from "./open-packed.ts";
 import { openLeft, openPlain } from "./open-plain.ts";
@@ -226,8 +227,10 @@ export class Scanner {
     const { problems } = this.#context;
     if (problems.list().length === 0) return;
     const paths = steps.flatMap(({ sighting: { place } }) => ("path" in place ? place.path : []));
-    problems.clearOthers("/", new Set([...paths, ...this.#held.files.keys().map(({ lane }) => lane)]));
     const { files, lanes } = this.#held;
+    const present = [...paths, ...files.keys().map(({ lane }) => lane)];
+    problems.clearOthers("/", new Set(present));
+    problems.clearOthers(ABOUT_ENCODING, new Set(present.map((path) => `${ABOUT_ENCODING}${path}`)));
     const mayFail = (one: Generation) => one.state === "waiting" || (files.get(one)?.failedReads ?? 0) > 0;
     problems.clearOthers(ABOUT_READ, new Set(lanes.generations.filter(mayFail).map(aboutRead)));
     if (hasSearched)
