@@ -87,6 +87,15 @@ suite("findFiles() with very many names", () => {
     assert.ok(folders.length <= 20);
   });
 
+  test("counts each folder once", async () => {
+    for (let i = 0; i < 19; i += 1) {
+      mkdirSync(join(folder, `d${i}`));
+      writeFileSync(join(folder, `d${i}`, "a.log"), "");
+    }
+    const { problems, paths } = await find("**/*.log", { foldersMax: 20 });
+    assert.deepEqual([problems, paths.length], [[], 19]);
+  });
+
   test("says that folders are too deep", async () => {
     const deep = join(folder, "d/".repeat(80));
     mkdirSync(deep, { recursive: true });

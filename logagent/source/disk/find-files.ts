@@ -52,7 +52,7 @@ export async function findFiles(globs: readonly Glob[], options: WalkOptions): P
   const walk = new Walk(options);
   for (const glob of globs) {
     if (glob.isLiteral) walk.addLiteral(glob.literalPrefix);
-    else await walk.descend(glob.literalPrefix, glob, literalDepth(glob));
+    else await walk.addMatches(glob);
   }
   return {
     paths: [...walk.paths],
@@ -78,7 +78,10 @@ class Walk {
   readonly #excluded: ExcludedPaths | undefined;
   readonly #filesMax: number;
   readonly #foldersMax: number;
-  #foldersRead = 0;
+  /** A folder counts once against the limit, although `**` and the segment after it both list it. */
+  readonly #foldersRead = new Set<string>();
+  /** Several `**` in one pattern reach a folder in many ways. Each `**` enters it once. */
+  readonly #entered = new Set<string>();
   #isFull = false;
 
   constructor({ signal, mounts, excluded, filesMax, foldersMax }: WalkOptions) {
@@ -100,18 +103,27 @@ class Walk {
     }
   }
 
-  async descend(folder: string, glob: Glob, at: number): Promise<void> {
+  async addMatches(glob: Glob): Promise<void> {
+    this.#entered.clear();
+    await this.#descend(glob.literalPrefix, glob, literalDepth(glob));
+  }
+
+  async #descend(folder: string, glob: Glob, at: number): Promise<void> {
     const segment = glob.segments[at];
     if (segment === undefined || !this.#mayGoOn(folder, glob)) return;
     if (segment.kind === "literal") return this.#step(child(folder, segment.name), glob, at);
-    if (segment.kind === "any-depth") await this.descend(folder, glob, at + 1);
+    if (segment.kind === "any-depth") {
+      if (this.#entered.has(`${at} ${folder}`)) return;
+      this.#entered.add(`${at} ${folder}`);
+      await this.#descend(folder, glob, at + 1);
+    }
     const isLast = at === glob.segments.length - 1;
     for (const [index, entry] of (await this.#read(folder, { segment, isLast })).entries()) {
       if (index % NAMES_PER_TURN === NAMES_PER_TURN - 1) await this.#giveTurn();
       const path = child(folder, entry.name);
       if (isMisread(entry, path)) this.#cannotName(path, { entry, segment, isLast });
       else if (segment.kind === "wild") await this.#step(path, glob, at, entry);
-      else if (entry.isDirectory()) await this.descend(path, glob, at);
+      else if (entry.isDirectory()) await this.#descend(path, glob, at);
       else this.#add(path, entry);
     }
   }
@@ -120,7 +132,7 @@ class Walk {
     if (at === glob.segments.length - 1) {
       if (entry?.isDirectory() !== true) this.#add(path, entry);
     } else if (entry === undefined || entry.isDirectory() || this.#isLinkToFolder(entry, path)) {
-      await this.descend(path, glob, at + 1);
+      await this.#descend(path, glob, at + 1);
     }
   }
 
@@ -180,7 +192,7 @@ class Walk {
       this.#refuse(folder, refusal);
     }
     if (refusal !== undefined) return false;
-    if (this.#foldersRead < this.#foldersMax) return true;
+    if (this.#foldersRead.size < this.#foldersMax || this.#foldersRead.has(folder)) return true;
     this.#tooManyFolders();
     return false;
   }
@@ -190,7 +202,7 @@ class Walk {
     folder: string,
     { segment, isLast }: { readonly segment: Segment; readonly isLast: boolean },
   ): Promise<readonly Dirent[]> {
-    this.#foldersRead += 1;
+    this.#foldersRead.add(folder);
     this.folders.add(folder);
     const limit = isLast ? this.#filesMax : this.#foldersMax;
     const found: Dirent[] = [];
