@@ -327,6 +327,17 @@ suite("A config that changes entries", () => {
     for (const { fd } of taken) closeSync(fd);
   });
 
+  test("LeftFiles.close() reports the loss of a deleted file that the new config excludes", async () => {
+    await using bed = await SourceBed.open();
+    const path = bed.path("*.log");
+    const before = await holdDeleted(bed, { path });
+    await followPaths([{ path, topic: "t", excludePaths: [bed.path("app.log")] }], bed.deps);
+    await bed.stop(before);
+    bed.leftFiles.close();
+    assert.equal(lossesOf(bed).length, 2);
+    assert.equal(openFds(bed), 0);
+  });
+
   test("at the end of the agent a deleted file is left to the next life, and said where no entry is left for it", async () => {
     for (const isRemoved of [false, true]) {
       await using bed = await SourceBed.open();

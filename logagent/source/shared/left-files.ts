@@ -4,7 +4,7 @@ import type { Logger } from "../../../base/log.ts";
 import type { CheckpointStore } from "../../checkpoint/checkpoint-store.ts";
 import { lossesOfRest } from "../../checkpoint/loss.ts";
 import { type CheckpointRecord, type FileIdentity, keyOf } from "../../checkpoint/record.ts";
-import type { FileClaims } from "./file-claims.ts";
+import { type FileClaims, LEFT_OUT } from "./file-claims.ts";
 import type { DescriptorHolder, OpenFiles } from "./open-files.ts";
 
 /** The next task has this long to take over a file. */
@@ -133,10 +133,14 @@ export class LeftFiles {
     this.#waiting.delete(held.key);
   }
 
-  /** If a file was seen only after it was moved, no entry owns its path. It then stays with the entry of its record. */
+  /**
+   * Undefined: no entry ships the file, or the config excludes it. If a file was seen only after it was moved, no entry owns its
+   * path. It then stays with the entry of its record.
+   */
   #ownerOf(file: LeftFile): string | undefined {
     const { claims } = this.#options;
-    return claims.ownerOf(this.#laneOf(file)) ?? claims.known(file.record.entry);
+    const owner = claims.ownerOf(this.#laneOf(file)) ?? claims.known(file.record.entry);
+    return owner === LEFT_OUT ? undefined : owner;
   }
 
   /** The file's first path, if an entry ships that path. */
