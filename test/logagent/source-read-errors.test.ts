@@ -10,6 +10,7 @@ import {
 } from "node:fs";
 import { suite, test } from "node:test";
 import { CodedError } from "../../base/errors.ts";
+import { invariant } from "../../base/invariant.ts";
 import { SEARCH_MS } from "../../logagent/source/context/scan-timing.ts";
 import { followPaths } from "../../logagent/source/follow-paths.ts";
 import { ROTATE_WAIT_MAX_MS } from "../../logagent/source/held/rotation-times.ts";
@@ -500,6 +501,27 @@ test("TailSource keeps the read error of a rotated file while its successor ship
   }
   bad.heal();
   await bed.run(running, READ_RETRY_MAX_MS + 1_000);
+  assert.deepEqual(running.context.problems.list(), []);
+  await bed.stop(running);
+});
+
+test("TailSource logs a bug in a look once with its stack, and ships the other files", async (t) => {
+  await using bed = await SourceBed.open();
+  for (const name of ["a.log", "b.log"]) writeFileSync(bed.path(name), "");
+  const running = bed.start({ path: bed.path("*.log") });
+  await bed.run(running, 1_000);
+  const [file] = running.source.files;
+  assert.equal(file?.record.path, bed.path("a.log"));
+  const broken = t.mock.method(file, "look", () => invariant(false, "a look works"));
+  appendFileSync(bed.path("b.log"), "b\n");
+  await bed.run(running, 5_000);
+  assert.deepEqual(bed.sink.lines(), ["b"]);
+  const errors = bed.logged.filter(({ level }) => level === 50);
+  assert.equal(errors.length, 1);
+  assert.match(JSON.stringify(errors), /"stack":"InvariantError: Invariant broken: a look works/);
+  assert.match(running.context.problems.list().join(), /^Cannot follow .*a\.log because of a bug/);
+  broken.mock.restore();
+  await bed.run(running, READ_RETRY_MAX_MS);
   assert.deepEqual(running.context.problems.list(), []);
   await bed.stop(running);
 });

@@ -14,11 +14,13 @@ export class Problems {
     this.#logger = logger;
   }
 
-  set(about: string, sentence: string): void {
+  /** `bug` is the unexpected error behind the problem. It is logged with its stack. */
+  set(about: string, sentence: string, bug?: unknown): void {
     if (this.#sentences.get(about) === sentence) return;
     if (this.#sentences.size >= KEPT_MAX && !this.#sentences.has(about)) return;
     this.#sentences.set(about, sentence);
-    this.#logger.warn({ about, problem: sentence }, "problem with files");
+    if (bug === undefined) this.#logger.warn({ about, problem: sentence }, "problem with files");
+    else this.#logger.error({ about, problem: sentence, err: bug }, "internal error with a file");
   }
 
   clear(about: string): void {

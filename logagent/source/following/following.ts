@@ -10,7 +10,7 @@ import { LOOK_MS, nextLookMs } from "../held/look-times.ts";
 import type { Shipment } from "../held/tailed-file.ts";
 import { TailedFile } from "../held/tailed-file.ts";
 import { followContent, replaceContent, takeReplacement } from "../losses/content-change.ts";
-import { readFailed, readWorked } from "../losses/read-trouble.ts";
+import { lookFailed, readFailed, readWorked } from "../losses/read-trouble.ts";
 import { rememberUnread } from "../losses/unread.ts";
 import type { ShipOptions } from "../reading/ship-file.ts";
 import { shipFile } from "../reading/ship-file.ts";
@@ -117,7 +117,7 @@ export class Following {
       followContent(file, look, context);
     } catch (error) {
       file.doubt();
-      readFailed(file, error, context);
+      lookFailed(file, error, context);
       return false;
     }
     if (file.shipment === undefined) takeReplacement(file, this.#held);

@@ -1,4 +1,4 @@
-import { errorMessage } from "../../../base/errors.ts";
+import { errorCode, errorMessage } from "../../../base/errors.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { ROTATE_WAIT_MAX_MS } from "../held/rotation-times.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
@@ -18,6 +18,18 @@ export function readFailed(file: TailedFile, error: unknown, context: SourceCont
     aboutRead(generation),
     `Cannot ship ${generation.lane} from byte ${cursor.offset} on: ${errorMessage(error)}; it is tried again, and nothing is skipped`,
   );
+  retryLater(file, context);
+}
+
+/** A look failed. An error without a code is a bug of the agent, and is reported as one. Either way only this file waits. */
+export function lookFailed(file: TailedFile, error: unknown, context: SourceContext): void {
+  if (errorCode(error) !== undefined) {
+    readFailed(file, error, context);
+    return;
+  }
+  const { generation } = file;
+  const sentence = `Cannot follow ${generation.lane} because of a bug in the agent: ${errorMessage(error)}; report it with the stack from the agent's log`;
+  context.problems.set(aboutRead(generation), sentence, error);
   retryLater(file, context);
 }
 
