@@ -14,3 +14,8 @@ export async function untilAborted<T>(
     signal.removeEventListener("abort", onAbort);
   }
 }
+
+/** The options of a call that waits. It rejects with the reason of the signal. */
+export interface Abortable {
+  readonly signal: AbortSignal;
+}

@@ -78,7 +78,7 @@ export class RecordIndex {
 }
 
 /** Several records may have one key. */
-export function addTo<Key>(map: Map<Key, Set<CheckpointRecord>>, key: Key, record: CheckpointRecord): void {
+function addTo<Key>(map: Map<Key, Set<CheckpointRecord>>, key: Key, record: CheckpointRecord): void {
   map.set(key, (map.get(key) ?? new Set()).add(record));
 }
 

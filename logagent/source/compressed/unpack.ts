@@ -1,15 +1,12 @@
 import { closeSync, constants, openSync, rmSync, unlinkSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
+import type { Abortable } from "../../../base/until-aborted.ts";
 import type { LossReason } from "../../checkpoint/record.ts";
 import { mayBecomePacked, packingOf } from "./packing.ts";
 import { DamagedFile, isReadable, unpackedChunks } from "./unpacked-chunks.ts";
 
 const NS_PER_SECOND = 1_000_000_000;
-
-interface Options {
-  readonly signal: AbortSignal;
-}
 
 /** Is the content of an open file compressed, or will it be? Then its bytes are no lines. */
 export function isCompressed(fd: number): boolean {
@@ -30,7 +27,7 @@ export function whyUnreadable(fd: number): LossReason {
  */
 export async function unpack(
   fd: number,
-  options: Options & {
+  options: Abortable & {
     /** The folder that stores the content while it is open, and its temporary name. */
     readonly folder: string;
     readonly name: string;
@@ -72,7 +69,7 @@ async function writeAll(file: FileHandle, chunk: Buffer): Promise<true> {
 /** Passes chunks of the content to `take` until `take` returns false. Returns false if the file is incomplete or damaged. */
 export async function eachChunk(
   fd: number,
-  { signal }: Options,
+  { signal }: Abortable,
   take: (chunk: Buffer) => boolean | Promise<boolean>,
 ): Promise<boolean> {
   const packing = packingOf(fd);

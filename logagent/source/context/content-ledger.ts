@@ -3,8 +3,9 @@ import type { CheckpointStore } from "../../checkpoint/checkpoint-store.ts";
 import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
 import { isLineStart, type LinePosition } from "../../framing/types.ts";
 import type { ShippedFile } from "../../sink/port.ts";
-import type { TailTotals } from "../context/totals.ts";
 import { AckedRanges } from "./acked-ranges.ts";
+import type { RefusedRange } from "./refused-lines.ts";
+import type { TailTotals } from "./totals.ts";
 
 /** One delivery that is not wholly acknowledged. */
 interface Pending {
@@ -24,10 +25,7 @@ export interface ContentLedgerOptions {
   readonly checkpoints: CheckpointStore;
   readonly totals: TailTotals;
   /** Called for lines that the destination refused permanently. */
-  readonly onRejected: (
-    record: CheckpointRecord,
-    rejected: { from: number; to: number; lines: number; reason: string },
-  ) => void;
+  readonly onRejected: (record: CheckpointRecord, rejected: RefusedRange) => void;
 }
 
 /**

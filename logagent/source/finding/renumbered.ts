@@ -1,6 +1,7 @@
 import { errorCode } from "../../../base/errors.ts";
 import { statOpenFile } from "../../../base/file-stats.ts";
 import { Slice } from "../../../base/slice.ts";
+import type { Abortable } from "../../../base/until-aborted.ts";
 import { foldersOf } from "../../checkpoint/gone-records.ts";
 import type { CheckpointRecord, FileIdentity } from "../../checkpoint/record.ts";
 import { keyOf, lastingKeyOf } from "../../checkpoint/record.ts";
@@ -16,10 +17,6 @@ import { fileKeyOf } from "../lanes/sighting.ts";
 import { FolderView } from "./folder-view.ts";
 import type { Present } from "./pattern-files.ts";
 
-interface Options {
-  readonly signal: AbortSignal;
-}
-
 /**
  * Gives the records of an entry the identity that their files have now. overlayfs copies a file at its first write, some mounts make up
  * inode numbers, births come and go with the kernel, and a volume may have been copied. Rejects with the signal's reason.
@@ -27,7 +24,7 @@ interface Options {
 export async function renewIdentities(
   present: ReadonlyMap<string, Present>,
   held: HeldFiles,
-  options: Options,
+  options: Abortable,
 ): Promise<void> {
   const { context } = held;
   for (const file of held.files.values())
@@ -64,7 +61,7 @@ interface Parts {
 async function renewCopies(
   records: readonly CheckpointRecord[],
   parts: Parts,
-  options: Options,
+  options: Abortable,
 ): Promise<ReadonlySet<CheckpointRecord>> {
   const { deps, openLimits } = parts.context;
   const slice = new Slice(deps.clock);

@@ -4,9 +4,9 @@ import { NO_FLUSH } from "../../framing/types.ts";
 import type { ContentLedger } from "../context/content-ledger.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { statOf } from "../disk/stat-of.ts";
-import { Cursor } from "../held/cursor.ts";
 import type { Generation } from "../lanes/generation.ts";
 import type { DescriptorHolder, HoldState } from "../shared/open-files.ts";
+import { Cursor } from "./cursor.ts";
 import type { LooksDue } from "./looks-due.ts";
 import { SeenFile } from "./seen-file.ts";
 

@@ -1,3 +1,4 @@
+import type { Abortable } from "../../../base/until-aborted.ts";
 import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
 import { eachChunk } from "../compressed/unpack.ts";
 import {
@@ -18,10 +19,6 @@ export interface Digest {
   readonly holds: (expected: BytesHash, to: number) => boolean;
 }
 
-interface Options {
-  readonly signal: AbortSignal;
-}
-
 /** Of a plain file. It is valid while the file is open, and throws what `read` throws. */
 export function digestOfFile(fd: number, size: number): Digest {
   return {
@@ -32,7 +29,10 @@ export function digestOfFile(fd: number, size: number): Digest {
 }
 
 /** The first bytes in a compressed file, as many as a fingerprint has. `isIntact`: the file has no damage up to there. */
-export async function packedHead(fd: number, options: Options): Promise<{ head: Buffer; isIntact: boolean }> {
+export async function packedHead(
+  fd: number,
+  options: Abortable,
+): Promise<{ head: Buffer; isIntact: boolean }> {
   let head = Buffer.alloc(0);
   const isIntact = await eachChunk(fd, options, (chunk) => {
     head = Buffer.concat([head, chunk.subarray(0, FINGERPRINT_BYTES - head.byteLength)]);
@@ -45,7 +45,7 @@ export async function packedHead(fd: number, options: Options): Promise<{ head: 
 export async function digestOfPacked(
   fd: number,
   records: readonly CheckpointRecord[],
-  options: Options,
+  options: Abortable,
 ): Promise<Digest | undefined> {
   const ends = records.flatMap((record) => hashesOf(record).map(({ to }) => to));
   const kept = new Map<number, Buffer>();

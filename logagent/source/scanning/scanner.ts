@@ -1,5 +1,6 @@
 import { invariant } from "../../../base/invariant.ts";
 import { Slice } from "../../../base/slice.ts";
+import type { Abortable } from "../../../base/until-aborted.ts";
 import { isWrittenUnseen } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { sameStamp } from "../disk/file-stamp.ts";
@@ -26,10 +27,6 @@ export const UNPACKED_MAX = 64;
 const VISITS_MAX = 1_000;
 /** A lane whose files keep changing their names is put off for so many scans in a row. */
 const UNSURE_SCANS_MAX = 8;
-
-interface Options {
-  readonly signal: AbortSignal;
-}
 
 /** Scans for the files of one entry: takes a survey, and carries out its plan. */
 export class Scanner {
@@ -62,7 +59,7 @@ export class Scanner {
    * Goes on with the last plan while there is room, because a scan of so many files takes long. The first file that has changed ends
    * that plan: the files behind it may belong to its series.
    */
-  async openMore({ signal }: Options): Promise<void> {
+  async openMore({ signal }: Abortable): Promise<void> {
     const { deps, timing } = this.#context;
     const slice = new Slice(deps.clock);
     for (const step of this.#turnedAway) {
@@ -78,7 +75,7 @@ export class Scanner {
   }
 
   /** Rejects with the signal's reason. */
-  async scan(options: Options): Promise<void> {
+  async scan(options: Abortable): Promise<void> {
     const { entry, deps, timing, settling } = this.#context;
     this.#turnedAway.clear();
     settling.dropSettled();
@@ -107,7 +104,7 @@ export class Scanner {
     forgetFinished(plan, this.#held);
   }
 
-  async #act({ steps, look: { unsureLanes } }: ScanPlan, options: Options): Promise<void> {
+  async #act({ steps, look: { unsureLanes } }: ScanPlan, options: Abortable): Promise<void> {
     const { clock, openFiles } = this.#context.deps;
     const slice = new Slice(clock);
     this.#visitsLeft = VISITS_MAX;
@@ -159,7 +156,7 @@ export class Scanner {
 
   async #carryOut(
     { action, generation, sighting }: Step,
-    options: Options & { readonly isUnsure: boolean; readonly isPutOff: boolean },
+    options: Abortable & { readonly isUnsure: boolean; readonly isPutOff: boolean },
   ): Promise<StepResult> {
     const context = this.#context;
     const { place, record, isMatched } = sighting;

@@ -7,8 +7,6 @@ export const HELD_WARN_BYTES = 1024 ** 3;
 export interface DiskHolder {
   /** The disk space of the file if it is deleted and has unacknowledged bytes. Otherwise 0. */
   readonly heldDeletedBytes: number;
-  /** Device and inode. */
-  readonly key: string;
   readonly record: { readonly path: string };
 }
 

@@ -115,7 +115,6 @@ export class LeftFiles {
     const { record } = waiting.file;
     for (const loss of lossesOfRest(record, record.offset, "deleted, and left by its entry"))
       logger.error({ loss: checkpoints.lost(record, loss) }, "bytes are lost");
-    record.seen = record.offset;
     checkpoints.note(record, { kind: "ended" });
     this.#drop(waiting);
   }
