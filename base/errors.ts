@@ -32,3 +32,13 @@ export function isDiskFull(error: unknown): boolean {
 export function ignoreDiskFull(error: unknown): undefined {
   if (!isDiskFull(error)) throw error;
 }
+
+/** Returns the result of `action`, or undefined if it throws an error with a code. Any other error is a bug, and passes. */
+export function unlessSystemError<T>(action: () => T): T | undefined {
+  try {
+    return action();
+  } catch (error) {
+    if (errorCode(error) === undefined) throw error;
+    return undefined;
+  }
+}

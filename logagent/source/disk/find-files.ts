@@ -1,7 +1,7 @@
 import { type Dirent, lstatSync, statSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { systemClock } from "../../../base/clock.ts";
-import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { errorCode, errorMessage, unlessSystemError } from "../../../base/errors.ts";
 import type { Glob, Segment } from "../../../base/glob.ts";
 import { systemLater } from "../../../base/later.ts";
 import { readFolder } from "../../../base/read-folder.ts";
@@ -239,13 +239,8 @@ class Walk {
     this.isListed = false;
     // `descend` reports the refusal.
     if (this.#mounts.refusalBehind(path) !== undefined) return true;
-    try {
-      return statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false;
-    } catch (error) {
-      // A loop of links, or a folder that may not be entered, leads nowhere.
-      if (errorCode(error) !== undefined) return false;
-      throw error;
-    }
+    // A loop of links, or a folder that may not be entered, leads nowhere.
+    return unlessSystemError(() => statSync(path, { throwIfNoEntry: false }))?.isDirectory() ?? false;
   }
 }
 
@@ -257,13 +252,8 @@ function leadsOn(entry: Dirent, segment: Segment, isLast: boolean): boolean {
 /** Node decodes invalid UTF-8 in a name as U+FFFD, and no file has the decoded name. But a valid name may contain U+FFFD too. */
 function isMisread(entry: Dirent, path: string): boolean {
   if (!entry.name.includes("\ufffd")) return false;
-  try {
-    return lstatSync(path, { throwIfNoEntry: false }) === undefined;
-  } catch (error) {
-    // The folder can be listed but not entered. The error is reported when the file is opened.
-    if (errorCode(error) !== undefined) return false;
-    throw error;
-  }
+  // A folder may allow listing but not entering. That error is reported when the file is opened.
+  return unlessSystemError(() => lstatSync(path, { throwIfNoEntry: false }) === undefined) ?? false;
 }
 
 function child(folder: string, name: string): string {

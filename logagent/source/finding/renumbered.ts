@@ -1,4 +1,4 @@
-import { errorCode } from "../../../base/errors.ts";
+import { unlessSystemError } from "../../../base/errors.ts";
 import { statOpenFile } from "../../../base/file-stats.ts";
 import { Slice } from "../../../base/slice.ts";
 import type { Abortable } from "../../../base/until-aborted.ts";
@@ -114,7 +114,8 @@ async function renewFrom(paths: readonly string[], record: CheckpointRecord, par
 /** The kernel tells the new identity of an open file. */
 function renewHeld(file: TailedFile, { lanes, context }: HeldFiles): void {
   const { claims } = context.deps;
-  const identity = identityNow(file.fd);
+  // The file's next look reports an error.
+  const identity = unlessSystemError(() => statOpenFile(file.fd));
   if (
     identity === undefined ||
     lanes.get(fileKeyOf(identity))?.isHeld === true ||
@@ -125,16 +126,6 @@ function renewHeld(file: TailedFile, { lanes, context }: HeldFiles): void {
   claims.take(identity, context);
   lanes.rekey(file.generation, fileKeyOf(identity));
   renew(file.recordOnDisk, identity, context);
-}
-
-function identityNow(fd: number): FileIdentity | undefined {
-  try {
-    return statOpenFile(fd);
-  } catch (error) {
-    // The file's next look reports it.
-    if (errorCode(error) !== undefined) return undefined;
-    throw error;
-  }
 }
 
 /** Without births a record counts only at its own path, because another file may have had the number before. */

@@ -1,7 +1,6 @@
-import type { Dirent } from "node:fs";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { errorCode } from "../../../base/errors.ts";
+import { unlessSystemError } from "../../../base/errors.ts";
 import { isCompressedName, isNamedAfter } from "../../../base/generation-name.ts";
 import type { CheckpointStore } from "../../checkpoint/checkpoint-store.ts";
 import { foldersOf } from "../../checkpoint/gone-records.ts";
@@ -58,7 +57,7 @@ export function mayHaveCopy(record: CheckpointRecord, { deps }: SourceContext): 
   const hasCandidate = (folder: string, depth: number): boolean => {
     if (deps.scans.mounts.refusalBehind(folder) !== undefined) return false;
     if ((statOf(folder)?.size ?? 0n) > FOLDER_BYTES_MAX) return true;
-    const entries = entriesIn(folder);
+    const entries = unlessSystemError(() => readdirSync(folder, { withFileTypes: true })) ?? [];
     if (entries.some((entry) => entry.isFile() && isCandidate(join(folder, entry.name)))) return true;
     const below = depth === 0 ? [] : entries.filter((entry) => entry.isDirectory()).slice(0, SUBFOLDERS_MAX);
     return below.some(({ name }) => hasCandidate(join(folder, name), depth - 1));
@@ -91,13 +90,4 @@ export function isWrittenAgain(record: CheckpointRecord, { mtimeNs }: FileStamp)
 function isKnownLog(path: string, checkpoints: CheckpointStore): boolean {
   const stats = statOf(path);
   return stats !== undefined && checkpoints.find(stats).some((record) => record.path === path);
-}
-
-function entriesIn(folder: string): readonly Dirent[] {
-  try {
-    return readdirSync(folder, { withFileTypes: true });
-  } catch (error) {
-    if (errorCode(error) === undefined) throw error;
-    return [];
-  }
 }
