@@ -3,7 +3,10 @@ import { msOf, NS_PER_MS } from "../disk/kernel-tick.ts";
 
 /** Some compressors round the modification time to seconds. zip rounds it to two seconds. */
 const STEP_NS = 2_000_000_000n;
-/** A file may have grown and been read for this long after the `seenAtMs` of its record. */
+/**
+ * A file may have grown and been read for this long after the `seenAtMs` of its record. SEEN_LATE_MS in same-file.ts covers the same
+ * delay. This margin is wider: it also covers rounded times, and a copy that misses it is shipped again as a whole.
+ */
 const SEEN_LATER_NS = 30_000_000_000n;
 
 /** A compressed file that was written this recently may not be complete yet. */

@@ -67,14 +67,14 @@ export async function locateRecords(
   return places;
 }
 
+/** Without birth times, a compressed file may have the inode number of a deleted log. */
+export function mayReuseInode(path: string, { birthtimeNs }: FileIdentity): boolean {
+  return birthtimeNs === 0n && isCompressedName(path);
+}
+
 async function placeOf(record: CheckpointRecord, view: FolderView, { unsureLanes }: Look): Promise<Place> {
   const there = isParted(record) ? "gone" : await view.locate(record);
-  // Without births a compressed file may have the inode number of a deleted log.
-  const isReused =
-    typeof there !== "string" &&
-    record.birthtimeNs === 0n &&
-    record.isPacked !== true &&
-    isCompressedName(there.path);
+  const isReused = typeof there !== "string" && record.isPacked !== true && mayReuseInode(there.path, record);
   const own = isReused ? "gone" : there;
   const [ino, birthtimeNs] = record.packedAs?.split(":").map(BigInt) ?? [];
   const isInCopy = own === "gone" && ino !== undefined && birthtimeNs !== undefined;

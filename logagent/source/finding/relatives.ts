@@ -18,7 +18,7 @@ import { msOf } from "../disk/kernel-tick.ts";
 import { peek } from "../disk/open-file.ts";
 import { statOf } from "../disk/stat-of.ts";
 import { COPY_WAIT_MS, isWrittenAgain, repeatsLiveFile } from "../identity/cut.ts";
-import { holdsFurthest, holdsShipped } from "../identity/file-hash.ts";
+import { holdsKnown } from "../identity/file-hash.ts";
 import { byAge, wasRotatedBefore } from "../lanes/age.ts";
 import type { Verdict } from "../lanes/evidence.ts";
 import { judgeSuspects } from "../lanes/evidence.ts";
@@ -26,6 +26,7 @@ import { isBornSince, lastAtPathMs } from "../lanes/gap.ts";
 import type { NamedFile, Sighting } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
 import type { FolderView, Namesake } from "./folder-view.ts";
+import { mayReuseInode } from "./known-files.ts";
 import type { Look, PathFacts, Relative } from "./look.ts";
 
 const NEW: Origin = { kind: "new", head: NO_BYTES };
@@ -225,13 +226,7 @@ export class Relatives {
   #isTruncatedUnnoticed({ live }: PathFacts): boolean {
     const { record, place } = live ?? {};
     if (record === undefined || place === undefined) return false;
-    return (
-      peek(
-        place.path,
-        this.parts.context.openLimits,
-        ({ fd }) => holdsShipped(fd, record) && holdsFurthest(fd, record),
-      ) === false
-    );
+    return peek(place.path, this.parts.context.openLimits, ({ fd }) => holdsKnown(fd, record)) === false;
   }
 
   /** Is another file at the path than the pattern has found there? */
@@ -257,8 +252,7 @@ export class Relatives {
   }
 
   isKnown({ path, identity }: Omit<Namesake, "name">): boolean {
-    // Without births a compressed file may have the inode number of a deleted log.
-    const needsPacked = identity.birthtimeNs === 0n && isCompressedName(path);
+    const needsPacked = mayReuseInode(path, identity);
     const isItsRecord = (record: CheckpointRecord) =>
       !isUnjudged(record) && (!needsPacked || record.isPacked === true || record.path === path);
     return (

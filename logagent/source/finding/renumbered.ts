@@ -11,7 +11,7 @@ import { mayRenumber } from "../disk/renumbering.ts";
 import { statOf } from "../disk/stat-of.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
-import { hashHead, holdsFurthest, holdsShipped } from "../identity/file-hash.ts";
+import { hashHead, holdsKnown } from "../identity/file-hash.ts";
 import { isSameFile, isWrittenSince } from "../identity/same-file.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
 import { FolderView } from "./folder-view.ts";
@@ -201,7 +201,7 @@ function identityIfSame(
       stats.birthtimeNs !== record.birthtimeNs &&
       stats.mtimeNs >= stats.birthtimeNs;
     const isSame = isSameFile({
-      holdsAll: size >= record.seen && holdsShipped(fd, record) && holdsFurthest(fd, record),
+      holdsAll: size >= record.seen && holdsKnown(fd, record),
       hasGrown: size > record.seen || record.seen === 0,
       isWrittenSince: isWrittenSince(record, stats) || (isWrittenAnew && !mayBeRenumbered),
       mayBeRenumbered,

@@ -1,14 +1,7 @@
 import type { Abortable } from "../../../base/until-aborted.ts";
 import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
 import { eachChunk } from "../compressed/unpack.ts";
-import {
-  FINGERPRINT_BYTES,
-  hashBefore,
-  hashOf,
-  holdsFurthest,
-  isSameBytes,
-  TAIL_BYTES,
-} from "./file-hash.ts";
+import { FINGERPRINT_BYTES, hashBefore, hashOf, holdsBefore, isSameBytes, TAIL_BYTES } from "./file-hash.ts";
 
 /** What is compared of a content that may be a copy of another one. */
 export interface Digest {
@@ -24,7 +17,7 @@ export function digestOfFile(fd: number, size: number): Digest {
   return {
     size,
     tail: hashBefore(fd, size),
-    holds: (tail, to) => holdsFurthest(fd, { furthest: { to, tail } }),
+    holds: (tail, to) => holdsBefore(fd, tail, to),
   };
 }
 
@@ -77,7 +70,7 @@ export function holdsRecord(
 
 /** Does an open file begin with this content? Throws what `read` throws. */
 export function beginsWith(fd: number, { size, tail }: Digest): boolean {
-  return holdsFurthest(fd, { furthest: { to: size, tail } });
+  return holdsBefore(fd, tail, size);
 }
 
 function hashesOf({

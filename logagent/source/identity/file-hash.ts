@@ -54,12 +54,22 @@ export function holdsShipped(
   shipped: Pick<CheckpointRecord, "fingerprint" | "offset" | "tail">,
 ): boolean {
   const { fingerprint, offset, tail } = shipped;
-  return holds(fd, tail, offset - tail.length) && holds(fd, fingerprint, 0);
+  return holdsBefore(fd, tail, offset) && holds(fd, fingerprint, 0);
 }
 
 /** Does an open file still have the bytes that were sent or seen after the acknowledged offset? */
 export function holdsFurthest(fd: number, { furthest }: Pick<CheckpointRecord, "furthest">): boolean {
-  return furthest === undefined || holds(fd, furthest.tail, furthest.to - furthest.tail.length);
+  return furthest === undefined || holdsBefore(fd, furthest.tail, furthest.to);
+}
+
+/** Does an open file still have all bytes that a record has hashes of? */
+export function holdsKnown(fd: number, record: CheckpointRecord): boolean {
+  return holdsShipped(fd, record) && holdsFurthest(fd, record);
+}
+
+/** Does an open file have the hashed bytes right before the offset `to`? Throws what `read` throws. */
+export function holdsBefore(fd: number, expected: BytesHash, to: number): boolean {
+  return holds(fd, expected, to - expected.length);
 }
 
 /** Does an open file still have the first bytes of `read` at `position`? Throws what `read` throws. */

@@ -10,7 +10,7 @@ import type { SourceContext } from "../context/source-context.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { makesUpNumbers } from "../disk/renumbering.ts";
 import { cut, mayHaveCopy } from "./cut.ts";
-import { holdsFurthest, holdsShipped } from "./file-hash.ts";
+import { holdsKnown } from "./file-hash.ts";
 import { lastLineStart, mintRecord, mintSuccessor } from "./mint-record.ts";
 import { isNoise } from "./noise.ts";
 import { isWrittenSince } from "./same-file.ts";
@@ -57,7 +57,7 @@ export function recognize(file: Candidate, context: SourceContext): Recognition 
 export function mayGoOn(record: CheckpointRecord, fd: number, size: number): boolean {
   // After a crash all that was seen may have been sent.
   const least = record.isUnsure ? record.seen : record.offset;
-  return least <= size && holdsShipped(fd, record) && holdsFurthest(fd, record);
+  return least <= size && holdsKnown(fd, record);
 }
 
 /** This task reads on in a content. */

@@ -2,8 +2,8 @@ import type { BigIntStats } from "node:fs";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 
 /**
- * Of a file that is held, a search enters that it was seen, and not each look: so much later it may have been seen in truth. Counts where
- * births are not known; where they are, another birth is another file, unless its times say clearly that it was copied.
+ * Only a search updates `seenAtMs`, so a held file may have been seen this much later. The margin applies only without birth times.
+ * It is shorter than SEEN_LATER_NS in packed-times.ts: here a write within the margin makes a new file pass for a shipped one.
  */
 const SEEN_LATE_MS = 15_000;
 
