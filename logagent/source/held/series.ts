@@ -1,7 +1,6 @@
 import { basename, dirname } from "node:path";
-import { compareMarks } from "../../../base/generation-name.ts";
 import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
-import { compareAges } from "../lanes/age.ts";
+import { compareInSeries, compareLastWrites } from "../lanes/age.ts";
 import type { Lanes } from "../lanes/lanes.ts";
 import type { TailedFile } from "./tailed-file.ts";
 
@@ -72,10 +71,11 @@ export class Series {
       .values()
       .filter(({ key, file }) => keys.has(key) && this.#isLastInLane(file));
     for (const [key, members] of Map.groupBy(concerned, ({ key }) => key)) {
-      members.sort(
-        (a, b) =>
-          (a.date === b.date ? 0 : compareMarks(a.date ?? "", b.date ?? "")) ||
-          compareAges(a.file.generation.age, b.file.generation.age),
+      members.sort((a, b) =>
+        compareInSeries(
+          { date: a.date, age: a.file.generation.age },
+          { date: b.date, age: b.file.generation.age },
+        ),
       );
       for (const [at, member] of members.entries()) {
         member.key = key;
@@ -183,7 +183,7 @@ function breakRing(start: Member): void {
   let member: Member | undefined = start;
   for (; member?.isWaiting === true && !ring.has(member); member = member.before) ring.add(member);
   if (member?.isWaiting === true)
-    [...ring].reduce((a, b) => (b.file.mtimeMs < a.file.mtimeMs ? b : a)).isWaiting = false;
+    [...ring].reduce((a, b) => (compareLastWrites(b.file, a.file) < 0 ? b : a)).isWaiting = false;
 }
 
 /** Has the program gone on from one file to the other? */

@@ -26,7 +26,7 @@ export interface Age {
 
 export const UNKNOWN_AGE: Age = { bornMs: 0, writtenMs: 0, rank: RANK.seen, path: "" };
 
-/** The one answer to "which of these two files is older?". Negative: `a` is. 0: nothing tells. */
+/** Orders two generations by birth, then by the date in the name, then by the last write. Negative: `a` is older. 0: nothing tells. */
 export function compareAges(a: Age, b: Age): number {
   if (a.bornMs !== 0 && b.bornMs !== 0 && a.bornMs !== b.bornMs) return a.bornMs - b.bornMs;
   const marks = [markOfAge(a), markOfAge(b)] as const;
@@ -37,6 +37,22 @@ export function compareAges(a: Age, b: Age): number {
   // Both ended in one tick of the clock. Numbers may count either way, so they come first only if a birth agrees.
   const byMark = compareMarks(...marks);
   return byMark !== 0 && isBornEarlier(byMark < 0 ? a : b) ? byMark : a.rank - b.rank || byMark;
+}
+
+/** A file of a log whose live name changes. `date` is the date in that name. */
+interface SeriesAge {
+  readonly date: string | undefined;
+  readonly age: Age;
+}
+
+/** Orders the files of a series. The writer chose the date in the name, so that date counts before the file times. */
+export function compareInSeries(a: SeriesAge, b: SeriesAge): number {
+  return (a.date === b.date ? 0 : compareMarks(a.date ?? "", b.date ?? "")) || compareAges(a.age, b.age);
+}
+
+/** Orders the files of a ring. They are reused, so only the last write tells which content is older. */
+export function compareLastWrites(a: { readonly mtimeMs: number }, b: { readonly mtimeMs: number }): number {
+  return a.mtimeMs - b.mtimeMs;
 }
 
 function isBornEarlier({ bornMs, writtenMs }: Age): boolean {
