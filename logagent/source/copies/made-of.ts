@@ -6,10 +6,10 @@ import type { FileStamp } from "../disk/file-stamp.ts";
 import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
 import type { OpenLimits } from "../disk/open-file.ts";
 import { peek } from "../disk/open-file.ts";
-import { copiedAtMs, mayBeCopyByTime } from "../identity/cut.ts";
 import type { Digest } from "../identity/digest.ts";
 import { beginsWith, holdsRecord } from "../identity/digest.ts";
 import { holdsShipped } from "../identity/file-hash.ts";
+import { copiedAtMs, mayBeCopyByTime } from "../identity/may-have-copy.ts";
 import { writtenSize } from "../identity/written-end.ts";
 import type { Place } from "../lanes/sighting.ts";
 

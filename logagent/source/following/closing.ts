@@ -6,7 +6,7 @@ import type { SourceContext } from "../context/source-context.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
-import { mayHaveCopy } from "../identity/cut.ts";
+import { mayHaveCopy } from "../identity/may-have-copy.ts";
 import { followContent, takeReplacement } from "../losses/content-change.ts";
 import { rememberUnread } from "../losses/unread.ts";
 

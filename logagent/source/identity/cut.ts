@@ -1,28 +1,5 @@
-import { readdirSync } from "node:fs";
-import { join } from "node:path";
-import { unlessSystemError } from "../../../base/errors.ts";
-import { isCompressedName, isNamedAfter } from "../../../base/generation-name.ts";
-import type { CheckpointStore } from "../../checkpoint/checkpoint-store.ts";
-import { foldersOf } from "../../checkpoint/gone-records.ts";
 import type { CheckpointRecord, LossReason } from "../../checkpoint/record.ts";
-import { hasEndedInPlace, isDone, isWrittenUnseen } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
-import type { FileStamp } from "../disk/file-stamp.ts";
-import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
-import { msOf } from "../disk/kernel-tick.ts";
-import type { OpenedFile } from "../disk/open-file.ts";
-import { peek } from "../disk/open-file.ts";
-import { statOf } from "../disk/stat-of.ts";
-import { lastAtPathMs } from "../lanes/gap.ts";
-import type { NamedFile } from "../lanes/sighting.ts";
-import { beginsWith, digestOfFile } from "./digest.ts";
-
-/** A copy is made right before its file is truncated. A large one takes this long at most. */
-export const COPY_TAKES_MS = 600_000;
-/** A matched file that repeats the live file is left alone for this long. By then the truncation has followed, or never will. */
-export const COPY_WAIT_MS = 60_000;
-/** A larger folder is not read here, because thousands of its files may be truncated at once. The next search reads it once for all. */
-const FOLDER_BYTES_MAX = 8n * 1024n;
 
 /**
  * Parts a content from its file, which was truncated or overwritten. The next search finds the copy, and the content is read on there like
@@ -39,55 +16,4 @@ export function cut(
   if (successor !== undefined)
     deps.checkpoints.note(successor, { kind: "gap opened", sinceMs: record.leftAtMs ?? record.seenAtMs });
   timing.searchSoon();
-}
-
-/** Is it worth a search for a copy of this content? Only names and times are looked at. */
-export function mayHaveCopy(record: CheckpointRecord, { deps }: SourceContext): boolean {
-  // `rotatelogs -n` has come round to its first name. The files beside it are logs by themselves.
-  if (hasEndedInPlace(record) && isKnownLog(`${record.path}.1`, deps.checkpoints)) return false;
-  const logs = [record.path, deps.scans.mounts.linkTarget(record.path) ?? []].flat();
-  const isCandidate = (path: string) => {
-    const stats = logs.some((log) => isNamedAfter(path, { log })) ? statOf(path) : undefined;
-    if (stats === undefined || !mayBeCopyByTime(stats, record)) return false;
-    return (
-      isCompressedName(path) ||
-      deps.checkpoints.find(stats).every((known) => known !== record && isWrittenAgain(known, stats))
-    );
-  };
-  const hasCandidate = (folder: string, depth: number): boolean => {
-    if (deps.scans.mounts.refusalBehind(folder) !== undefined) return false;
-    if ((statOf(folder)?.size ?? 0n) > FOLDER_BYTES_MAX) return true;
-    const entries = unlessSystemError(() => readdirSync(folder, { withFileTypes: true })) ?? [];
-    if (entries.some((entry) => entry.isFile() && isCandidate(join(folder, entry.name)))) return true;
-    const below = depth === 0 ? [] : entries.filter((entry) => entry.isDirectory()).slice(0, SUBFOLDERS_MAX);
-    return below.some(({ name }) => hasCandidate(join(folder, name), depth - 1));
-  };
-  return foldersOf(record).some((folder) => hasCandidate(folder, 1));
-}
-
-/** Is a file a copy of the live file's beginning? It may be a backup, or `copytruncate` is between its two steps. */
-export function repeatsLiveFile(file: NamedFile, live: NamedFile, { openLimits }: SourceContext): boolean {
-  const repeats = ({ fd, stats }: OpenedFile) =>
-    peek(live.path, openLimits, (other) => beginsWith(other.fd, digestOfFile(fd, Number(stats.size))));
-  return file.stats.birthtimeNs > live.stats.birthtimeNs && peek(file.path, openLimits, repeats) === true;
-}
-
-/** An older copy is of an earlier content, even if it has the same bytes. */
-export function mayBeCopyByTime(stats: FileStamp, record: CheckpointRecord): boolean {
-  return copiedAtMs(stats) >= lastAtPathMs(record) - COPY_TAKES_MS;
-}
-
-/** When a copy was made. It may have been written into an older file. */
-export function copiedAtMs({ birthtimeNs, mtimeNs, ctimeNs }: FileStamp): number {
-  return Math.max(msOf(birthtimeNs || ctimeNs), msOf(mtimeNs));
-}
-
-/** Was a file written after it had been shipped to its end? */
-export function isWrittenAgain(record: CheckpointRecord, { mtimeNs }: FileStamp): boolean {
-  return isDone(record) && isWrittenUnseen(record, msOf(mtimeNs));
-}
-
-function isKnownLog(path: string, checkpoints: CheckpointStore): boolean {
-  const stats = statOf(path);
-  return stats !== undefined && checkpoints.find(stats).some((record) => record.path === path);
 }
