@@ -45,7 +45,22 @@ interface Parts {
   readonly context: SourceContext;
 }
 
-type Found = NamedFile & Pick<Namesake, "name">;
+type Named = Omit<Namesake, "identity">;
+type Found = NamedFile & Named;
+
+/** The names that a suspect is compared with. See `LogFacts`. */
+interface Neighbours {
+  readonly known: readonly Named[];
+  readonly beside: readonly Named[];
+  readonly countsOn: boolean;
+}
+
+/** What the search knows of a file before it reads it. `older` has the new files that came before it. */
+interface Clues {
+  readonly mayBeNew: boolean;
+  readonly hasRival: boolean;
+  readonly older: readonly Found[];
+}
 
 /** One search among the files that have no record. It adds what it finds to `look.relatives`. */
 export class Relatives {
@@ -62,7 +77,6 @@ export class Relatives {
 
   /** The files that are named like generations of a path. */
   async findNamedAfter(facts: PathFacts, isInGap: (file: NamedFile) => boolean): Promise<void> {
-    const { look } = this.parts;
     const { path: lane, live } = facts;
     const { known, unknown } = await this.#namesakesOf(facts);
     const countsOn = this.#countsOn(facts);
@@ -84,32 +98,36 @@ export class Relatives {
     }
     const verdicts = this.#judge(found, facts, { known, beside, countsOn });
     for (const [at, file] of found.entries()) this.add({ ...file, lane, verdict: verdicts[at] });
+    if (known.length === 0 && found.length === unknown.length) this.#noteOverrun(facts, verdicts);
     // `copytruncate` may have taken its second step since the check above.
-    if (found.length > 0 && !hasComeRound && this.#isTruncatedUnnoticed(facts)) look.unsureLanes.add(lane);
-    const areAllNew =
-      known.length === 0 &&
-      found.length === unknown.length &&
-      verdicts.some(({ kind }) => kind === "generation");
-    if (areAllNew && facts.records.some((record) => this.#isShippedAndGone(record)))
-      look.overrunLanes.add(lane);
-    if (unknown.length + this.origins.orphansAt(lane).length > 0 && this.#wasRotatedMeanwhile(facts))
-      look.unsureLanes.add(lane);
-    // Such a file must not begin a lane under its rotated name.
-    if (look.unsureLanes.has(lane)) for (const { path } of unknown) look.unsureLanes.add(path);
+    if (found.length > 0 && !hasComeRound && this.#isTruncatedUnnoticed(facts))
+      this.parts.look.unsureLanes.add(lane);
+    this.#noteUnsure(facts, unknown);
+  }
+
+  /** Call this if all rotated files of a path are new. Rotation may then have deleted new ones too. */
+  #noteOverrun({ path, records }: PathFacts, verdicts: readonly Verdict[]): void {
+    const { look, places } = this.parts;
+    const isShippedAndGone = (record: CheckpointRecord) =>
+      isDone(record) && places.get(record)?.kind === "gone";
+    if (verdicts.some(({ kind }) => kind === "generation") && records.some(isShippedAndGone))
+      look.overrunLanes.add(path);
+  }
+
+  /** A rotation during the search makes the lane unsure. Its unknown files must then not begin lanes under their rotated names. */
+  #noteUnsure(facts: PathFacts, unknown: readonly Found[]): void {
+    const { unsureLanes } = this.parts.look;
+    const isAffected = unknown.length + this.origins.orphansAt(facts.path).length > 0;
+    if (isAffected && this.#wasRotatedMeanwhile(facts)) unsureLanes.add(facts.path);
+    if (unsureLanes.has(facts.path)) for (const { path } of unknown) unsureLanes.add(path);
   }
 
   #judge(
     found: readonly Found[],
     { path: lane, live }: PathFacts,
-    {
-      known,
-      beside,
-      countsOn,
-    }: Readonly<Record<"known" | "beside", readonly Omit<Namesake, "identity">[]>> & {
-      readonly countsOn: boolean;
-    },
+    { known, beside, countsOn }: Neighbours,
   ): readonly Verdict[] {
-    const placed = ({ path, name }: Omit<Namesake, "identity">) => ({
+    const placed = ({ path, name }: Named) => ({
       ...name,
       isBelow: dirname(dirname(path)) === dirname(lane),
     });
@@ -129,14 +147,14 @@ export class Relatives {
   }
 
   /** The names of a path's known generations, and the unknown files that are named like them, the oldest first. */
-  async #namesakesOf(facts: PathFacts): Promise<{ known: Omit<Namesake, "identity">[]; unknown: Found[] }> {
+  async #namesakesOf(facts: PathFacts): Promise<{ known: Named[]; unknown: Found[] }> {
     const { look, view } = this.parts;
     const { path, records } = facts;
     const wasCut = this.origins.orphansAt(path).some(({ cutBy }) => cutBy !== undefined);
     const own = new Set(
       records.flatMap((record) => [isParted(record) ? undefined : lastingKeyOf(record), record.packedAs]),
     );
-    const known: Omit<Namesake, "identity">[] = [];
+    const known: Named[] = [];
     const unknown: Found[] = [];
     for (const namesake of await view.namesakes(facts)) {
       const { identity, name } = namesake;
@@ -163,11 +181,7 @@ export class Relatives {
   async #originOf(
     file: Found,
     { path: lane, live }: PathFacts,
-    {
-      mayBeNew,
-      hasRival,
-      older,
-    }: { readonly mayBeNew: boolean; readonly hasRival: boolean; readonly older: readonly Found[] },
+    { mayBeNew, hasRival, older }: Clues,
   ): Promise<Origin> {
     const orphans = this.origins.orphansAt(lane);
     const isPacked = isCompressedName(file.path);
@@ -201,10 +215,6 @@ export class Relatives {
       this.#mayBeOfBlank(file, lane) ||
       context.deps.checkpoints.find(file.stats).some(isUnjudged)
     );
-  }
-
-  #isShippedAndGone(record: CheckpointRecord): boolean {
-    return isDone(record) && this.parts.places.get(record)?.kind === "gone";
   }
 
   /** May it be made of a file that is gone, and that was empty when it was last seen? */

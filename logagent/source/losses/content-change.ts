@@ -1,4 +1,4 @@
-import type { LossReason } from "../../checkpoint/record.ts";
+import type { CheckpointRecord, LossReason } from "../../checkpoint/record.ts";
 import { isWrittenUnseen, NO_BYTES } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { HeldFiles } from "../held/held-files.ts";
@@ -39,35 +39,24 @@ export function followContent(file: TailedFile, look: FileLook, context: SourceC
 export function replaceContent(file: TailedFile, reason: LossReason, context: SourceContext): void {
   const { checkpoints } = context.deps;
   const { recordOnDisk: before, replacement: pending } = file;
-  // All reads come first: one that fails must leave the old record as it is.
-  const isOver = reason === "rewritten in place" ? isOverwritten(file) : isShredded(file);
-  const noise = isOver ? hashBefore(file.fd, file.size) : undefined;
-  const [hadRest, hasLeftPath] = [wasAtRest(file), isRotated(file)];
+  // These reads come before any change, so a failure leaves the old record as it is.
+  const isOverwrite = reason === "rewritten in place" ? isOverwritten(file) : isShredded(file);
+  const noise = isOverwrite ? hashBefore(file.fd, file.size) : undefined;
+  const wasQuiet = wasAtRest(file);
+  const hasLeftPath = isRotated(file);
   if (file.usage === "idle") checkpoints.note(before, { kind: "ended in a ring" });
   const record = mintSuccessor(before, { fd: file.fd, identity: before }, context);
   if (noise !== undefined) checkpoints.passOver(record, record.seen === file.size ? noise : NO_BYTES);
-  if (isOver && file.usage !== "overwritten")
+  if (isOverwrite && file.usage !== "overwritten")
     context.logger.info(
       { path: before.path, file: before.id, bytes: file.size },
       "rotated file was overwritten; its new content is not shipped",
     );
-  const isCut = file.usage !== "overwritten" && mayHaveCopy(before, context);
-  if (isCut) {
-    // The copy of a file that no look saw a byte of counts as a generation by itself.
-    const hasEnded = hadRest || (before.seen === 0 && file.failedReads === 0);
-    checkpoints.note(before, { kind: hasEnded ? "ended" : "in use" });
-    cut(before, { reason, successor: record }, context);
-    file.isBehindCopies = true;
-  } else {
-    const from = pending === undefined ? file.deliverableTo : before.offset;
-    if (hadRest) context.lostSeen(before, from, reason);
-    else context.lostRest(before, from, reason);
-    if (pending !== undefined) checkpoints.remove(before);
-  }
+  const lostBy = endOldContent(file, { reason, successor: record, wasQuiet }, context);
   // `shred` empties a file in the end.
-  if (isOver || (record.seen === 0 && hasLeftPath)) checkpoints.note(record, { kind: "ended" });
-  file.usage = isOver ? "overwritten" : "in use";
-  file.replacement = { lostBy: isCut ? undefined : reason, ...pending, record };
+  if (isOverwrite || (record.seen === 0 && hasLeftPath)) checkpoints.note(record, { kind: "ended" });
+  file.usage = isOverwrite ? "overwritten" : "in use";
+  file.replacement = { lostBy, ...pending, record };
   file.generation.record = record;
   file.size = record.seen;
   file.lookAt(0);
@@ -84,6 +73,36 @@ export function takeReplacement(file: TailedFile, held: HeldFiles): void {
     context.settling.retire(record);
   }
   held.startOver(file, replacement.record);
+}
+
+interface Ending {
+  readonly reason: LossReason;
+  readonly successor: CheckpointRecord;
+  /** The last look saw all of the old content. */
+  readonly wasQuiet: boolean;
+}
+
+/** Cuts the old content if it may have a copy. Otherwise reports its rest as lost, and returns the reason. */
+function endOldContent(
+  file: TailedFile,
+  { reason, successor, wasQuiet }: Ending,
+  context: SourceContext,
+): LossReason | undefined {
+  const { checkpoints } = context.deps;
+  const { recordOnDisk: before, replacement: pending } = file;
+  if (file.usage !== "overwritten" && mayHaveCopy(before, context)) {
+    // If no look saw a byte of the file, its copy counts as a separate generation.
+    const hasEnded = wasQuiet || (before.seen === 0 && file.failedReads === 0);
+    checkpoints.note(before, { kind: hasEnded ? "ended" : "in use" });
+    cut(before, { reason, successor }, context);
+    file.isBehindCopies = true;
+    return undefined;
+  }
+  const from = pending === undefined ? file.deliverableTo : before.offset;
+  if (wasQuiet) context.lostSeen(before, from, reason);
+  else context.lostRest(before, from, reason);
+  if (pending !== undefined) checkpoints.remove(before);
+  return reason;
 }
 
 /** Undefined: the content is the same. */

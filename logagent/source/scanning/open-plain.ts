@@ -8,7 +8,7 @@ import { isCompressed } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { OpenedFile } from "../disk/open-file.ts";
 import type { HeldFiles } from "../held/held-files.ts";
-import { recognize, resume } from "../identity/record-of-file.ts";
+import { type Recognition, recognize, resume } from "../identity/record-of-file.ts";
 import { writtenSize } from "../identity/written-end.ts";
 import { isClearlyOf } from "../lanes/evidence.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";
@@ -70,7 +70,7 @@ function isTaken({ file: { path, stats }, generation }: Opening, context: Source
 function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held: HeldFiles): StepResult {
   const { context } = held;
   const { checkpoints } = context.deps;
-  const { generation, file, hasTurn, isUnsure } = opening;
+  const { generation, file, isUnsure } = opening;
   const before = checkpoints.find(stats);
   const lane = laneOfNewContent(opening, before.at(-1));
   const { record, isKnown, isCompared } = recognize(
@@ -89,18 +89,40 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
   checkpoints.foundIn(record, dirname(realPath));
   if (before.length === 0 && (isUnsure || !generation.isLive))
     checkpoints.note(record, { kind: "gap opened", sinceMs: neverAtPathMs(record) });
+  const isInWrongLane = !isKnown && lane !== generation.lane;
+  if (isInWrongLane) held.lanes.remove(generation);
+  return holdOrWait(
+    { fd, stats, record, isKnown, isCompared, hasLaneChanged: wasCut || isInWrongLane },
+    opening,
+    held,
+  );
+}
+
+/** An open file with its record. */
+interface Recognized extends Pick<OpenedFile, "fd" | "stats">, Recognition {
+  readonly record: CheckpointRecord;
+  /** The lane is no longer as the scan saw it, so the file waits for the next scan. */
+  readonly hasLaneChanged: boolean;
+}
+
+/** Holds a file if it has its turn. Otherwise its record notes what the file has now. */
+function holdOrWait(
+  { fd, stats, record, isKnown, isCompared, hasLaneChanged }: Recognized,
+  { generation, file, hasTurn }: Opening,
+  held: HeldFiles,
+): StepResult {
+  const { context } = held;
+  const { checkpoints } = context.deps;
   const sizeSeen = Math.max(Number(file.stats.size), Number(stats.size), record.doubted ?? 0);
   delete record.doubted;
   if (isCompared && isKnown) noteSize({ fd, record, sizeSeen }, context);
-  const isInWrongLane = !isKnown && lane !== generation.lane;
-  if (isInWrongLane) held.lanes.remove(generation);
-  if (hasTurn && !wasCut && !isInWrongLane && !held.isInFlight(record)) {
+  if (hasTurn && !hasLaneChanged && !held.isInFlight(record)) {
     held.hold(generation, { fd, record }).doubtedSize = isCompared ? 0 : sizeSeen;
     return "open";
   }
   if (isCompared) noteWaiting({ fd, size: Number(stats.size) }, record, checkpoints);
   else checkpoints.doubted(record, sizeSeen);
-  return wasCut || isInWrongLane ? "changed" : "waiting";
+  return hasLaneChanged ? "changed" : "waiting";
 }
 
 /** The path whose lines a new content in this file would be. Undefined: a search has to judge the file like an unknown one. */
