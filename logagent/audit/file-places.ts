@@ -21,7 +21,7 @@ export async function findPlaces(
   for (const record of records) {
     let place: FilePlace = { kind: "gone" };
     for (const folder of foldersOf(record)) {
-      const inodes = byFolder.get(folder) ?? (await folders.look(folder));
+      const inodes = byFolder.get(folder) ?? (await folders.list(folder));
       byFolder.set(folder, inodes);
       const file = inodes.files.get(record.ino);
       if (file?.birthtimeNs === record.birthtimeNs) place = placeAt(file.path, record) ?? place;

@@ -20,7 +20,7 @@ export async function goneRecords(
   const byFolder = new Map<string, FolderInodes>();
   for (const record of records.filter((one) => !isParted(one))) {
     for (const folder of foldersOf(record)) {
-      const inodes = byFolder.get(folder) ?? (await folders.look(folder));
+      const inodes = byFolder.get(folder) ?? (await folders.list(folder));
       byFolder.set(folder, inodes);
       const file = inodes.files.get(record.ino);
       if (!inodes.isComplete || (file !== undefined && mayBe(file, record))) gone.delete(record);

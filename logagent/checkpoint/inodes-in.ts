@@ -32,7 +32,7 @@ export interface FolderInodes {
 
 /** Where files are looked for, as far as that may be touched: FolderIndex, which asks the mounts. */
 export interface Folders {
-  look(folder: string): Promise<FolderInodes>;
+  list(folder: string): Promise<FolderInodes>;
 }
 
 /**

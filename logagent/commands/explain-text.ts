@@ -7,7 +7,7 @@ import { topicOfFile } from "../rules/file-texts.ts";
 import { isCompressed } from "../source/compressed/unpack.ts";
 import type { TailDeps } from "../source/context/tail-deps.ts";
 import { openLogFile, peek } from "../source/disk/open-file.ts";
-import type { Relative } from "../source/finding/look.ts";
+import type { Relative } from "../source/finding/findings.ts";
 import { mayGoOn } from "../source/identity/record-of-file.ts";
 import type { Inspection } from "../source/inspect.ts";
 import { compareAges } from "../source/lanes/age.ts";

@@ -4,7 +4,7 @@ import { RECORD_KEEP_MS } from "../checkpoint/long-gone.ts";
 import { SourceContext } from "./context/source-context.ts";
 import type { TailDeps } from "./context/tail-deps.ts";
 import { msOf } from "./disk/kernel-tick.ts";
-import type { GapRule, PathFacts, Relative } from "./finding/look.ts";
+import type { GapRule, PathFacts, Relative } from "./finding/findings.ts";
 import { HeldFiles } from "./held/held-files.ts";
 import { isBornSince, lastAtPathMs, wasAtPath } from "./lanes/gap.ts";
 import type { Step } from "./lanes/plan.ts";
@@ -22,7 +22,7 @@ export interface Inspection {
   readonly unclear: readonly UnclearFile[];
   /** Generations that no agent has shipped, and that none will look for any more. */
   readonly missed: readonly Relative[];
-  /** Sentences on what keeps the look from finding more. */
+  /** Sentences on what keeps the scan from finding more. */
   readonly problems: readonly string[];
 }
 
@@ -30,8 +30,8 @@ export interface Inspection {
 export async function inspect(entry: Entry, deps: TailDeps): Promise<Inspection> {
   const context = new SourceContext(entry, deps);
   const { signal } = new AbortController();
-  const { look, steps } = await new Survey(new HeldFiles(context)).take({ signal });
-  const unclear = unclearFiles(look, context);
+  const { findings, steps } = await new Survey(new HeldFiles(context)).take({ signal });
+  const unclear = unclearFiles(findings, context);
   const packedSinceMs = recordsKeptSinceMs(steps, deps.clock.wallMs());
   const past = await new Survey(new HeldFiles(context)).take({
     signal,
@@ -40,16 +40,18 @@ export async function inspect(entry: Entry, deps: TailDeps): Promise<Inspection>
   const isMissed = ({ verdict, origin, path, stats, lane }: Relative) => {
     if (
       verdict?.kind !== "generation" ||
-      past.look.unsureLanes.has(lane) ||
+      past.findings.unsureLanes.has(lane) ||
       unclear.some((file) => file.path === path)
     )
       return false;
-    if (look.relatives.some((one) => one.verdict !== undefined && fileKeyOf(one.stats) === fileKeyOf(stats)))
+    if (
+      findings.relatives.some((one) => one.verdict !== undefined && fileKeyOf(one.stats) === fileKeyOf(stats))
+    )
       return false;
     if (isCompressedName(path)) return origin.kind === "new" && origin.head.length > 0;
-    return stats.size > 0n && !look.sightings.has(fileKeyOf(stats));
+    return stats.size > 0n && !findings.sightings.has(fileKeyOf(stats));
   };
-  const { relatives } = past.look;
+  const { relatives } = past.findings;
   return { steps, relatives, unclear, missed: relatives.filter(isMissed), problems: context.problems.list() };
 }
 

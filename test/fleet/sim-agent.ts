@@ -52,7 +52,7 @@ export class SimAgent {
       sleep: (ms, options) => fleet.clock.sleep(ms, options).finally(unlessDead),
     };
     const disk = server.disk.forProcess();
-    const folders = { look: async () => ({ files: new Map(), folders: [], isComplete: false }) };
+    const folders = { list: async () => ({ files: new Map(), folders: [], isComplete: false }) };
     const checkpoints = await CheckpointStore.open({
       folder: `${DATA_DIR}/checkpoints`,
       disk,

@@ -20,7 +20,7 @@ const accountsOf = (bed: SourceBed) => readAccounts(join(bed.folder, "checkpoint
 
 async function audited(written: WrittenAccounts, hasAgent = true): Promise<Audit> {
   return audit(written, {
-    places: await findPlaces(written.checkpoints.records, { look: inodesIn }),
+    places: await findPlaces(written.checkpoints.records, { list: inodesIn }),
     hasAgent,
   });
 }

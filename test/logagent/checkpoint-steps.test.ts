@@ -130,7 +130,7 @@ suite("CheckpointStore with thousands of records", () => {
     CheckpointStore.open({
       folder,
       disk: options.disk ?? nodeDisk,
-      folders: { look: inodesIn },
+      folders: { list: inodesIn },
       clock: options.clock ?? new ManualClock(),
       random: seededRandom(1),
       logger: pino({ enabled: false }),

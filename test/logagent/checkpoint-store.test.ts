@@ -45,7 +45,7 @@ function open(options: { readonly seed?: number; readonly disk?: Disk } = {}): P
   return CheckpointStore.open({
     folder,
     disk: options.disk ?? nodeDisk,
-    folders: { look: inodesIn },
+    folders: { list: inodesIn },
     clock,
     random: seededRandom(options.seed ?? 1),
     logger: pino({ base: null }, { write: (line) => void logged.push(JSON.parse(line)) }),

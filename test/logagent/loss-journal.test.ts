@@ -49,7 +49,7 @@ function open(disk: Disk = nodeDisk): Promise<CheckpointStore> {
   return CheckpointStore.open({
     folder,
     disk,
-    folders: { look: inodesIn },
+    folders: { list: inodesIn },
     clock,
     random: seededRandom(1),
     logger: logger(),

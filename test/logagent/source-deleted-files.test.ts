@@ -63,7 +63,7 @@ suite("a deleted file that is held for a destination that is away", () => {
     await bed.run(running, 3_000);
     await bed.checkpoints.persisted();
     const written = await readAccounts(join(bed.folder, "checkpoints"));
-    const places = await findPlaces(written.checkpoints.records, { look: inodesIn });
+    const places = await findPlaces(written.checkpoints.records, { list: inodesIn });
     const { problems, totals } = audit(written, { places, hasAgent: true });
     assert.deepEqual(
       [problems, totals.lost, totals.lossesUnknown],

@@ -149,15 +149,15 @@ suite("Files that nobody saw at their path while a config changes entries", () =
     unlinkSync(bed.path("old.log"));
     first = bed.start({ path: all });
     const { folders } = bed.scans;
-    const look = folders.look.bind(folders);
+    const list = folders.list.bind(folders);
     // For where the one that is gone may be the scan looks when it has seen who is there.
-    folders.look = async (folder) => {
-      folders.look = look;
+    folders.list = async (folder) => {
+      folders.list = list;
       await follow(bed, [path, all]);
-      return look(folder);
+      return list(folder);
     };
     await bed.step(first);
-    assert.equal(folders.look, look);
+    assert.equal(folders.list, list);
     await rotateUnseen(bed, 2, 10);
     const second = bed.start({ path });
     for (let passed = 0; passed < 4 * SETTLED_MS; passed += 250) {

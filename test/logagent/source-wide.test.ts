@@ -114,7 +114,7 @@ suite("a wide task", () => {
   }) => {
     await using bed = await SourceBed.open();
     await using running = await startWide(bed, DEAF);
-    const scans = mock.method(PatternFiles.prototype, "look").mock;
+    const scans = mock.method(PatternFiles.prototype, "match").mock;
     const looks = mock.method(SeenFile.prototype, "look").mock;
     const stats = mock.method(SeenFile.prototype, "hasChanged").mock;
     await bed.run(running, 2 * SEARCH_MS);

@@ -84,7 +84,7 @@ export class AgentLife {
     const checkpoints = await CheckpointStore.open({
       folder: `${options.logs}.c`,
       disk,
-      folders: { look: inodesIn },
+      folders: { list: inodesIn },
       clock,
       random,
       logger,

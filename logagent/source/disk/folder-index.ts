@@ -28,7 +28,7 @@ export class FolderIndex {
     this.#known.delete(folder);
   }
 
-  async look(folder: string): Promise<FolderInodes> {
+  async list(folder: string): Promise<FolderInodes> {
     const mayFollow = (path: string) => this.#mounts.refusalBehind(path) === undefined;
     if (!mayFollow(folder)) return { files: new Map(), folders: [], isComplete: false };
     const mtimeNs = namesChangedAt(folder);

@@ -17,7 +17,7 @@ import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
 import { statOf } from "../disk/stat-of.ts";
 import type { NamedFile } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
-import type { PathFacts } from "./look.ts";
+import type { PathFacts } from "./findings.ts";
 
 /** A file whose name may be that of a log's generation. */
 export interface Namesake {
@@ -130,7 +130,7 @@ export class FolderView {
   }
 
   async list(folder: string): Promise<FolderInodes> {
-    const listing = this.#listings.get(folder) ?? (await this.#context.deps.scans.folders.look(folder));
+    const listing = this.#listings.get(folder) ?? (await this.#context.deps.scans.folders.list(folder));
     this.#listings.set(folder, listing);
     return listing;
   }

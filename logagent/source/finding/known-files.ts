@@ -8,8 +8,8 @@ import type { HeldFiles } from "../held/held-files.ts";
 import type { Generation } from "../lanes/generation.ts";
 import type { Place, Sighting } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
+import type { Findings } from "./findings.ts";
 import type { FolderView } from "./folder-view.ts";
-import type { Look } from "./look.ts";
 import type { Present } from "./pattern-files.ts";
 
 /** The sighting of a file that the pattern matches. Its lane follows from its history, and not from the name that matched. */
@@ -27,7 +27,7 @@ export function sightMatch(key: string, { paths, stats }: Present, { lanes, cont
 
 /** Finds where the content of each record is, and adds a sighting for those that are neither open nor matched. */
 export async function locateRecords(
-  look: Look,
+  findings: Findings,
   held: HeldFiles,
   view: FolderView,
   options: { readonly signal: AbortSignal },
@@ -37,11 +37,11 @@ export async function locateRecords(
   const slice = new Slice(clock);
   const places = new Map<CheckpointRecord, Whereabouts>();
   const matched = new Map<string, Place>();
-  for (const { place } of look.sightings.values())
+  for (const { place } of findings.sightings.values())
     if ("stats" in place) matched.set(lastingKeyOf(place.stats), place);
   const writtenOff = new Set<CheckpointRecord>();
   for (const { key, fd, record, recordOnDisk, replacement } of held.files.values()) {
-    const place = look.sightings.get(key)?.place;
+    const place = findings.sightings.get(key)?.place;
     places.set(recordOnDisk, place?.kind === "live" ? place : { kind: "open", fd });
     if (replacement?.lostBy !== undefined) writtenOff.add(record);
   }
@@ -51,15 +51,15 @@ export async function locateRecords(
     const isTaken = claims.isContentHeldByOther(record, context);
     const hasPlainFile = !isTaken && record.isPacked !== true && !isParted(record);
     const match = hasPlainFile ? matched.get(lastingKeyOf(record)) : undefined;
-    const place = match ?? (isTaken ? { kind: "taken" } : await placeOf(record, view, look));
+    const place = match ?? (isTaken ? { kind: "taken" } : await placeOf(record, view, findings));
     places.set(record, place);
     if (match !== undefined) continue;
     const key = place.kind === "moved" ? fileKeyOf(place.stats) : record.id;
     // After a crash a file may have several records. Only opening it tells which one goes on.
-    look.sightings.set(key, {
+    findings.sightings.set(key, {
       key,
       lane: record.path,
-      record: look.sightings.has(key) ? undefined : record,
+      record: findings.sightings.has(key) ? undefined : record,
       place,
       isMatched: false,
     });
@@ -72,7 +72,11 @@ export function mayReuseInode(path: string, { birthtimeNs }: FileIdentity): bool
   return birthtimeNs === 0n && isCompressedName(path);
 }
 
-async function placeOf(record: CheckpointRecord, view: FolderView, { unsureLanes }: Look): Promise<Place> {
+async function placeOf(
+  record: CheckpointRecord,
+  view: FolderView,
+  { unsureLanes }: Findings,
+): Promise<Place> {
   const there = isParted(record) ? "gone" : await view.locate(record);
   const isReused = typeof there !== "string" && record.isPacked !== true && mayReuseInode(there.path, record);
   const own = isReused ? "gone" : there;

@@ -14,7 +14,7 @@ export async function findOtherNames(
   searched: readonly string[],
   searchedAtMs: number,
 ): Promise<void> {
-  const { view, context, look } = relatives.parts;
+  const { view, context, findings } = relatives.parts;
   const folders = new Map<string, string[]>();
   for (const path of searched) {
     const orphans = relatives.origins.orphansAt(path);
@@ -28,7 +28,7 @@ export async function findOtherNames(
       hasOrphans: orphanLanes.length > 0,
       searchedAtMs,
     });
-    if (!isSure) for (const lane of orphanLanes) look.unsureLanes.add(lane);
+    if (!isSure) for (const lane of orphanLanes) findings.unsureLanes.add(lane);
   }
 }
 

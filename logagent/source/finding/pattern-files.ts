@@ -55,7 +55,7 @@ export class PatternFiles {
   }
 
   /** Rejects with the signal's reason. */
-  async look(options: { readonly signal: AbortSignal }): Promise<FoundByPattern> {
+  async match(options: { readonly signal: AbortSignal }): Promise<FoundByPattern> {
     const { entry, deps } = this.#context;
     const { mounts } = deps.scans;
     const found = await findFiles(this.#globs, { ...options, mounts, excluded: this.#excluded });

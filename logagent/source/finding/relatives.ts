@@ -26,9 +26,9 @@ import { judgeSuspects } from "../lanes/evidence.ts";
 import { isBornSince, lastAtPathMs } from "../lanes/gap.ts";
 import type { NamedFile, Sighting } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
+import type { Findings, PathFacts, Relative } from "./findings.ts";
 import type { FolderView, Namesake } from "./folder-view.ts";
 import { mayReuseInode } from "./known-files.ts";
-import type { Look, PathFacts, Relative } from "./look.ts";
 
 const NEW: Origin = { kind: "new", head: NO_BYTES };
 
@@ -38,7 +38,7 @@ const NO_BIRTH: Verdict = {
 };
 
 interface Parts {
-  readonly look: Look;
+  readonly findings: Findings;
   readonly view: FolderView;
   readonly places: ReadonlyMap<CheckpointRecord, Whereabouts>;
   readonly paths: ReadonlyMap<string, PathFacts>;
@@ -101,22 +101,22 @@ export class Relatives {
     if (known.length === 0 && found.length === unknown.length) this.#noteOverrun(facts, verdicts);
     // `copytruncate` may have taken its second step since the check above.
     if (found.length > 0 && !hasComeRound && this.#isTruncatedUnnoticed(facts))
-      this.parts.look.unsureLanes.add(lane);
+      this.parts.findings.unsureLanes.add(lane);
     this.#noteUnsure(facts, unknown);
   }
 
   /** Call this if all rotated files of a path are new. Rotation may then have deleted new ones too. */
   #noteOverrun({ path, records }: PathFacts, verdicts: readonly Verdict[]): void {
-    const { look, places } = this.parts;
+    const { findings, places } = this.parts;
     const isShippedAndGone = (record: CheckpointRecord) =>
       isDone(record) && places.get(record)?.kind === "gone";
     if (verdicts.some(({ kind }) => kind === "generation") && records.some(isShippedAndGone))
-      look.overrunLanes.add(path);
+      findings.overrunLanes.add(path);
   }
 
   /** A rotation during the search makes the lane unsure. Its unknown files must then not begin lanes under their rotated names. */
   #noteUnsure(facts: PathFacts, unknown: readonly Found[]): void {
-    const { unsureLanes } = this.parts.look;
+    const { unsureLanes } = this.parts.findings;
     const isAffected = unknown.length + this.origins.orphansAt(facts.path).length > 0;
     if (isAffected && this.#wasRotatedMeanwhile(facts)) unsureLanes.add(facts.path);
     if (unsureLanes.has(facts.path)) for (const { path } of unknown) unsureLanes.add(path);
@@ -134,7 +134,7 @@ export class Relatives {
     const suspects = found.map((file) => ({
       ...file,
       name: placed(file),
-      isMatched: this.parts.look.sightings.get(fileKeyOf(file.stats))?.isMatched === true,
+      isMatched: this.parts.findings.sightings.get(fileKeyOf(file.stats))?.isMatched === true,
       isCompressed: isCompressedName(file.path),
     }));
     return judgeSuspects(suspects, {
@@ -148,7 +148,7 @@ export class Relatives {
 
   /** The names of a path's known generations, and the unknown files that are named like them, the oldest first. */
   async #namesakesOf(facts: PathFacts): Promise<{ known: Named[]; unknown: Found[] }> {
-    const { look, view } = this.parts;
+    const { findings, view } = this.parts;
     const { path, records } = facts;
     const wasCut = this.origins.orphansAt(path).some(({ cutBy }) => cutBy !== undefined);
     const own = new Set(
@@ -158,7 +158,7 @@ export class Relatives {
     const unknown: Found[] = [];
     for (const namesake of await view.namesakes(facts)) {
       const { identity, name } = namesake;
-      const match = look.sightings.get(fileKeyOf(identity));
+      const match = findings.sightings.get(fileKeyOf(identity));
       // A link of the entry leads to it, so it is the live file of that link's log.
       if (
         match?.place.kind === "live" &&
@@ -166,13 +166,13 @@ export class Relatives {
         (match.lane === path || this.parts.context.deps.scans.mounts.linkTarget(match.lane) !== undefined)
       )
         continue;
-      if (isCompressedName(namesake.path)) look.packedLanes.add(path);
+      if (isCompressedName(namesake.path)) findings.packedLanes.add(path);
       if (name.mark !== "" && own.has(lastingKeyOf(identity))) known.push(namesake);
       if (this.isKnown(namesake) && !(wasCut && this.#isCopiedOver(match))) continue;
       // `app.log.1.gz` belongs to `app.log`, also if the pattern has once found `app.log.1` as a log by itself.
       if (name.mark === "" && this.isGenerationName(path)) continue;
       const file = view.stat(namesake);
-      if (file === undefined) look.unsureLanes.add(path);
+      if (file === undefined) findings.unsureLanes.add(path);
       else unknown.push({ ...file, name });
     }
     return { known, unknown: unknown.sort(byAge) };
@@ -199,11 +199,11 @@ export class Relatives {
         })
       : NEW;
     if (origin.kind !== "new" || isPacked || live?.record === undefined) return origin;
-    const { look, context } = this.parts;
+    const { findings, context } = this.parts;
     const isFresh =
       context.deps.clock.wallMs() - msOf(file.name.isAppended ? file.stats.ctimeNs : bornNs(file.stats)) <
       COPY_WAIT_MS;
-    const mayWait = look.sightings.has(fileKeyOf(file.stats)) ? isFresh : mayBeNew;
+    const mayWait = findings.sightings.has(fileKeyOf(file.stats)) ? isFresh : mayBeNew;
     return mayWait && repeatsLiveFile(file, live.place, context) ? BEING_MADE : origin;
   }
 
@@ -244,7 +244,9 @@ export class Relatives {
   #wasRotatedMeanwhile({ path, live }: PathFacts): boolean {
     const now = statOf(path);
     if (now?.isFile() !== true) return live !== undefined;
-    return live === undefined ? !this.parts.look.sightings.has(fileKeyOf(now)) : live.key !== fileKeyOf(now);
+    return live === undefined
+      ? !this.parts.findings.sightings.has(fileKeyOf(now))
+      : live.key !== fileKeyOf(now);
   }
 
   isGenerationName(path: string): boolean {
@@ -274,10 +276,10 @@ export class Relatives {
 
   add(relative: Relative): void {
     const { origin, verdict, lane, stats } = relative;
-    if (origin.kind === "changing") this.parts.look.unsureLanes.add(lane);
+    if (origin.kind === "changing") this.parts.findings.unsureLanes.add(lane);
     if (origin.kind !== "new" || verdict?.kind === "generation") this.#explained.add(lastingKeyOf(stats));
     const isUntraceable =
       verdict?.kind === "generation" && stats.birthtimeNs === 0n && isCompressedName(relative.path);
-    this.parts.look.relatives.push(isUntraceable ? { ...relative, verdict: NO_BIRTH } : relative);
+    this.parts.findings.relatives.push(isUntraceable ? { ...relative, verdict: NO_BIRTH } : relative);
   }
 }

@@ -3,9 +3,9 @@ import { Slice } from "../../../base/slice.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { isUnjudged } from "../../checkpoint/record.ts";
 import type { HeldFiles } from "../held/held-files.ts";
+import type { Findings, GapRule, PathFacts } from "./findings.ts";
 import { FolderView } from "./folder-view.ts";
 import { locateRecords } from "./known-files.ts";
-import type { GapRule, Look, PathFacts } from "./look.ts";
 import { findOtherNames } from "./other-names.ts";
 import { Relatives } from "./relatives.ts";
 
@@ -17,15 +17,15 @@ export interface SearchOptions {
 }
 
 /**
- * Adds to a look what the pattern does not find: known files that were moved, their copies, and generations that no look has seen.
+ * Adds to a scan what the pattern does not find: known files that were moved, their copies, and generations that no look has seen.
  * It only reads. Rejects with the signal's reason.
  */
-export async function search(look: Look, held: HeldFiles, options: SearchOptions): Promise<void> {
+export async function search(findings: Findings, held: HeldFiles, options: SearchOptions): Promise<void> {
   const { context } = held;
   const view = new FolderView(context);
-  const places = await locateRecords(look, held, view, options);
-  const paths = pathsOf(look, places.keys());
-  const relatives = new Relatives({ look, view, places, paths, context }, options);
+  const places = await locateRecords(findings, held, view, options);
+  const paths = pathsOf(findings, places.keys());
+  const relatives = new Relatives({ findings, view, places, paths, context }, options);
   const newNames = places.size === 0 ? new Set<string>() : logsOfNewFiles(paths);
   const slice = new Slice(context.deps.clock);
   const wanted: { readonly facts: PathFacts; readonly isInGap: ReturnType<GapRule> }[] = [];
@@ -50,7 +50,10 @@ export async function search(look: Look, held: HeldFiles, options: SearchOptions
   await findOtherNames(relatives, searched, options.searchedAtMs);
 }
 
-function pathsOf({ sightings }: Look, records: Iterable<CheckpointRecord>): ReadonlyMap<string, PathFacts> {
+function pathsOf(
+  { sightings }: Findings,
+  records: Iterable<CheckpointRecord>,
+): ReadonlyMap<string, PathFacts> {
   const paths = new Map<string, PathFacts>();
   for (const [path, ofPath] of Map.groupBy(records, (record) => record.path))
     paths.set(path, { path, records: ofPath, live: undefined });

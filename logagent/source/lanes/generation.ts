@@ -7,7 +7,7 @@ import { UNKNOWN_AGE } from "./age.ts";
 import type { Sighting } from "./sighting.ts";
 
 /**
- * - `found`: a look has seen it. It is new, is left alone, or can't be opened. It keeps no other generation waiting.
+ * - `found`: a scan has seen it. It is new, is left alone, or can't be opened. It keeps no other generation waiting.
  * - `waiting`: it has bytes to ship, and waits for a descriptor, for acknowledgements or for an older generation.
  * - `open`: it is read. Younger generations do not ship yet.
  * - `drained`: it is rotated and read to its end. It stays open for late writes, and younger generations ship.
@@ -42,7 +42,7 @@ export class Generation {
   lane: string;
   isMatched = false;
   age: Age = UNKNOWN_AGE;
-  /** When a look first found it away from its path; undefined while it is the live file. */
+  /** When a scan first found it away from its path; undefined while it is the live file. */
   movedAtMs: number | undefined;
 
   /** What the checkpoints know of the content that is in the file now. */

@@ -24,7 +24,7 @@ export type Place =
   /** A folder or a compressed file can't be read. */
   | { readonly kind: "unknown" };
 
-/** What one look at the disk found of one generation. */
+/** The facts that one scan found about one generation. */
 export interface Sighting {
   /** {@link fileKeyOf} its file. A content without a plain file goes by the id of its record. */
   readonly key: string;

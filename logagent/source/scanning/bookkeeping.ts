@@ -10,11 +10,11 @@ import type { ScanPlan } from "./survey.ts";
 export const FINISHED_KEPT_MAX = 1_000;
 
 /** After a search: writes into the records where their files were. This ends the gap of each lane that the search was sure of. */
-export function noteSightings({ look, atMs }: ScanPlan, { lanes, context }: HeldFiles): void {
+export function noteSightings({ findings, atMs }: ScanPlan, { lanes, context }: HeldFiles): void {
   const { checkpoints } = context.deps;
   for (const { key, lane, record, isHeld } of lanes.generations) {
-    if (record === undefined || look.unsureLanes.has(lane)) continue;
-    const { place, isMatched = false, record: sighted } = look.sightings.get(key) ?? {};
+    if (record === undefined || findings.unsureLanes.has(lane)) continue;
+    const { place, isMatched = false, record: sighted } = findings.sightings.get(key) ?? {};
     // The file was truncated during the scan, which opens another gap.
     if (sighted !== undefined && sighted !== record) continue;
     if (place?.kind === "moved" && isAtRest(record, place, atMs)) checkpoints.note(record, { kind: "ended" });
@@ -29,10 +29,10 @@ export function noteSightings({ look, atMs }: ScanPlan, { lanes, context }: Held
  * Removes the records of contents that were shipped and deleted. A record stays while it marks the start of a gap, and if a compressed
  * file may be made of it: that file would count as a generation that was missed. The checkpoints drop such a record after a day.
  */
-export function forgetFinished({ look, steps }: ScanPlan, held: HeldFiles): void {
+export function forgetFinished({ findings, steps }: ScanPlan, held: HeldFiles): void {
   const finished = steps.flatMap(({ sighting: { place, record, lane } }) => {
     const isDeleted = place.kind === "gone" || (place.kind === "compressed" && record?.isPacked !== true);
-    if (record === undefined || !isDeleted || !isDone(record) || look.unsureLanes.has(lane)) return [];
+    if (record === undefined || !isDeleted || !isDone(record) || findings.unsureLanes.has(lane)) return [];
     return held.context.owns(record) && !held.isInFlight(record) ? record : [];
   });
   finished.sort((a, b) => b.seenAtMs - a.seenAtMs);
@@ -42,7 +42,7 @@ export function forgetFinished({ look, steps }: ScanPlan, held: HeldFiles): void
     // A file that no look saw being deleted may have been moved far away, and may come back.
     const wasDeleted = record.isGone === true && record.account.lossesUnknown === 0;
     const isNeeded =
-      record.cutBy === undefined && (!wasDeleted || marksGap || look.packedLanes.has(record.path));
+      record.cutBy === undefined && (!wasDeleted || marksGap || findings.packedLanes.has(record.path));
     if (newer >= FINISHED_KEPT_MAX || (!isNeeded && record.packedAs === undefined))
       held.context.deps.checkpoints.remove(record);
   }

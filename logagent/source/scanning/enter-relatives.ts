@@ -4,7 +4,7 @@ import { lastingKeyOf, NO_BYTES } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Origin } from "../copies/origins.ts";
 import { msOf } from "../disk/kernel-tick.ts";
-import type { Look, Relative } from "../finding/look.ts";
+import type { Findings, Relative } from "../finding/findings.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { mintUnseen } from "../identity/mint-record.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";
@@ -13,25 +13,25 @@ import { fileKeyOf } from "../lanes/sighting.ts";
 import { endWithCopy } from "../losses/write-off.ts";
 
 /** Enters into the records what a search has learned of files that had none, and gives each generation among them its sighting. */
-export function enterRelatives(look: Look, held: HeldFiles): void {
+export function enterRelatives(findings: Findings, held: HeldFiles): void {
   const { context } = held;
-  for (const relative of look.relatives) {
+  for (const relative of findings.relatives) {
     const { origin, verdict, path, stats } = relative;
-    if (origin.kind === "copy") enterCopy(relative, origin, look, held);
+    if (origin.kind === "copy") enterCopy(relative, origin, findings, held);
     else if (origin.kind === "being made") {
-      const match = isCompressedName(path) ? undefined : look.sightings.get(fileKeyOf(stats));
+      const match = isCompressedName(path) ? undefined : findings.sightings.get(fileKeyOf(stats));
       if (match !== undefined)
-        look.sightings.set(match.key, { ...match, place: { kind: "copying", path, stats } });
+        findings.sightings.set(match.key, { ...match, place: { kind: "copying", path, stats } });
     } else if (origin.kind !== "changing" && verdict?.kind === "generation")
-      enterUnseen(relative, look, context);
+      enterUnseen(relative, findings, context);
   }
-  reportUnreadable(look, context);
-  if (look.overrunLanes.size > 0) reportOverrunCopies(look, held);
+  reportUnreadable(findings, context);
+  if (findings.overrunLanes.size > 0) reportOverrunCopies(findings, held);
 }
 
 /** `copytruncate` leaves no trace in a closed file that was empty. So no other record says that copies of it may be gone. */
 function reportOverrunCopies(
-  { sightings, overrunLanes, unsureLanes }: Look,
+  { sightings, overrunLanes, unsureLanes }: Findings,
   { context, lanes }: HeldFiles,
 ): void {
   for (const { key, lane, record, place } of sightings.values()) {
@@ -41,7 +41,7 @@ function reportOverrunCopies(
   }
 }
 
-function reportUnreadable({ relatives, sightings }: Look, { problems }: SourceContext): void {
+function reportUnreadable({ relatives, sightings }: Findings, { problems }: SourceContext): void {
   const sentences = new Map<string, string>();
   const lanes = new Set<string>();
   for (const { origin, verdict, path, lane } of relatives) {
@@ -57,11 +57,11 @@ function reportUnreadable({ relatives, sightings }: Look, { problems }: SourceCo
   }
 }
 
-function enterUnseen(relative: Relative, look: Look, context: SourceContext): void {
+function enterUnseen(relative: Relative, findings: Findings, context: SourceContext): void {
   const { checkpoints } = context.deps;
   const { path, stats, origin } = relative;
   if (!isCompressedName(path)) {
-    sightPlain(relative, undefined, look);
+    sightPlain(relative, undefined, findings);
     return;
   }
   const record =
@@ -71,27 +71,27 @@ function enterUnseen(relative: Relative, look: Look, context: SourceContext): vo
     checkpoints.setFingerprint(record, origin.head);
     checkpoints.saw(record, origin.head.length);
     // In an overrun lane the empty file's record stays. Its loss record stands for the generations that may be gone.
-    if (origin.blank !== undefined && !look.overrunLanes.has(relative.lane))
-      drop(origin.blank, look, context);
+    if (origin.blank !== undefined && !findings.overrunLanes.has(relative.lane))
+      drop(origin.blank, findings, context);
   }
   sightContent(
     record,
     origin.kind === "new" ? { kind: "compressed", path, stats } : { kind: "unknown" },
-    look,
+    findings,
   );
 }
 
 function enterCopy(
   copy: Relative,
   { record, digest, isOriginalGone }: Extract<Origin, { kind: "copy" }>,
-  look: Look,
+  findings: Findings,
   held: HeldFiles,
 ): void {
   const { context } = held;
   const { checkpoints } = context.deps;
   const { path, stats } = copy;
   for (const earlier of checkpoints.find(stats))
-    if (earlier.isPacked === true || !isCompressedName(path)) drop(earlier, look, context);
+    if (earlier.isPacked === true || !isCompressedName(path)) drop(earlier, findings, context);
   if (record.cutBy !== undefined && record.isResting !== true)
     noteTruncation(record, { copy: path, bytes: digest?.size }, context);
   // The program went on writing after the copy was made. Then it has most likely written more than the agent saw.
@@ -106,20 +106,20 @@ function enterCopy(
   if (isCompressedName(path)) {
     context.logger.info({ path, file: record.id }, "compressed file is made of one that is known");
     checkpoints.note(record, { kind: "compressed", into: lastingKeyOf(stats) });
-    if (isOriginalGone) sightContent(record, { kind: "compressed", path, stats }, look);
+    if (isOriginalGone) sightContent(record, { kind: "compressed", path, stats }, findings);
   } else if (isBehind) {
     const own = mintUnseen(copy, { fingerprint: record.fingerprint, seen: digest.size }, context);
     endWithCopy(own, digest, context);
     checkpoints.passOver(own, digest.tail);
     checkpoints.note(own, { kind: "ended" });
-    sightPlain(copy, own, look);
+    sightPlain(copy, own, findings);
   } else {
     checkpoints.reidentify(record, stats);
     checkpoints.note(record, { kind: "gap opened", sinceMs: neverAtPathMs(stats) });
     checkpoints.note(record, { kind: "written", mtimeMs: msOf(stats.mtimeNs) });
     checkpoints.note(record, { kind: "seen", atMs: context.deps.clock.wallMs() });
-    look.sightings.delete(record.id);
-    sightPlain(copy, record, look);
+    findings.sightings.delete(record.id);
+    sightPlain(copy, record, findings);
   }
 }
 
@@ -136,7 +136,7 @@ function noteTruncation(
 function sightPlain(
   { path, stats, lane }: Relative,
   record: CheckpointRecord | undefined,
-  { sightings }: Look,
+  { sightings }: Findings,
 ): void {
   const key = fileKeyOf(stats);
   sightings.set(key, {
@@ -148,12 +148,12 @@ function sightPlain(
   });
 }
 
-function sightContent(record: CheckpointRecord, place: Place, { sightings }: Look): void {
+function sightContent(record: CheckpointRecord, place: Place, { sightings }: Findings): void {
   sightings.set(record.id, { key: record.id, lane: record.path, record, place, isMatched: false });
 }
 
 /** Removes a record that has nothing to ship. Another one stands for its file now. */
-function drop(record: CheckpointRecord, { sightings }: Look, { deps }: SourceContext): void {
+function drop(record: CheckpointRecord, { sightings }: Findings, { deps }: SourceContext): void {
   deps.checkpoints.unwritten(record, record.offset);
   deps.checkpoints.remove(record);
   sightings.delete(record.id);

@@ -1,6 +1,6 @@
 import { Slice } from "../../../base/slice.ts";
 import { statOf } from "../disk/stat-of.ts";
-import type { Look } from "../finding/look.ts";
+import type { Findings } from "../finding/findings.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import type { Generation } from "../lanes/generation.ts";
 import type { Lane } from "../lanes/lane.ts";
@@ -9,15 +9,15 @@ import { fileKeyOf } from "../lanes/sighting.ts";
 
 interface Options {
   readonly signal: AbortSignal;
-  /** The look went beyond the pattern, so a closed generation without a sighting is no longer there. */
+  /** The scan went beyond the pattern, so a closed generation without a sighting is no longer there. */
   readonly hasSearched: boolean;
-  /** False: the pattern may match more files than the look has found. */
+  /** False: the pattern may match more files than the scan has found. */
   readonly isComplete: boolean;
 }
 
-/** Brings the lanes up to date with a look. Returns the lanes that have a sighted generation which is not open. */
+/** Brings the lanes up to date with a scan. Returns the lanes that have a sighted generation which is not open. */
 export async function enterSightings(
-  { sightings }: Look,
+  { sightings }: Findings,
   held: HeldFiles,
   options: Options,
 ): Promise<ReadonlySet<Lane>> {
@@ -61,7 +61,7 @@ function update(
   const file = files.get(generation);
   generation.isLeaving = context.isForeign(generation.lane);
   if (file !== undefined && generation.isLive && sighting?.place.kind !== "live") held.noteFolder(file);
-  // It may have got its place from a look that a rotation overtook, so it is entered anew.
+  // It may have got its place from a scan that a rotation overtook, so it is entered anew.
   if (
     hasSearched &&
     generation.state === "found" &&

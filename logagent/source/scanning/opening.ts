@@ -9,7 +9,7 @@ import type { NamedFile } from "../lanes/sighting.ts";
 /** With the path of a rotated file: what a problem is about. The problem is over when a search no longer tries that path. */
 export const ABOUT_ROTATED = "moved to ";
 
-/** The state that a step leaves its generation in. `changed`: the lane is no longer as the look saw it. */
+/** The state that a step leaves its generation in. `changed`: the lane is no longer as the scan saw it. */
 export type StepResult = Exclude<State, "drained"> | "changed";
 
 /** A step that opens a file. */
@@ -18,7 +18,7 @@ export interface Opening {
   readonly file: NamedFile;
   /** False: the generation has to wait. It is opened only for a moment, to keep its record up to date. */
   readonly hasTurn: boolean;
-  /** The look may have missed an older generation, so the gap of the lane stays open. */
+  /** The scan may have missed an older generation, so the gap of the lane stays open. */
   readonly isUnsure: boolean;
 }
 

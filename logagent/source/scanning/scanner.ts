@@ -88,8 +88,8 @@ export class Scanner {
       deps.checkpoints.writeNewIds();
     }
     this.#held.series.link();
-    const { unsureLanes } = plan.look;
-    // The next run takes this time as the start of each gap that has no record. So only a sure look may move it on.
+    const { unsureLanes } = plan.findings;
+    // The next run takes this time as the start of each gap that has no record. So only a sure scan may move it on.
     if (!this.#isMarked && (unsureLanes.size === 0 || !deps.checkpoints.wasApplied(entry.path))) {
       deps.checkpoints.markApplied(entry.path, plan.atMs);
       this.#isMarked = true;
@@ -99,12 +99,12 @@ export class Scanner {
     );
     if (unsureLanes.size > 0) timing.nextSearchMs = 0;
     if (!plan.hasSearched) return;
-    reportUnclear(plan.look, this.#held);
+    reportUnclear(plan.findings, this.#held);
     noteSightings(plan, this.#held);
     forgetFinished(plan, this.#held);
   }
 
-  async #act({ steps, look: { unsureLanes } }: ScanPlan, options: Abortable): Promise<void> {
+  async #act({ steps, findings: { unsureLanes } }: ScanPlan, options: Abortable): Promise<void> {
     const { clock, openFiles } = this.#context.deps;
     const slice = new Slice(clock);
     this.#visitsLeft = VISITS_MAX;
@@ -160,7 +160,7 @@ export class Scanner {
   ): Promise<StepResult> {
     const context = this.#context;
     const { place, record, isMatched } = sighting;
-    // A config may have come since the look.
+    // A config may have come since the scan.
     if (isMatched || record === undefined ? context.isForeign(generation.lane) : !context.owns(record))
       return "found";
     switch (action) {

@@ -3,8 +3,8 @@ import { isWrittenUnseen } from "../../checkpoint/record.ts";
 import { SEARCH_MS } from "../context/scan-timing.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { KERNEL_TICK_MS, msOf } from "../disk/kernel-tick.ts";
+import type { Findings, GapRule, PathFacts } from "../finding/findings.ts";
 import { sightMatch } from "../finding/known-files.ts";
-import type { GapRule, Look, PathFacts } from "../finding/look.ts";
 import { LookingSince } from "../finding/looking-since.ts";
 import type { FoundByPattern, Present } from "../finding/pattern-files.ts";
 import { PatternFiles } from "../finding/pattern-files.ts";
@@ -21,21 +21,21 @@ import { enterRelatives } from "./enter-relatives.ts";
 import { enterSightings } from "./enter-sightings.ts";
 import { SameNames, STAMPED_FOLDERS_MAX } from "./same-names.ts";
 
-/** A look at the disk, and what is to be done about it. */
+/** The findings of a scan, and the steps that follow from them. */
 export interface ScanPlan {
-  readonly look: Look;
+  readonly findings: Findings;
   /** Lane by lane, the oldest generation first. */
   readonly steps: readonly Step[];
-  /** The look went beyond the pattern. */
+  /** The scan went beyond the pattern. */
   readonly hasSearched: boolean;
-  /** When the look began, in milliseconds since the Unix epoch. */
+  /** When the scan began, in milliseconds since the Unix epoch. */
   readonly atMs: number;
 }
 
 /** The first half of a scan: look at the disk, enter what was seen, and plan. It opens no generation. */
 export class Survey {
   readonly pattern: PatternFiles;
-  /** The folders that would show a new file, as of the last look. */
+  /** The folders that would show a new file, as of the last scan. */
   folders: readonly string[] = [];
   /** Is the task wide, and do these folders show every change of its files? */
   trustsFolders = false;
@@ -60,14 +60,14 @@ export class Survey {
     const held = this.#held;
     const { clock } = this.#context.deps;
     const atMs = clock.wallMs();
-    const look: Look = {
+    const findings: Findings = {
       sightings: new Map(),
       relatives: [],
       unsureLanes: new Set(),
       overrunLanes: new Set(),
       packedLanes: new Set(),
     };
-    const nothingNew = { look, steps: [], hasSearched: false, atMs };
+    const nothingNew = { findings, steps: [], hasSearched: false, atMs };
     const stamp = this.trustsFolders ? this.#sameNames.stampOf(this.folders) : undefined;
     if (this.#sameNames.holds(stamp) && (await this.#skipSearch(atMs))) return nothingNew;
     this.#sameNames.remember(undefined);
@@ -80,12 +80,12 @@ export class Survey {
     await renewIdentities(present, held, options);
     const slice = new Slice(clock);
     for (const [key, file] of present) {
-      look.sightings.set(key, sightMatch(key, file, held));
+      findings.sightings.set(key, sightMatch(key, file, held));
       if (slice.isOver) await slice.giveTurn(options);
     }
-    const hasSearched = this.#isSearchDue || this.#differsFromLanes(look);
-    if (hasSearched) await this.#search(look, { atMs, gapOf: (facts) => this.#gapOf(facts), ...options });
-    const lanes = await enterSightings(look, held, { ...options, hasSearched, isComplete });
+    const hasSearched = this.#isSearchDue || this.#differsFromLanes(findings);
+    if (hasSearched) await this.#search(findings, { atMs, gapOf: (facts) => this.#gapOf(facts), ...options });
+    const lanes = await enterSightings(findings, held, { ...options, hasSearched, isComplete });
     held.quiet.review();
     if (isSteady && lanes.size === 0) this.#sameNames.remember(stamp);
     const circumstances: Circumstances = {
@@ -95,8 +95,8 @@ export class Survey {
       isInFlight: (record) => held.isInFlight(record),
     };
     return {
-      look,
-      steps: [...lanes].flatMap((lane) => planLane(lane, look.sightings, circumstances)),
+      findings,
+      steps: [...lanes].flatMap((lane) => planLane(lane, findings.sightings, circumstances)),
       hasSearched,
       atMs,
     };
@@ -104,7 +104,7 @@ export class Survey {
 
   async #matchPattern(options: { readonly signal: AbortSignal }): Promise<FoundByPattern> {
     const { mounts } = this.#context.deps.scans;
-    const found = await this.pattern.look(options);
+    const found = await this.pattern.match(options);
     const { present, folders, hasNoLinks } = found;
     this.folders = folders;
     this.trustsFolders =
@@ -142,7 +142,7 @@ export class Survey {
     );
   }
 
-  #differsFromLanes({ sightings }: Look): boolean {
+  #differsFromLanes({ sightings }: Findings): boolean {
     const { lanes } = this.#held;
     const hasChanged = ({ key, place }: Sighting) => lanes.get(key)?.isLive !== (place.kind === "live");
     const isMissing = ({ key, isMatched, state }: Generation) =>
@@ -151,7 +151,7 @@ export class Survey {
   }
 
   async #search(
-    look: Look,
+    findings: Findings,
     options: Omit<SearchOptions, "searchedAtMs"> & { readonly atMs: number },
   ): Promise<void> {
     const { timing, deps, entry } = this.#context;
@@ -163,10 +163,10 @@ export class Survey {
       (latestMs, { seenAtMs }) => Math.max(latestMs, seenAtMs),
       deps.checkpoints.appliedAtMs(entry.path) ?? options.atMs,
     );
-    await search(look, this.#held, { ...options, searchedAtMs: this.#searchedAtMs - KERNEL_TICK_MS });
+    await search(findings, this.#held, { ...options, searchedAtMs: this.#searchedAtMs - KERNEL_TICK_MS });
     options.signal.throwIfAborted();
-    enterRelatives(look, this.#held);
-    if (look.unsureLanes.size === 0) this.#searchedAtMs = options.atMs;
+    enterRelatives(findings, this.#held);
+    if (findings.unsureLanes.size === 0) this.#searchedAtMs = options.atMs;
     this.#orders = orders;
   }
 

@@ -2,7 +2,7 @@ import { isCompressedName, uncompressedPath } from "../../../base/generation-nam
 import { escapeGlob } from "../../../base/glob.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { statOf } from "../disk/stat-of.ts";
-import type { Look, Relative } from "../finding/look.ts";
+import type { Findings, Relative } from "../finding/findings.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 
 /** A record remembers so many of them. */
@@ -12,8 +12,8 @@ const UNCLEAR_PER_RECORD_MAX = 20;
 export type UnclearFile = Pick<Relative, "path" | "lane">;
 
 /** After a search: shows a note for each unclear file. The live file's record keeps them when the gap has ended. */
-export function reportUnclear(look: Look, { lanes, context }: HeldFiles): void {
-  const files = unclearFiles(look, context);
+export function reportUnclear(findings: Findings, { lanes, context }: HeldFiles): void {
+  const files = unclearFiles(findings, context);
   for (const [lane, ofLane] of Map.groupBy(files, (file) => file.lane)) {
     const record = lanes.at(lane)?.generations.at(-1)?.record;
     const paths = ofLane.slice(0, UNCLEAR_PER_RECORD_MAX).map(({ path }) => path);
@@ -26,7 +26,7 @@ export function reportUnclear(look: Look, { lanes, context }: HeldFiles): void {
 
 /** Those of this search and of earlier ones, until they are shipped, renamed or deleted. */
 export function unclearFiles(
-  { relatives, unsureLanes }: Look,
+  { relatives, unsureLanes }: Findings,
   { entry, deps }: SourceContext,
 ): readonly UnclearFile[] {
   const lanes = new Map<string, string>();

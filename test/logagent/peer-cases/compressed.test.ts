@@ -111,10 +111,10 @@ suite("a file that is compressed after it was rotated", () => {
           renameSync(bed.path("app.log.1.gz"), bed.path(name));
         });
         const { folders } = bed.scans;
-        const look = folders.look.bind(folders);
+        const list = folders.list.bind(folders);
         let looks = 0;
-        folders.look = async (folder) => {
-          const found = await look(folder);
+        folders.list = async (folder) => {
+          const found = await list(folder);
           looks += 1;
           if (looks === atLook) renameSync(bed.path(name), bed.path(`next-${name}`));
           return found;

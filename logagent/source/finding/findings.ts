@@ -11,12 +11,12 @@ export interface Relative extends NamedFile {
   readonly verdict: Verdict | undefined;
 }
 
-/** What a look at the disk has found. Taking it changes no record and no lane. */
-export interface Look {
+/** The result of one pass over the disk. Collecting it changes no record and no lane. */
+export interface Findings {
   /** By key. */
   readonly sightings: Map<string, Sighting>;
   readonly relatives: Relative[];
-  /** Files of these lanes changed their names during the look. It may have missed one. */
+  /** Files of these lanes changed their names during the scan. It may have missed one. */
   readonly unsureLanes: Set<string>;
   /** Rotation has deleted every generation of these lanes that was known, and has left only new ones. It may have deleted new ones too. */
   readonly overrunLanes: Set<string>;
