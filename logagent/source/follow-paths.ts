@@ -13,12 +13,12 @@ export async function followPaths(
   entries: readonly (Pick<Entry, "path" | "topic"> & Partial<Entry>)[],
   { checkpoints, claims, clock, scans }: Pick<TailDeps, "checkpoints" | "claims" | "clock" | "scans">,
 ): Promise<void> {
-  const isNewTo = entries.filter(
+  const widened = entries.filter(
     (entry) => claims.leavesOutLess(entry) && checkpoints.wasApplied(entry.path),
   );
   claims.setOrder(entries);
   // Files that were rotated while excluded are not searched for. The same holds for files rotated before the entry existed.
-  for (const { path } of isNewTo) checkpoints.markApplied(path);
+  for (const { path } of widened) checkpoints.markApplied(path);
   const byPath = new Map(entries.map((entry) => [entry.path, { fields: {}, ...entry }]));
   await scans.runFirst(async () => {
     const slice = new Slice(clock);

@@ -2,25 +2,25 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import {
   ASKED_AGAIN_MS,
+  type CloseCost,
   type DescriptorHolder,
   EXHAUSTED_MS,
-  type HoldState,
+  filesToClose,
   LEAVING_AT_ONCE_MAX,
   OpenFiles,
   ROOM_INTERVAL_MS,
   TURN_MS,
   TURN_PER_FILE_MS,
-  whoGives,
 } from "../../logagent/source/shared/open-files.ts";
 
 class Held implements DescriptorHolder {
   readonly key: string;
-  hold: HoldState;
+  closeCost: CloseCost;
   givesWaySinceMs: number | undefined;
 
-  constructor(key: string, hold: HoldState) {
+  constructor(key: string, closeCost: CloseCost) {
     this.key = key;
-    this.hold = hold;
+    this.closeCost = closeCost;
   }
 }
 
@@ -36,7 +36,7 @@ function holdAll(openFiles: OpenFiles, files: readonly Held[]): void {
 
 const leaving = (files: readonly Held[]) => names(files.filter((file) => file.givesWaySinceMs !== undefined));
 
-suite("whoGives()", () => {
+suite("filesToClose()", () => {
   const nowMs = 100_000;
   const files = [
     new Held("busy long", { kind: "busy", sinceMs: nowMs - 3 * TURN_MS }),
@@ -51,12 +51,12 @@ suite("whoGives()", () => {
   test("takes the idle first, longest first, then what lingers, then what has had its turn", () => {
     const order = ["idle long", "idle short", "lingering", "busy longest", "busy long"];
     for (let count = 0; count <= order.length; count += 1) {
-      assert.deepEqual(names(whoGives(files, { count, nowMs })), order.slice(0, count));
+      assert.deepEqual(names(filesToClose(files, { count, nowMs })), order.slice(0, count));
     }
   });
 
   test("never takes one that alone keeps bytes, nor one whose turn goes on, whoever waits", () => {
-    const taken = names(whoGives(files, { count: 100, nowMs }));
+    const taken = names(filesToClose(files, { count: 100, nowMs }));
     assert.ok(!taken.includes("deleted and unread"), `${taken}`);
     assert.ok(!taken.includes("busy new"), `${taken}`);
   });

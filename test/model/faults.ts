@@ -59,9 +59,9 @@ export const FAULTS: Readonly<Record<string, (mock: Mock) => void>> = {
   "a successor that ships before its turn": (mock) => mock.method(Lane.prototype, "mayShip", () => true),
 
   "a deleted file that gives way before it is read": (mock) => {
-    const hold = Object.getOwnPropertyDescriptor(TailedFile.prototype, "hold")?.get;
-    mock.getter(TailedFile.prototype, "hold", function (this: TailedFile) {
-      return this.isDeleted ? { kind: "lingering", sinceMs: 0 } : hold?.call(this);
+    const closeCost = Object.getOwnPropertyDescriptor(TailedFile.prototype, "closeCost")?.get;
+    mock.getter(TailedFile.prototype, "closeCost", function (this: TailedFile) {
+      return this.isDeleted ? { kind: "lingering", sinceMs: 0 } : closeCost?.call(this);
     });
   },
   "unread bytes that are seen and forgotten": (mock) =>

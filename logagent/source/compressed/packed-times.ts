@@ -20,16 +20,16 @@ export interface PackedTimes {
 
 /** The time of the last write to the content, or a later time. Most compressors preserve the modification time. */
 export function endedNs(packed: PackedTimes): bigint {
-  return isHandedOn(packed) ? packed.mtimeNs : packed.birthtimeNs || packed.mtimeNs;
+  return keepsMtime(packed) ? packed.mtimeNs : packed.birthtimeNs || packed.mtimeNs;
 }
 
 /** May a program still be writing it? */
 export function mayBeGrowing(packed: PackedTimes, wallMs: number): boolean {
-  return !isHandedOn(packed) && wallMs - msOf(packed.mtimeNs) < WRITING_MS;
+  return !keepsMtime(packed) && wallMs - msOf(packed.mtimeNs) < WRITING_MS;
 }
 
 /** Did the compressor preserve the modification time of the original? If not, it is the time of the compression. */
-function isHandedOn({ birthtimeNs, mtimeNs }: PackedTimes): boolean {
+function keepsMtime({ birthtimeNs, mtimeNs }: PackedTimes): boolean {
   return mtimeNs < birthtimeNs;
 }
 
@@ -42,7 +42,7 @@ export function timesFitFile(
   file: { readonly mtimeNs: bigint; readonly ctimeNs: bigint; readonly nlink: bigint },
   { hasGrown }: { readonly hasGrown: boolean },
 ): boolean {
-  if (isHandedOn(packed)) {
+  if (keepsMtime(packed)) {
     const sinceNs = file.mtimeNs - packed.mtimeNs;
     return sinceNs >= -STEP_NS && (hasGrown || sinceNs <= STEP_NS);
   }
@@ -60,7 +60,7 @@ export function timesFitRecord(
   const { birthtimeNs, seenAtMs, writtenAtMs, isResting } = record;
   const writtenNs = endedNs(packed);
   if (writtenNs + STEP_NS < birthtimeNs) return false;
-  if (hasMore || !isHandedOn(packed)) return true;
+  if (hasMore || !keepsMtime(packed)) return true;
   // The whole content was seen, so its last write cannot be later than that look. Of a file at rest, that write is known.
   if (isResting === true && writtenAtMs !== undefined)
     return writtenNs <= BigInt(writtenAtMs) * NS_PER_MS + STEP_NS;

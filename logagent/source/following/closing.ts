@@ -31,10 +31,11 @@ export function closeFile(file: TailedFile, held: HeldFiles, stamp?: FileStamp):
 
 /** Closes a file to let others go first, if a scan can find it again. False: it stays open. */
 export function stepAside(file: TailedFile, held: HeldFiles): boolean {
-  const { record, hold, generation } = file;
+  const { record, closeCost, generation } = file;
   file.givesWaySinceMs = undefined;
-  const isFoundAgain = hold.kind !== "bound" && (isDistinct(record) || record.seen + file.doubtedSize === 0);
-  const stamp = hold.kind === "lingering" ? file.stamp() : file.statAt(generation.lane);
+  const isFoundAgain =
+    closeCost.kind !== "bound" && (isDistinct(record) || record.seen + file.doubtedSize === 0);
+  const stamp = closeCost.kind === "lingering" ? file.stamp() : file.statAt(generation.lane);
   if (!isFoundAgain || stamp === undefined) {
     file.isBehindCopies = false;
     return false;

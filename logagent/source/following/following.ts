@@ -68,7 +68,7 @@ export class Following {
       nowMs = clock.monotonicMs();
     }
     if (grown >= CROWD_FILES_MIN) this.crowdedUntilMs = nowMs + 2 * LOOK_MS;
-    this.#shipping.topicTurns.free(nowMs);
+    this.#shipping.topicTurns.abortStuck(nowMs);
     this.#context.settling.dropSettled();
   }
 

@@ -5,7 +5,7 @@ import type { ContentLedger } from "../context/content-ledger.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { statOf } from "../disk/stat-of.ts";
 import type { Generation } from "../lanes/generation.ts";
-import type { DescriptorHolder, HoldState } from "../shared/open-files.ts";
+import type { CloseCost, DescriptorHolder } from "../shared/open-files.ts";
 import { Cursor } from "./cursor.ts";
 import type { LooksDue } from "./looks-due.ts";
 import { SeenFile } from "./seen-file.ts";
@@ -90,7 +90,7 @@ export class TailedFile extends SeenFile implements DescriptorHolder {
 
   /** Is it a live file with which nothing is to be done until it changes? */
   get isQuiet(): boolean {
-    return this.showsChanges && this.generation.isHeld && this.hold.kind === "idle";
+    return this.showsChanges && this.generation.isHeld && this.closeCost.kind === "idle";
   }
 
   /** The bytes of `record` up to here will be delivered, whatever happens to the file. */
@@ -111,7 +111,7 @@ export class TailedFile extends SeenFile implements DescriptorHolder {
   }
 
   /** What it would cost to close it. */
-  get hold(): HoldState {
+  get closeCost(): CloseCost {
     const { state, sinceMs, isLive } = this.generation;
     // A file that can't be read may have another content, whatever its size.
     const isAtEnd = this.shipment === undefined && this.isShipped && this.failedReads === 0;

@@ -79,7 +79,7 @@ function byContent(
   const fits = (one: CheckpointRecord) =>
     (mayBeLines ? isDistinct(one) : one.fingerprint.length > 0) &&
     mayGoOn(one, fd, Number(stats.size)) &&
-    !isAnew(one, stats);
+    !isRecreated(one, stats);
   const found = plain.find(fits);
   // All reads come first: one that fails must leave the other records as they are.
   const record = found ?? (mayBeLines ? mintFor(file, plain[0], context) : undefined);
@@ -107,7 +107,7 @@ function byIdentity(
 }
 
 /** Without births a new file may have the number of the last one, and a job may print the same each night. */
-function isAnew(record: CheckpointRecord, stats: BigIntStats): boolean {
+function isRecreated(record: CheckpointRecord, stats: BigIntStats): boolean {
   return stats.birthtimeNs === 0n && Number(stats.size) === record.seen && isWrittenSince(record, stats);
 }
 

@@ -93,7 +93,7 @@ export class TopicTurns {
   }
 
   /** Aborts shipments that wait for a topic and hold chunks that others need. They are retried later. Call this once per poll. */
-  free(nowMs: number): void {
+  abortStuck(nowMs: number): void {
     const { deps } = this.#context;
     if (deps.chunks.waiting === 0) return;
     for (const [name, topic] of this.#topics) {

@@ -22,7 +22,7 @@ export class SameNames {
     const stamp = foldersStamp(folders, clock.wallMs());
     return stamp === undefined
       ? undefined
-      : `${changes} ${own?.version} ${claims.orders} ${scans.mounts.version} ${stamp}`;
+      : `${changes} ${own?.version} ${claims.version} ${scans.mounts.version} ${stamp}`;
   }
 
   /** Under this stamp a scan has found just the open live files. Undefined: it has found something else. */

@@ -43,8 +43,8 @@ export class Survey {
   readonly #context: SourceContext;
   readonly #held: HeldFiles;
   readonly #lookingSince: LookingSince;
-  /** Which order of the entries the last search saw. */
-  #orders = -1;
+  /** The version of the claims at the last search. */
+  #claimsVersion = -1;
   #searchedAtMs: number | undefined;
 
   constructor(held: HeldFiles) {
@@ -127,7 +127,7 @@ export class Survey {
 
   get #isSearchDue(): boolean {
     const { timing, deps } = this.#context;
-    return deps.clock.monotonicMs() >= timing.nextSearchMs || deps.claims.orders !== this.#orders;
+    return deps.clock.monotonicMs() >= timing.nextSearchMs || deps.claims.version !== this.#claimsVersion;
   }
 
   /** The usual case: the pattern matches just the open live files, and no other file is open or waits. Then there is nothing to plan. */
@@ -155,9 +155,9 @@ export class Survey {
     options: Omit<SearchOptions, "searchedAtMs"> & { readonly atMs: number },
   ): Promise<void> {
     const { timing, deps, entry } = this.#context;
-    const { orders } = deps.claims;
+    const { version } = deps.claims;
     // If the search fails, the next scan repeats it.
-    this.#orders = -1;
+    this.#claimsVersion = -1;
     timing.nextSearchMs = deps.clock.monotonicMs() + SEARCH_MS;
     this.#searchedAtMs ??= [...deps.checkpoints.recordsOf(entry.path)].reduce(
       (latestMs, { seenAtMs }) => Math.max(latestMs, seenAtMs),
@@ -167,7 +167,7 @@ export class Survey {
     options.signal.throwIfAborted();
     enterRelatives(findings, this.#held);
     if (findings.unsureLanes.size === 0) this.#searchedAtMs = options.atMs;
-    this.#orders = orders;
+    this.#claimsVersion = version;
   }
 
   #gapOf({ path, records, live }: PathFacts): ReturnType<GapRule> {

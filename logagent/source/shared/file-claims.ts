@@ -40,7 +40,7 @@ const OWNER_CACHE_MAX = 200_000;
  * never makes two tasks ship one file. An entry is named by its `path`, which is unique within a config.
  */
 export class FileClaims {
-  #orders = 0;
+  #version = 0;
   /** By the path of the entry, in config order. */
   #order: ReadonlyMap<string, Claimant> = new Map();
   #byFolder = new PatternIndex<Claimant>();
@@ -59,9 +59,9 @@ export class FileClaims {
     return now.some((pattern) => !excludePaths.includes(pattern));
   }
 
-  /** How often the order was set. */
-  get orders(): number {
-    return this.#orders;
+  /** Goes up each time the order is set. */
+  get version(): number {
+    return this.#version;
   }
 
   /** Appends an entry, unless it is already in the order. */
@@ -76,7 +76,7 @@ export class FileClaims {
     this.#byFolder = new PatternIndex();
     for (const claimant of claimants) this.#byFolder.add(claimant.globs, claimant);
     this.#owners.clear();
-    this.#orders += 1;
+    this.#version += 1;
   }
 
   #claimantOf(entry: string | Claiming, place: number): Claimant {

@@ -50,7 +50,7 @@ export class LeftFiles {
   leave(file: LeftFile): void {
     const { claims, openFiles } = this.#options;
     const key = keyOf(file.identity);
-    const held: DescriptorHolder = { key, hold: { kind: "bound" }, givesWaySinceMs: undefined };
+    const held: DescriptorHolder = { key, closeCost: { kind: "bound" }, givesWaySinceMs: undefined };
     const waiting = { file, held, taken: new AbortController() };
     claims.take(file.identity, this);
     openFiles.add(held);

@@ -14,7 +14,7 @@ export const EXHAUSTED_MS = 10_000;
 const SPARED_OF_HELD = 0.1;
 
 /** What a held file would lose if it were closed. Times are monotonic milliseconds. */
-export type HoldState =
+export type CloseCost =
   /** It loses nothing: it is at its path, fully read and acknowledged. `sinceMs`: when it last grew. */
   | { readonly kind: "idle"; readonly sinceMs: number }
   /** It is rotated and drained. Only a search would find late writes. */
@@ -28,7 +28,7 @@ export type HoldState =
 export interface DescriptorHolder {
   /** Unique among all files. */
   readonly key: string;
-  readonly hold: HoldState;
+  readonly closeCost: CloseCost;
   /** Set when the file must be closed as soon as possible. The source that holds it closes it. */
   givesWaySinceMs: number | undefined;
 }
@@ -55,7 +55,7 @@ export class OpenFiles {
   #granted = 0;
   /** Each file that asks has its descriptor reserved. So a request need not go through the queue. */
   #areAllServed = true;
-  #isKnown = false;
+  #hasWarned = false;
 
   constructor(limit: number) {
     this.limitMax = limit;
@@ -87,8 +87,8 @@ export class OpenFiles {
 
   /** Returns true only once: the first time that files have to wait. */
   takeFirstWait(): boolean {
-    if (this.#isKnown || this.#queue.size === 0) return false;
-    this.#isKnown = true;
+    if (this.#hasWarned || this.#queue.size === 0) return false;
+    this.#hasWarned = true;
     return true;
   }
 
@@ -145,8 +145,8 @@ export class OpenFiles {
     const staying = [...this.#held].filter((file) => file.givesWaySinceMs === undefined);
     const turnMs = Math.max(TURN_MS, this.#held.size * TURN_PER_FILE_MS);
     let others = 0;
-    for (const file of whoGives(staying, { count, nowMs, turnMs })) {
-      if (file.hold.kind !== "idle") others += 1;
+    for (const file of filesToClose(staying, { count, nowMs, turnMs })) {
+      if (file.closeCost.kind !== "idle") others += 1;
       if (others > LEAVING_AT_ONCE_MAX) return;
       file.givesWaySinceMs = nowMs;
     }
@@ -179,7 +179,7 @@ export class OpenFiles {
  * Picks the files to close: idle files first, then lingering rotated files, then busy files that have had their turn.
  * Within each group, the file that has been in that state longest comes first.
  */
-export function whoGives<File extends Pick<DescriptorHolder, "hold">>(
+export function filesToClose<File extends Pick<DescriptorHolder, "closeCost">>(
   files: Iterable<File>,
   {
     count,
@@ -189,27 +189,29 @@ export function whoGives<File extends Pick<DescriptorHolder, "hold">>(
 ): File[] {
   if (count <= 0) return [];
   const leaving = [...files].flatMap((file) => {
-    const { hold } = file;
-    const rank = rankOf(hold, nowMs - turnMs);
-    return rank === undefined || hold.kind === "bound" ? [] : [{ file, rank, sinceMs: hold.sinceMs }];
+    const { closeCost } = file;
+    const rank = rankOf(closeCost, nowMs - turnMs);
+    return rank === undefined || closeCost.kind === "bound"
+      ? []
+      : [{ file, rank, sinceMs: closeCost.sinceMs }];
   });
   leaving.sort((a, b) => a.rank - b.rank || a.sinceMs - b.sinceMs);
   return leaving.slice(0, count).map(({ file }) => file);
 }
 
 /** Undefined: the file stays open. A busy file has had its turn if it was opened by `openedByMs`. */
-function rankOf(hold: HoldState, openedByMs: number): number | undefined {
-  switch (hold.kind) {
+function rankOf(closeCost: CloseCost, openedByMs: number): number | undefined {
+  switch (closeCost.kind) {
     case "idle":
       return 0;
     case "lingering":
       return 1;
     case "busy":
-      return hold.sinceMs <= openedByMs ? 2 : undefined;
+      return closeCost.sinceMs <= openedByMs ? 2 : undefined;
     case "bound":
       return undefined;
     default:
-      return hold satisfies never;
+      return closeCost satisfies never;
   }
 }
 
