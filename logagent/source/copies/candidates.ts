@@ -87,9 +87,14 @@ export function rank(
   isWanted: (record: CheckpointRecord) => boolean,
 ): Records {
   const hasCut = records.some((record) => isWanted(record) && record.cutBy !== undefined);
-  const score = (record: CheckpointRecord) =>
-    4 * Number(hasTimeOf(stats, record)) +
-    2 * Number(hasCut && record.seen === digest?.size) +
-    Number(isWanted(record));
-  return records.filter((record) => score(record) > 0).sort((a, b) => score(b) - score(a));
+  const hasTime = (record: CheckpointRecord) => hasTimeOf(stats, record);
+  const hasSize = (record: CheckpointRecord) => hasCut && record.seen === digest?.size;
+  return records
+    .filter((record) => hasTime(record) || hasSize(record) || isWanted(record))
+    .sort(
+      (a, b) =>
+        Number(hasTime(b)) - Number(hasTime(a)) ||
+        Number(hasSize(b)) - Number(hasSize(a)) ||
+        Number(isWanted(b)) - Number(isWanted(a)),
+    );
 }

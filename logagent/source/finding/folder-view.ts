@@ -149,7 +149,9 @@ async function indexNames({ files }: FolderInodes, slice: Slice): Promise<Names>
       for (const name of [...namesBefore(path), ...unmarkedNamesBefore(path)]) {
         const namesake = { path, identity, name };
         for (const key of new Set([name.before, name.gap])) {
-          if (byLog.get(key)?.push(namesake) === undefined) byLog.set(key, [namesake]);
+          const namesakes = byLog.get(key);
+          if (namesakes === undefined) byLog.set(key, [namesake]);
+          else namesakes.push(namesake);
         }
       }
     }

@@ -20,8 +20,12 @@ export async function findOtherNames(
     const orphans = relatives.origins.orphansAt(path);
     // An entry without wildcards has no other paths.
     if (path !== context.entry.path && !folders.has(dirname(path))) folders.set(dirname(path), []);
-    for (const folder of orphans.length === 0 ? [] : await view.foldersFor(path, orphans))
-      if (folders.get(folder)?.push(path) === undefined) folders.set(folder, [path]);
+    if (orphans.length === 0) continue;
+    for (const folder of await view.foldersFor(path, orphans)) {
+      const lanes = folders.get(folder) ?? [];
+      lanes.push(path);
+      folders.set(folder, lanes);
+    }
   }
   for (const [folder, orphanLanes] of folders) {
     const isSure = await findCompressedIn(folder, relatives, {

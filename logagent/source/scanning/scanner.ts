@@ -161,8 +161,9 @@ export class Scanner {
     const context = this.#context;
     const { place, record, isMatched } = sighting;
     // A config may have come since the scan.
-    if (isMatched || record === undefined ? context.isForeign(generation.lane) : !context.owns(record))
-      return "found";
+    const isOurs =
+      isMatched || record === undefined ? !context.isForeign(generation.lane) : context.owns(record);
+    if (!isOurs) return "found";
     switch (action) {
       case "leave":
         return "found";
