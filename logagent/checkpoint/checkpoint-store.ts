@@ -27,7 +27,7 @@ import { writeNewest } from "./write-newest.ts";
 export interface CheckpointStoreOptions {
   readonly folder: string;
   readonly disk: Disk;
-  /** Where files are that were not held for long. */
+  /** Lists folders, to find files that were not held for a long time. */
   readonly folders: Folders;
   readonly clock: Clock;
   readonly random: Random;
@@ -35,11 +35,11 @@ export interface CheckpointStoreOptions {
 }
 
 /**
- * How far each file is shipped, in memory and on disk. Records are changed in place by the task that holds the file, which
- * then calls `touch()`; writes are gathered. A write that fails stops nothing: it is logged, shown by `failure`, and tried again.
+ * Keeps the shipping progress of each file, in memory and on disk. The task that holds a file changes its record in place, and calls
+ * `touch()`. Writes are batched. A failed write stops nothing: it is logged, shown by `failure`, and retried.
  */
 export class CheckpointStore implements AsyncDisposable {
-  /** True when checkpoints were there and none could be used: every file counts as never read, also for `from: end`. */
+  /** Checkpoints existed, but none was usable. Every file then counts as never read, also with `from: end`. */
   readonly lostEverything: boolean;
   readonly #options: CheckpointStoreOptions;
   readonly #records = new RecordIndex();
@@ -85,12 +85,12 @@ export class CheckpointStore implements AsyncDisposable {
     return new CheckpointStore(options, { content, isLost, losses });
   }
 
-  /** Where they are; others may keep things beside them. */
+  /** The folder of the checkpoints. Other modules may keep files in it. */
   get folder(): string {
     return this.#options.folder;
   }
 
-  /** What the last write failed with, as a sentence. */
+  /** The error of the last write, as a sentence. */
   get failure(): string | undefined {
     return this.#writer.failure;
   }
@@ -99,7 +99,7 @@ export class CheckpointStore implements AsyncDisposable {
     return this.#records.all();
   }
 
-  /** Those of the files that an entry shipped last. */
+  /** Returns the records of the files that this entry shipped last. */
   recordsOf(entryPath: string): Iterable<CheckpointRecord> {
     return this.#records.ofEntry(entryPath);
   }
@@ -111,7 +111,7 @@ export class CheckpointStore implements AsyncDisposable {
     this.touch();
   }
 
-  /** Records of what is in files of this inode and birth time, those of the same device first. */
+  /** Returns the records with this inode and birth time. Those of the same device come first. */
   find(identity: FileIdentity): readonly CheckpointRecord[] {
     return this.#records.find(identity);
   }
@@ -132,7 +132,7 @@ export class CheckpointStore implements AsyncDisposable {
     return record;
   }
 
-  /** A file that waits for its turn is found by its record alone, if it is rotated while no agent runs. */
+  /** Starts to write new records. If a waiting file is rotated while no agent runs, only its record leads to it. */
   writeNewIds(): void {
     if (this.#fresh.size > 0) void this.persisted();
   }
@@ -149,65 +149,65 @@ export class CheckpointStore implements AsyncDisposable {
     this.touch();
   }
 
-  /** Enters what has happened to a content. */
+  /** Applies an event to a record. */
   note(record: CheckpointRecord, event: LifeEvent): void {
     if (applyEvent(record, event)) this.touch();
   }
 
-  /** A file has had so many bytes when it was looked at. */
+  /** Raises the seen size to `size`. */
   saw(record: CheckpointRecord, size: number): void {
     if (see(record, size)) this.touch();
   }
 
-  /** What counts as seen behind `size` is not written yet: it is room that a program has made in its file. */
+  /** Lowers the seen size to `size`. The bytes after it are preallocated, and not written yet. */
   unwritten(record: CheckpointRecord, size: number): void {
     if (unsee(record, size)) this.touch();
   }
 
-  /** Nothing is shipped of what was seen of a file; `tail` is of the last bytes of that. */
+  /** Skips all seen bytes. `tail` is the hash of the last ones. */
   passOver(record: CheckpointRecord, tail: BytesHash): void {
     passOver(record, tail);
     this.touch();
   }
 
-  /** A file was seen to have so many bytes, and nothing could be compared. */
+  /** Records a size that was seen while the content could not be compared. */
   doubted(record: CheckpointRecord, size: number): void {
     if (doubt(record, size)) this.touch();
   }
 
-  /** What was doubted of a file that is gone counts as seen. */
+  /** Counts the doubted size as seen. Call this when the file is gone. */
   believe(record: CheckpointRecord): void {
     this.saw(record, record.doubted ?? 0);
     delete record.doubted;
   }
 
-  /** A file was found in a folder, whatever its name there. */
+  /** Records the folder in which a file was found, under any name. */
   foundIn(record: CheckpointRecord, folder: string): void {
     if (changeFolder(record, folder)) this.touch();
   }
 
-  /** A file was sent, or seen, as far as `to`; `tail` is of the bytes before that. */
+  /** Records that a file was sent or seen up to `to`. `tail` is the hash of the bytes before that offset. */
   reached(record: CheckpointRecord, to: number, tail: BytesHash): void {
     if (reach(record, to, tail)) this.touch();
   }
 
-  /** A file has become as short as `size`; what was read of it, as far as `read`, is as it was. */
+  /** Records that a file has shrunk to `size`. The bytes up to `read` are unchanged. */
   cutBack(record: CheckpointRecord, size: number, read: Pick<CheckpointRecord, "offset" | "tail">): void {
     if (cutBack(record, size, read)) this.touch();
   }
 
-  /** Newest first, a few. */
+  /** The last few losses, newest first. */
   get newestLosses(): readonly LossRecord[] {
     return this.#losses.newest;
   }
 
-  /** Enters a loss: its record is on disk before a checkpoint is that knows of it. */
+  /** Records a loss. The loss record reaches the disk before any checkpoint that counts it. */
   lost(record: CheckpointRecord, loss: Loss): LossRecord {
     this.touch();
     return this.#losses.note(record, loss, this.#options.clock.wallMs());
   }
 
-  /** While somebody waits for acknowledgements of a content that was replaced in its file, `find` leaves its record out. */
+  /** Hides a record from `find` while its replaced content waits for acknowledgements. */
   setReplaced(record: CheckpointRecord, isReplaced: boolean): void {
     this.#records.setReplaced(record, isReplaced);
   }
@@ -238,12 +238,12 @@ export class CheckpointStore implements AsyncDisposable {
     return this.lostEverything || this.#applied.has(entryPath);
   }
 
-  /** When an agent has applied it last, milliseconds since the Unix epoch. */
+  /** The last time that an agent applied the entry, in milliseconds since the Unix epoch. */
   appliedAtMs(entryPath: string): number | undefined {
     return this.#applied.atMs(entryPath);
   }
 
-  /** All that were applied, and when last; what is applied from now on is not in it. */
+  /** Returns a snapshot of all applied entries, each with its last time. */
   appliedEntries(): ReadonlyMap<string, number> {
     return this.#applied.all();
   }
@@ -253,7 +253,7 @@ export class CheckpointStore implements AsyncDisposable {
     this.touch();
   }
 
-  /** Says that a record has changed: it is on disk within a second, or more where there are thousands of records. */
+  /** Schedules a write after a change. It follows within a second, or later if there are thousands of records. */
   touch(): void {
     this.#writer.touch();
   }
@@ -263,7 +263,7 @@ export class CheckpointStore implements AsyncDisposable {
     return this.#writer.persisted();
   }
 
-  /** Writes what is not written. Idempotent. */
+  /** Writes the pending changes. Idempotent. */
   close(): Promise<void> {
     return this.#writer.close();
   }
@@ -282,7 +282,7 @@ export class CheckpointStore implements AsyncDisposable {
       isClosed: how.isLast,
     });
     const parts = await runInSlices({ clock, later: systemLater })(encodeInSteps(content));
-    // It may have been removed, by mistake, under a running agent.
+    // Somebody may have removed the folder while the agent runs.
     if (how.isRepeated) await disk.makeFolder(folder);
     await this.#losses.flush();
     return await writeNewest(disk, folder, parts);

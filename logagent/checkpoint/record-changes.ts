@@ -4,9 +4,9 @@ import { addRemoved, newAccount } from "./account.ts";
 import type { BytesHash, CheckpointRecord } from "./record.ts";
 import { applyEvent } from "./record-life.ts";
 
-// Those that give a boolean give true when they changed the record.
+// A function that returns a boolean returns true if it changed the record.
 
-/** Its file has had so many bytes when it was looked at. */
+/** Raises the seen size to `size`. */
 export function see(record: CheckpointRecord, size: number): boolean {
   if (size <= record.seen) return false;
   applyEvent(record, { kind: "in use" });
@@ -15,7 +15,7 @@ export function see(record: CheckpointRecord, size: number): boolean {
   return true;
 }
 
-/** What counts as seen of its file behind `size` is not written yet. */
+/** Lowers the seen size to `size`, because the bytes after it are not written yet. */
 export function unsee(record: CheckpointRecord, size: number): boolean {
   if (size >= record.seen) return false;
   record.account.seen -= record.seen - size;
@@ -23,7 +23,7 @@ export function unsee(record: CheckpointRecord, size: number): boolean {
   return true;
 }
 
-/** Its file was found in a folder, whatever its name there. */
+/** Records the folder in which the file was found, under any name. */
 export function changeFolder(record: CheckpointRecord, folder: string): boolean {
   if (folder === (record.folder ?? dirname(record.path))) return false;
   if (folder === dirname(record.path)) delete record.folder;
@@ -31,14 +31,14 @@ export function changeFolder(record: CheckpointRecord, folder: string): boolean 
   return true;
 }
 
-/** Its file was sent, or seen, as far as `to`; `tail` is of the bytes before that. */
+/** Records that the file was sent or seen up to `to`. `tail` is the hash of the bytes before that offset. */
 export function reach(record: CheckpointRecord, to: number, tail: BytesHash): boolean {
   if (to <= (record.furthest?.to ?? 0)) return false;
   record.furthest = { to, tail };
   return true;
 }
 
-/** Its file has become as short as `size`; what was read of it, as far as `read`, is as it was. */
+/** Records that the file has shrunk to `size`. The bytes up to `read` are unchanged. */
 export function cutBack(
   record: CheckpointRecord,
   size: number,
@@ -49,14 +49,14 @@ export function cutBack(
   return true;
 }
 
-/** Nothing is shipped of what was seen of its file; `tail` is of the last bytes of that. */
+/** Skips all seen bytes. `tail` is the hash of the last ones. */
 export function passOver(record: CheckpointRecord, tail: BytesHash): void {
   record.account.seen -= record.seen - record.offset;
   record.offset = record.seen;
   record.tail = tail;
 }
 
-/** Its file was seen to have so many bytes, and nothing could be compared. */
+/** Records a size that was seen while the content could not be compared. */
 export function doubt(record: CheckpointRecord, size: number): boolean {
   if (size <= Math.max(record.seen, record.doubted ?? 0)) return false;
   record.doubted = size;

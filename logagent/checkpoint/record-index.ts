@@ -1,14 +1,14 @@
 import type { CheckpointRecord, FileIdentity } from "./record.ts";
 import { identityOf, isParted } from "./record.ts";
 
-/** Records by what they are asked for. */
+/** Indexes the records by id, by inode and by entry. */
 export class RecordIndex {
   readonly #byId = new Map<string, CheckpointRecord>();
   /** Nearly every inode has one record, and a set would take three times the memory. */
   readonly #byInode = new Map<bigint, readonly CheckpointRecord[]>();
   readonly #byEntry = new Map<string, Set<CheckpointRecord>>();
 
-  /** In the order in which they were added. */
+  /** Returns the records in the order in which they were added. */
   all(): Iterable<CheckpointRecord> {
     return this.#byId.values();
   }
@@ -17,7 +17,7 @@ export class RecordIndex {
     return this.#byEntry.get(entryPath) ?? [];
   }
 
-  /** Records of this inode and birth time, those of the same device first. */
+  /** Returns the records with this inode and birth time. Those of the same device come first. */
   find(identity: FileIdentity): readonly CheckpointRecord[] {
     const found = (this.#byInode.get(identity.ino) ?? []).filter(
       (record) => record.birthtimeNs === identity.birthtimeNs && !isParted(record),
@@ -31,7 +31,7 @@ export class RecordIndex {
     addTo(this.#byEntry, record.entry, record);
   }
 
-  /** `find` leaves out those that are replaced. */
+  /** Hides a replaced record from `find`, or shows it again. */
   setReplaced(record: CheckpointRecord, isReplaced: boolean): void {
     if (isReplaced) this.#removeFromInode(record);
     else if (this.#byId.has(record.id)) this.#addToInode(record);
@@ -42,7 +42,7 @@ export class RecordIndex {
     this.setReplaced(Object.assign(record, identityOf(file)), false);
   }
 
-  /** Calls `renew` for each record, which changes its id. */
+  /** Calls `renew` to change the id of each record. */
   rekey(renew: (record: CheckpointRecord) => void): void {
     for (const record of [...this.all()]) {
       this.#byId.delete(record.id);
@@ -51,7 +51,7 @@ export class RecordIndex {
     }
   }
 
-  /** False: it was not there. */
+  /** Returns false if the record was not in the index. */
   remove(record: CheckpointRecord): boolean {
     const wasThere = this.#byId.delete(record.id);
     this.#removeFromInode(record);

@@ -1,6 +1,6 @@
 import type { CheckpointRecord, LossReason } from "./record.ts";
 
-/** What can happen to the content of a record. Times are milliseconds since the Unix epoch. */
+/** An event in the life of a record's content. Times are milliseconds since the Unix epoch. */
 export type LifeEvent =
   /** No more bytes are expected: the file is drained or written off, its copy is found, or its writer has gone on to the next name. */
   | { readonly kind: "ended" }
@@ -31,7 +31,7 @@ type Life = {
   >]: CheckpointRecord[Field];
 };
 
-/** True: the change is worth a write. A new time alone is not, or an idle agent would write all the time. */
+/** Returns true if the change needs a write. A new time alone does not, or an idle agent would write all the time. */
 export function applyEvent(life: Life, event: LifeEvent): boolean {
   switch (event.kind) {
     case "ended":

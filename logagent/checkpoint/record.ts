@@ -9,7 +9,7 @@ export interface BytesHash {
 
 export const NO_BYTES: BytesHash = { length: 0, hash: "" };
 
-/** What tells a file from every other one, as the kernel says it. */
+/** The kernel's values that identify a file. */
 export interface FileIdentity {
   /** A tie-break only: it may change at a reboot. */
   readonly dev: bigint;
@@ -18,59 +18,59 @@ export interface FileIdentity {
   readonly birthtimeNs: bigint;
 }
 
-/** The name of an identity among files that exist at the same time. */
+/** A key that is unique among the files that exist at the same time. */
 export function keyOf(identity: Pick<FileIdentity, "dev" | "ino">): string {
   return `${identity.dev}:${identity.ino}`;
 }
 
-/** The name of an identity over time and over reboots; by `dev` and `ino` alone only files that exist together are told apart. */
+/** A key that stays unique over time and across reboots. `dev` and `ino` alone do not. */
 export function lastingKeyOf({ ino, birthtimeNs }: Pick<FileIdentity, "ino" | "birthtimeNs">): string {
   return `${ino}:${birthtimeNs}`;
 }
 
-/** How far one file is shipped. Its content after a truncation counts as another file, with another id. */
+/** The shipping progress of one file. After a truncation its content counts as another file, with another id. */
 export interface CheckpointRecord extends FileIdentity {
-  /** As it was when the file was held last. */
+  /** The device when the file was last open. */
   dev: bigint;
-  /** Unique in the fleet, ASCII, minted once: the part of header `pos` before the colon. */
+  /** The part of header `pos` before the colon. It is ASCII, and unique in the fleet. */
   readonly id: string;
-  /** Where it was found first: header `path`, and the choice of the partition. It stays when the file is renamed. */
+  /** The first path of the file. It sets header `path` and the partition. A rename does not change it. */
   readonly path: string;
-  /** Where it was found last, its links resolved, if that is another folder than the one of `path`. */
+  /** The last folder of the file, with links resolved. It is set only if it differs from the folder of `path`. */
   folder?: string;
   /** `path` and `topic` of the entry that shipped it last. */
   entry: string;
   topic: string;
-  /** Of the head of the file; grows with it up to a limit. */
+  /** The hash of the first bytes. It covers more bytes as the file grows, up to a limit. */
   fingerprint: BytesHash;
   /** Everything before it is acknowledged. */
   offset: number;
-  /** Of the bytes right before `offset`. */
+  /** The hash of the bytes right before `offset`. */
   tail: BytesHash;
-  /** What stands at `offset`, where that is no start of a line. */
+  /** The position within a line at `offset`. It is absent at the start of a line. */
   position?: LinePosition;
-  /** The largest size at which the file was seen: what lies between `offset` and here is lost if the file is gone. */
+  /** The largest size that was seen. The bytes from `offset` to here are lost if the file is gone. */
   seen: number;
-  /** A larger size at which it was seen while nothing could be read of it: what was there may have been another content. */
+  /** A larger size that was seen while the file was unreadable. It may belong to another content. */
   doubted?: number;
   /**
-   * The furthest that was sent, or seen in a file that had to wait, and the hash of the bytes before it: what is behind
-   * `offset` must not have been replaced either, for it was sent under this id.
+   * The furthest offset that was sent, or seen in a waiting file, with the hash of the bytes before it. Bytes after `offset` may have
+   * been sent under this id, so they must match too.
    */
   furthest?: { readonly to: number; readonly tail: BytesHash };
   /** When the file was last held or matched, milliseconds since the Unix epoch. */
   readonly seenAtMs: number;
-  /** When it was at its path last, if it is not there any more: others may have been there since then. */
+  /** The last time that the file was at its path, if it has left. Other files may have been there since. */
   readonly leftAtMs?: number;
-  /** What became of its bytes. */
+  /** The byte counts for the audit. */
   readonly account: FileAccount;
   /** No more bytes are expected. If all is shipped, its deletion loses nothing. */
   readonly isResting?: boolean;
-  /** An agent has seen that it is gone: a file like it that comes to its path is another one. */
+  /** An agent has seen the file deleted. A similar file at its path is another file. */
   readonly isGone?: boolean;
-  /** An agent that held it has died, and none has held it since: more may have been sent of its file than this says. */
+  /** An agent crashed while it held the file, and none has held it since. More bytes may have been sent than the record says. */
   isUnsure?: boolean;
-  /** The file is compressed, and nobody saw it before it was: offsets and sizes are of what is in it. */
+  /** The file was already compressed when it was first seen. Offsets and sizes refer to the unpacked content. */
   readonly isPacked?: boolean;
   /** The compressed file that was made of this content, by its {@link lastingKeyOf}. */
   readonly packedAs?: string;
@@ -115,17 +115,17 @@ export function isDone({ isResting, seen, offset }: CheckpointRecord): boolean {
   return isResting === true && seen <= offset;
 }
 
-/** Has it ended without leaving its path? Its writer has gone on to the next name, and may come round to this one again. */
+/** Has the file ended at its path? Its writer has moved to the next name, and may come round to this one again. */
 export function hasEndedInPlace({ mayComeRound, leftAtMs }: CheckpointRecord): boolean {
   return mayComeRound === true && leftAtMs === undefined;
 }
 
-/** Is it about a compressed file that could not be read yet? That file may still turn out to be made of a known one. */
+/** Is it the record of a compressed file that could not be read yet? That file may still be a copy of a known one. */
 export function isUnjudged({ isPacked, isResting, seen }: CheckpointRecord): boolean {
   return isPacked === true && isResting !== true && seen === 0;
 }
 
-/** Does its identity no longer lead to its content? The file has another content, or is deleted and has no birth to tell it from the next. */
+/** Is the content parted from its inode? The file has another content, or it is deleted and had no birth time. */
 export function isParted({ cutBy, isGone, birthtimeNs }: CheckpointRecord): boolean {
   return cutBy !== undefined || (isGone === true && birthtimeNs === 0n);
 }

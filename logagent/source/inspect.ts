@@ -14,7 +14,7 @@ import { Survey } from "./scanning/survey.ts";
 import type { UnclearFile } from "./scanning/unclear-files.ts";
 import { unclearFiles } from "./scanning/unclear-files.ts";
 
-/** What an agent that started now would make of the files of one entry. */
+/** The plan that an agent would make for the files of one entry if it started now. */
 export interface Inspection {
   readonly steps: readonly Step[];
   /** Files without a record that are named like generations. */
@@ -22,7 +22,7 @@ export interface Inspection {
   readonly unclear: readonly UnclearFile[];
   /** Generations that no agent has shipped, and that none will look for any more. */
   readonly missed: readonly Relative[];
-  /** Sentences on what keeps the scan from finding more. */
+  /** Sentences about the obstacles that the scan met. */
   readonly problems: readonly string[];
 }
 

@@ -15,8 +15,8 @@ import { Shipping } from "./reading/shipping.ts";
 import { Scanner } from "./scanning/scanner.ts";
 
 /**
- * The files of one entry: finds them, holds them, and ships what they grow by. Nothing happens but by `poll()`, which
- * never waits for a sink: shipping goes on beside it, one file at a time each.
+ * Finds the files of one entry, holds them open, and ships their new lines. Only `poll()` starts work, and it never waits for a sink.
+ * Shipments run in the background, at most one for each file.
  */
 export class TailSource {
   readonly #context: SourceContext;
@@ -47,7 +47,7 @@ export class TailSource {
     return this.#held.files.size;
   }
 
-  /** Files that are watched by their names: nothing is left to ship, or they wait for a descriptor. */
+  /** The number of files that are watched by name. They have nothing to ship, or wait for a descriptor. */
   get closedFiles(): number {
     return this.#count(({ state, isMatched }) => state === "waiting" || (state === "closed" && isMatched));
   }
@@ -57,7 +57,7 @@ export class TailSource {
     return this.#count(({ state }) => state === "waiting");
   }
 
-  /** Those that lines go to, or went to of late. */
+  /** The topics that are in use, or were used recently. */
   get topics(): readonly string[] {
     return this.#shipping.topicTurns.names;
   }
@@ -66,7 +66,7 @@ export class TailSource {
     return backlogOf(this.#held);
   }
 
-  /** Since when scans have found no file, in monotonic milliseconds; undefined while there is one, or before the first scan. */
+  /** The time since which scans have found no file, in monotonic milliseconds. Undefined: there is a file, or no scan has run yet. */
   get withoutFilesSinceMs(): number | undefined {
     return this.#withoutFilesSinceMs;
   }
@@ -76,10 +76,7 @@ export class TailSource {
     return this.#scanner.survey.folders;
   }
 
-  /**
-   * When the next poll has something to do, in monotonic milliseconds: no later than LOOK_MS after the last while anything
-   * ships or is not acknowledged.
-   */
+  /** The time of the next poll, in monotonic milliseconds. It is at most LOOK_MS after the last one while lines are in flight. */
   get dueMs(): number {
     const isBusy =
       this.#shipping.topicTurns.isShipping ||
@@ -91,8 +88,8 @@ export class TailSource {
   }
 
   /**
-   * Something happened in a folder. True when it may concern this entry: the next poll looks, or scans, and is due.
-   * A write does not hurry a crowded task, whose next round of looks is near.
+   * Takes a hint about a folder. Returns true if it may concern this entry: a poll is then due. A write does not hurry a crowded task,
+   * because its next round of looks is near.
    */
   hint(hint: Hint): boolean {
     const isCrowded = this.#context.deps.clock.monotonicMs() < this.#following.crowdedUntilMs;
@@ -110,30 +107,30 @@ export class TailSource {
     return isOurs && !(isCrowded && hint.kind === "content");
   }
 
-  /** Scans and looks as far as it is time for that, and starts shipping what there is. */
+  /** Runs the scan and the looks that are due, and starts to ship new lines. */
   async poll(): Promise<void> {
     try {
       if (this.#context.deps.clock.monotonicMs() >= this.#context.timing.nextMs) await this.#scan();
       else if (this.#scanner.mayOpenMore) await this.#scanner.openMore(this.#stopping);
     } finally {
-      // Whatever keeps new files from being found, those that are held are read on.
+      // Open files are still read if the scan fails.
       if (this.#context.deps.clock.monotonicMs() >= this.#held.quiet.dueMs) await this.#held.quiet.sweepDue();
       await this.#following.look();
     }
   }
 
-  /** Resolves when nothing ships any more: everything there is was delivered, as far as the last poll saw. */
+  /** Resolves when all shipments have ended. All lines that the last poll saw are then delivered. */
   idle(): Promise<void> {
     return this.#following.idle();
   }
 
-  /** Ships a file to its end, with what waits there for the rest of its line or record. */
+  /** Ships a file to its end, including an unfinished line or record. */
   shipWhole(file: TailedFile): Promise<void> {
     this.#following.ship(file, FINAL_FLUSH);
     return this.idle();
   }
 
-  /** Ends deliveries that wait; nothing is read any more. Files stay held. */
+  /** Aborts waiting deliveries, and stops reading. Files stay open. */
   async stop(): Promise<void> {
     const reason = new Error("the task stops");
     this.#stopping.abort(reason);
@@ -150,7 +147,7 @@ export class TailSource {
     await untilAborted(Promise.all(ledgers.map((ledger) => ledger.whenSettled())), options);
   }
 
-  /** Lets go of every file, after `stop()`. What is acknowledged from now on moves no checkpoint. */
+  /** Closes every file. Call this after `stop()`. Later acknowledgements move no checkpoint. */
   close(): void {
     for (const file of [...this.#held.files.values()]) closeFile(file, this.#held);
     for (const generation of this.#held.lanes.generations) {
@@ -169,7 +166,7 @@ export class TailSource {
     );
   }
 
-  /** Waits for its turn among the tasks; does nothing when the task stops meanwhile. */
+  /** Scans when the task has its turn. Does nothing if the task stops meanwhile. */
   async #scan(): Promise<void> {
     const { clock, scans } = this.#context.deps;
     const { signal } = this.#stopping;

@@ -141,7 +141,7 @@ export class ContentLedger implements ShippedFile {
 
   #wakeWhenSettled(): void {
     if (!this.isSettled) return;
-    // This frees the room that `shift` leaves behind.
+    // This frees the memory that `shift` leaves allocated.
     this.#pending.length = 0;
     for (const resolve of this.#waiters.splice(0)) resolve();
   }

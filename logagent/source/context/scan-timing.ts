@@ -1,14 +1,14 @@
-/** Folders are read again for new names. */
+/** The interval between two scans for new names. */
 export const SCAN_MS = 1_000;
-/** A hint makes a scan earlier, but not sooner than this after the last. */
+/** A hint starts a scan early, but at least this long after the last one. */
 export const SCAN_MIN_MS = 100;
-/** One that took long, among very many names, is followed by a rest of so many times that. */
+/** The pause after a scan is at least this many times its duration. */
 const REST_FACTOR = 4;
 
 /** Files that have left the pattern are searched for this often, unless something has changed. */
 export const SEARCH_MS = 10_000;
 
-/** When a task scans its pattern again, and when that scan also searches for rotated files. Times are monotonic milliseconds. */
+/** Schedules the scans of a task, and its searches for rotated files. Times are monotonic milliseconds. */
 export class ScanTiming {
   nextMs = 0;
   nextSearchMs = 0;
@@ -16,12 +16,12 @@ export class ScanTiming {
   #restMs = 0;
   #leftOutMs = 0;
 
-  /** The time in which a scan opens files earns no rest. After thousands of new files, the next one would else wait for a minute. */
+  /** Excludes the time spent opening files from the pause. Otherwise thousands of new files would delay the next scan by a minute. */
   leaveOut(ms: number): void {
     this.#leftOutMs += ms;
   }
 
-  /** `isStale`: files changed places meanwhile. */
+  /** Schedules the next scan. `isStale`: files were renamed during this one. */
   scanned({
     beganAtMs,
     endedAtMs,
@@ -44,7 +44,7 @@ export class ScanTiming {
     this.hurry();
   }
 
-  /** There is news. */
+  /** Starts the next scan as early as the pause allows. */
   hurry(): void {
     this.nextMs = Math.min(this.nextMs, this.#endedAtMs + Math.max(SCAN_MIN_MS, this.#restMs));
   }

@@ -3,7 +3,7 @@ import { LEFT_OUT } from "../shared/file-claims.ts";
 import type { ContentLedger } from "./content-ledger.ts";
 import type { TailDeps } from "./tail-deps.ts";
 
-/** Contents that are no longer read, and still wait for acknowledgements. No task reads on in such a content before they have come. */
+/** Tracks closed contents that still wait for acknowledgements. No task resumes such a content before they arrive. */
 export class Settling {
   readonly #deps: Pick<TailDeps, "checkpoints" | "claims">;
   readonly #holder: object;
@@ -29,12 +29,12 @@ export class Settling {
     this.#ledgers.set(ledger.record, ledger);
   }
 
-  /** The offset behind the last byte that is acknowledged or on its way. */
+  /** The offset after the last byte that is acknowledged or in flight. */
   sentTo(record: CheckpointRecord): number {
     return this.#ledgers.get(record)?.sentTo ?? record.offset;
   }
 
-  /** Removes the record of a content that is written off. It stays while bytes are on their way: after a crash it says that they are lost. */
+  /** Removes the record of a content that is written off. The record stays while bytes are in flight, so a crash reports them as lost. */
   retire(record: CheckpointRecord): void {
     const { checkpoints } = this.#deps;
     if (!this.#ledgers.has(record)) {
@@ -54,7 +54,10 @@ export class Settling {
     for (const ledger of this.#ledgers.values()) if (ledger.isSettled) this.#drop(ledger);
   }
 
-  /** The contents whose lines the sink may drop when the task ends. Lines that are in no file any more stay, if an entry still wants their path. */
+  /**
+   * Returns the contents whose lines the sink may drop when the task ends. The sink keeps lines that are in no file, if an entry still
+   * ships their path.
+   */
   dispensable(): readonly ContentLedger[] {
     return [...this.#ledgers.values()].filter(({ record }) => {
       const isInFile = record.cutBy === undefined && !this.#writtenOff.has(record);

@@ -13,7 +13,7 @@ import { Settling } from "./settling.ts";
 import type { TailDeps } from "./tail-deps.ts";
 import { newTotals, type TailTotals } from "./totals.ts";
 
-/** What all parts of one task share. The task claims its files under this object. */
+/** The shared state of one task. The task claims its files under this object. */
 export class SourceContext {
   readonly entry: Entry;
   readonly deps: TailDeps;
@@ -45,7 +45,7 @@ export class SourceContext {
     };
   }
 
-  /** What may be opened. */
+  /** The limits on the files that the task may open. */
   get openLimits(): OpenLimits {
     const { allow, own, scans } = this.deps;
     return { allow, own, mounts: scans.mounts };
@@ -56,31 +56,30 @@ export class SourceContext {
     return this.ownPaths.has(path) || (this.deps.claims.ownerOf(path) ?? this.entry.path) !== this.entry.path;
   }
 
-  /** Is a content this task's? A new config may give it to another one at any time. */
+  /** Does this task own the content? A new config may give it to another task at any time. */
   owns(record: CheckpointRecord): boolean {
     return record.entry === this.entry.path && !this.deps.claims.isContentHeldByOther(record, this);
   }
 
-  /** The ledger for a content that is read from now on. */
+  /** Creates the ledger for a content that is about to be read. */
   newLedger(record: CheckpointRecord): ContentLedger {
     return new ContentLedger(record, this.#ledgerOptions);
   }
 
-  /** The rest of a content can be read no more: what was seen of it from `from` on, and whatever nobody has seen. */
+  /** Reports the seen bytes from `from` on as lost. It also reports a loss of unknown size after them. */
   lostRest(record: CheckpointRecord, from: number, reason: LossReason): void {
     for (const loss of lossesOfRest(record, from, reason)) this.#lost(record, loss);
   }
 
-  /** What was seen of a content from `from` on can be read no more; nothing else was there, or that was said. */
+  /** Reports the seen bytes from `from` on as lost. Use it if no other bytes existed, or if their loss is already reported. */
   lostSeen(record: CheckpointRecord, from: number, reason: LossReason): void {
     const { seen: to } = record;
     if (to > from) this.#lost(record, { from, to, reason });
   }
 
   /**
-   * A file that still holds what was read has become shorter than it was seen to be. What is behind that may
-   * have been cut off further down, and written since. `paddedTo`: behind its text it has zeros up to there, which were taken
-   * for text before anybody looked into it.
+   * Reports that a file has shrunk but still has the bytes that were read. It may have been cut further and written again, so a loss
+   * of unknown size is reported too. `paddedTo` is the end of its trailing zeros. Nothing is lost if only zeros were counted as text.
    */
   shortened(
     record: CheckpointRecord,

@@ -13,26 +13,26 @@ import type { ScanQueue } from "../shared/scan-queue.ts";
 
 /** The dependencies of tail tasks. All tasks of an agent share one object. The supervisor owns its parts and closes them. */
 export interface TailDeps {
-  /** The identity of this agent. */
+  /** The address that identifies this agent. */
   readonly ip: string;
   /** See `ShippedFile`. */
   readonly partitionBy?: string;
   readonly sink: Pick<Sink, "deliver" | "topic" | "flows" | "letGo">;
-  /** `await CheckpointStore.open({ folder, disk, folders, clock, random, logger })`, closed after the last task has stopped. */
+  /** The supervisor closes the store after the last task has stopped. */
   readonly checkpoints: CheckpointStore;
-  /** `new FileClaims()`. Call `followPaths(the whole config, deps)` before the tasks of a config start or stop. */
+  /** Decides which entry ships a file. Call `followPaths` with the whole config before its tasks start or stop. */
   readonly claims: FileClaims;
-  /** `new OpenFiles(limit)`. */
+  /** Limits the number of open files. */
   readonly openFiles: OpenFiles;
-  /** `new ChunkPool()`. */
+  /** Limits the memory of read buffers. */
   readonly chunks: ChunkPool;
-  /** `new DeletedFiles({ bytesMax, logger })`. */
+  /** Limits the disk space of deleted files that are still open. */
   readonly deletedFiles: DeletedFiles;
-  /** `new LeftFiles({ checkpoints, claims, openFiles, clock, logger })`. Undefined: no task ever takes over from another. */
+  /** Passes deleted files to the next task. Undefined: no task ever takes over from another. */
   readonly leftFiles?: LeftFiles;
-  /** `new ScanQueue()`. */
+  /** Limits the number of concurrent scans. */
   readonly scans: ScanQueue;
-  /** `compileAllowList(config.allow)`. */
+  /** The compiled `allow` option. */
   readonly allow: AllowList;
   /** Undefined: this process writes no files. */
   readonly own?: OwnFiles;

@@ -55,7 +55,7 @@ export function matchesOpenFile({ stats, digest }: Copy, fd: number): boolean {
   return timesFitFile(stats, original, { hasGrown }) && beginsWith(fd, digest);
 }
 
-/** For a content whose file is gone. Only the record's times and hashes can be compared, so a file that begins alike may pass. */
+/** Compares with a content whose file is gone. Only the record's times and hashes are known, so a file that begins alike may pass. */
 export function matchesRecord({ stats, digest }: Copy, record: CheckpointRecord): boolean {
   const isCut = record.cutBy !== undefined;
   const isInTime = isCut

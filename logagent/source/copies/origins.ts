@@ -19,7 +19,7 @@ import { Candidates, rank } from "./candidates.ts";
 import type { Copy, Whereabouts } from "./made-of.ts";
 import { matchesContent, matchesOpenFile, matchesRecord } from "./made-of.ts";
 
-/** What an unknown file was made of. */
+/** The origin of an unknown file. */
 export type Origin =
   /** `digest` is undefined if the file can't be unpacked, and only its name and times tell. */
   | {

@@ -4,7 +4,7 @@ import { statFile } from "../../../base/file-stats.ts";
 import type { Glob } from "../../../base/glob.ts";
 import { wrongKind } from "./open-file.ts";
 
-/** What is at a path that a pattern matches. */
+/** The result of a stat on a path that a pattern matches. */
 export type FileAt =
   | { readonly kind: "file"; readonly stats: BigIntStats }
   | { readonly kind: "none" }

@@ -20,7 +20,7 @@ const KERNEL_TYPES =
 /** Only this kernel changes such a file system, and no layer lies between it and the programs. */
 const DIRECT_TYPES = /^(ext[234]|xfs|btrfs|f2fs|zfs|tmpfs)$/;
 
-/** What is mounted where. */
+/** One mounted file system. */
 export interface Mount {
   readonly at: string;
   readonly type: string;

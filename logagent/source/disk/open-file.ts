@@ -25,7 +25,7 @@ export type OpenResult =
   /** `problem` is a sentence for people. `isExhausted`: the kernel has no descriptor left for us. */
   | { readonly kind: "refused"; readonly problem: string; readonly isExhausted?: boolean };
 
-/** What may be read. */
+/** The limits on the files that may be read. */
 export interface OpenLimits {
   readonly allow: AllowList;
   readonly mounts: MountTable;
@@ -92,7 +92,7 @@ export function wrongKind(path: string, stats: BigIntStats): string {
   return `Cannot read ${path}: it is ${describeKind(stats)}, expected a regular file${hint}`;
 }
 
-/** What a path is, when it is not a regular file. */
+/** Names the type of a path that is not a regular file. */
 function describeKind(stats: BigIntStats): string {
   if (stats.isDirectory()) return "a directory";
   if (stats.isFIFO()) return "a FIFO";

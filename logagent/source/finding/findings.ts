@@ -24,7 +24,7 @@ export interface Findings {
   readonly packedLanes: Set<string>;
 }
 
-/** What the records and the pattern say of one path. */
+/** The records and the live file of one path. */
 export interface PathFacts {
   readonly path: string;
   readonly records: readonly CheckpointRecord[];

@@ -45,7 +45,7 @@ export class FolderView {
     this.#context = context;
   }
 
-  /** Where rotated files of a path may be: in its folder, directly below, and where one of its records was found. */
+  /** Returns the folders that may have rotated files of a path: its folder, the direct subfolders, and the folders of its records. */
   async foldersFor(path: string, records: readonly CheckpointRecord[]): Promise<ReadonlySet<string>> {
     const { folders } = await this.list(dirname(path));
     return new Set([dirname(path), ...records.flatMap(foldersOf), ...folders.slice(0, SUBFOLDERS_MAX)]);

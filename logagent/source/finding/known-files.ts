@@ -88,7 +88,7 @@ async function placeOf(
   return { kind: isInCopy || record.isPacked === true ? "compressed" : "moved", ...found };
 }
 
-/** Of several contents that a file had, the last one may still be in it. */
+/** A file may have had several contents. The last one may still be in it. */
 function recordOfFile(file: FileIdentity, { deps }: SourceContext): CheckpointRecord | undefined {
   const records = deps.checkpoints.find(file).filter(({ isPacked }) => isPacked !== true);
   return records.findLast(({ dev }) => dev === file.dev) ?? records.at(-1);

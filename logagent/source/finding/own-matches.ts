@@ -3,7 +3,7 @@ import type { FileIdentity } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { ownFileProblem } from "../disk/own-files.ts";
 
-/** Takes the agent's own files out of what a pattern has matched. A file is asked about when it first matches, not at each scan. */
+/** Removes the agent's own files from the matches of a pattern. A file is checked when it first matches, not at each scan. */
 export class OwnMatches {
   readonly #context: SourceContext;
   /** The keys of the matching files that may be read. */

@@ -17,7 +17,7 @@ export interface Present {
   readonly stats: BigIntStats;
 }
 
-/** What the pattern of an entry leads to now. */
+/** The current matches of an entry's pattern. */
 export interface FoundByPattern {
   /** By {@link fileKeyOf}. */
   readonly present: ReadonlyMap<string, Present>;
@@ -29,7 +29,7 @@ export interface FoundByPattern {
   readonly hasNoLinks: boolean;
 }
 
-/** Finds the files of an entry by their names, and says what keeps it from finding more. */
+/** Finds the files of an entry by their names, and reports the obstacles. */
 export class PatternFiles {
   readonly #context: SourceContext;
   readonly #own: OwnMatches;
@@ -69,7 +69,7 @@ export class PatternFiles {
     return { present, hasNoLinks, folders: found.folders, isComplete: found.problems.length === 0 };
   }
 
-  /** Which files are at these paths, but for those that other entries ship. */
+  /** Returns the files at these paths, except those that other entries ship. */
   async #lookAt(
     paths: readonly string[],
     options: { readonly signal: AbortSignal },

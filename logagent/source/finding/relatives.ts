@@ -55,14 +55,14 @@ interface Neighbours {
   readonly countsOn: boolean;
 }
 
-/** What the search knows of a file before it reads it. `older` has the new files that came before it. */
+/** The facts about a file before the search reads it. `older` has the new files that came before it. */
 interface Clues {
   readonly mayBeNew: boolean;
   readonly hasRival: boolean;
   readonly older: readonly Found[];
 }
 
-/** One search among the files that have no record. It adds what it finds to `look.relatives`. */
+/** One search among the files that have no record. It adds its results to `findings.relatives`. */
 export class Relatives {
   readonly parts: Parts;
   readonly origins: Origins;
@@ -75,7 +75,7 @@ export class Relatives {
     this.#explained = new Set([...parts.places.keys()].flatMap(({ packedAs }) => packedAs ?? []));
   }
 
-  /** The files that are named like generations of a path. */
+  /** Finds and judges the files that are named like generations of a path. */
   async findNamedAfter(facts: PathFacts, isInGap: (file: NamedFile) => boolean): Promise<void> {
     const { path: lane, live } = facts;
     const { known, unknown } = await this.#namesakesOf(facts);
@@ -240,7 +240,7 @@ export class Relatives {
     return peek(place.path, this.parts.context.openLimits, ({ fd }) => holdsKnown(fd, record)) === false;
   }
 
-  /** Is another file at the path than the pattern has found there? */
+  /** Has another file come to the path since the pattern was matched? */
   #wasRotatedMeanwhile({ path, live }: PathFacts): boolean {
     const now = statOf(path);
     if (now?.isFile() !== true) return live !== undefined;

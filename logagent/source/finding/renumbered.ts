@@ -18,8 +18,8 @@ import { FolderView } from "./folder-view.ts";
 import type { Present } from "./pattern-files.ts";
 
 /**
- * Gives the records of an entry the identity that their files have now. overlayfs copies a file at its first write, some mounts make up
- * inode numbers, births come and go with the kernel, and a volume may have been copied. Rejects with the signal's reason.
+ * Updates the records of an entry with the current identities of their files. overlayfs copies a file at its first write. Some mounts
+ * generate inode numbers. Birth times depend on the kernel, and a volume may have been copied. Rejects with the signal's reason.
  */
 export async function renewIdentities(
   present: ReadonlyMap<string, Present>,
@@ -30,7 +30,7 @@ export async function renewIdentities(
   for (const file of held.files.values())
     if (!file.isUnpacked && !present.has(file.key)) renewHeld(file, held);
   const newPaths = pathsOfNewFiles(present, held);
-  // The first scan goes on all the same, for the files that have left the pattern.
+  // A task without open files continues even so, because its files may have left the pattern.
   if (newPaths.size === 0 && held.files.size > 0) return;
   const records = missingRecords(present, held);
   const view = new FolderView(context);
@@ -86,7 +86,7 @@ async function renewCopies(
   return renewed;
 }
 
-/** Renews a record if one of these files is its own, and its old identity leads to no such file. */
+/** Renews a record if one of these files matches it, and its old identity leads to no matching file. */
 async function renewFrom(paths: readonly string[], record: CheckpointRecord, parts: Parts): Promise<boolean> {
   const { view, context } = parts;
   for (const path of paths) {

@@ -12,13 +12,13 @@ import { Relatives } from "./relatives.ts";
 export interface SearchOptions {
   readonly signal: AbortSignal;
   readonly gapOf: GapRule;
-  /** When a search last found all there was, in milliseconds since the Unix epoch. */
+  /** The time of the last complete search, in milliseconds since the Unix epoch. */
   readonly searchedAtMs: number;
 }
 
 /**
- * Adds to a scan what the pattern does not find: known files that were moved, their copies, and generations that no look has seen.
- * It only reads. Rejects with the signal's reason.
+ * Adds the files that the pattern does not find: moved files, their copies, and unseen generations. It only reads. Rejects with the
+ * signal's reason.
  */
 export async function search(findings: Findings, held: HeldFiles, options: SearchOptions): Promise<void> {
   const { context } = held;

@@ -18,14 +18,14 @@ import type { Shipping } from "../reading/shipping.ts";
 import { closeFile, giveUp, stepAside } from "./closing.ts";
 import { isOverdue, nextForRotated } from "./rotation.ts";
 
-/** A task is crowded while one round of looks finds so many files with new bytes. */
+/** A task is crowded while one round of looks finds at least this many files with new bytes. */
 export const CROWD_FILES_MIN = 16;
 
-/** Follows the open files of a task: looks at them, ships what they grow by, and closes them when they are done. */
+/** Follows the open files of a task: looks at them, ships their new lines, and closes them when they are done. */
 export class Following {
   /** Monotonic milliseconds. */
   lookedAtMs = 0;
-  /** Until then an early look at one file gains little, and costs a batch of its own. */
+  /** Until this time an early look at one file gains little, and costs an extra batch. */
   crowdedUntilMs = 0;
   readonly #context: SourceContext;
   readonly #held: HeldFiles;
@@ -33,7 +33,7 @@ export class Following {
   /** The task stops. */
   readonly #signal: AbortSignal;
   readonly #seriesSlice: Slice;
-  /** Left unused by the last shipment. A new one costs more than the read of a few lines. */
+  /** The last shipment did not use this controller. A new one costs more than reading a few lines. */
   #spareAbort: AbortController | undefined;
   readonly #running = new Set<Promise<void>>();
   readonly #warnedLate = new WeakSet<TailedFile>();
@@ -126,7 +126,7 @@ export class Following {
     return true;
   }
 
-  /** Ends a shipment that is in the way. One whose topic takes lines gives way by itself after its chunk. */
+  /** Aborts a shipment that blocks others. If its topic accepts lines, it stops by itself after its chunk. */
   #interrupt(file: TailedFile, { abort }: Shipment): void {
     const { entry, deps } = this.#context;
     if (file.generation.isLeaving) abort.abort(new Error("another entry ships the file"));
@@ -249,7 +249,7 @@ export class Following {
   }
 }
 
-/** Node runs a tick that a promise has asked for only when no other promise can go on. */
+/** Resolves when all other promises wait. Node runs a tick only after the pending microtasks. */
 function untilAllWait(): Promise<void> {
   return new Promise((resolve) => process.nextTick(resolve));
 }

@@ -3,7 +3,7 @@ import type { TailedFile } from "../held/tailed-file.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";
 
 /**
- * What to do with a rotated file that has nothing unread. It is drained when it has been quiet for a moment, and closed a minute later.
+ * Decides the next step for a rotated file without unread bytes. It is drained after a quiet moment, and closed a minute later.
  * `finish`: ship its unfinished last line, which is complete now.
  */
 export function nextForRotated(file: TailedFile, nowMs: number): "wait" | "finish" | "drain" | "close" {

@@ -7,20 +7,20 @@ import type { ContentLedger } from "../context/content-ledger.ts";
 /** An unfinished line is read again from its start when the file grows. This many bytes a second may be spent on that, for each file. */
 export const HELD_LINE_BYTES_PER_SECOND = 8 * 1024 * 1024;
 
-/** How far one content is read. A file that is truncated gets a new cursor. Times are monotonic milliseconds. */
+/** The read position in one content. A truncated file gets a new cursor. Times are monotonic milliseconds. */
 export class Cursor {
   readonly ledger: ContentLedger;
   /** The next byte to deliver: the start of a line, or of a part of one. */
   offset: number;
-  /** Of the bytes before `offset`, as they were read. */
+  /** The hash of the bytes before `offset`, as they were read. */
   tail: BytesHash;
-  /** What stands at `offset`. */
+  /** The position within a line at `offset`. */
   position: LinePosition;
   /** The bytes before this offset hold no further whole line. */
   readTo: number;
   /** Bytes up to here may have been sent under the content's id, also by an earlier run. */
   sentTo: number;
-  /** What the content is decoded with, and how many of its first bytes told that. */
+  /** The decoder of the content, and the number of first bytes that it was chosen by. */
   encoding: { readonly pipeline: LinePipeline; readonly headBytes: number } | undefined;
   /** The unfinished end was shipped as it was, when the file had last grown at `grownAtMs`. */
   flushed: { readonly grownAtMs: number; readonly flush: Flush } | undefined;
@@ -42,7 +42,7 @@ export class Cursor {
     return this.#caughtUpAtMs;
   }
 
-  /** Moves behind what was delivered. */
+  /** Moves past the delivered bytes. */
   advance(to: number, tail: BytesHash, position: LinePosition): void {
     this.offset = to;
     this.tail = tail;

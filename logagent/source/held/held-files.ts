@@ -23,7 +23,7 @@ export class HeldFiles {
   readonly series = new Series(this.lanes);
   readonly #files = new Map<Generation, TailedFile>();
 
-  /** By the content that each is shipping. */
+  /** The open files, by the record that each is shipping. */
   readonly #shippers = new Map<CheckpointRecord, TailedFile>();
   #unpacked = 0;
   #changes = 0;
@@ -50,7 +50,7 @@ export class HeldFiles {
     return this.#files;
   }
 
-  /** How many of them were unpacked into the data folder. */
+  /** The number of open files that were unpacked into the data folder. */
   get unpacked(): number {
     return this.#unpacked;
   }
@@ -69,7 +69,7 @@ export class HeldFiles {
     return this.context.settling.ledgers.has(record) || this.#shippers.has(record);
   }
 
-  /** The offset behind the last byte of a content that is acknowledged, on its way, or in memory. */
+  /** The offset after the last byte of a content that is acknowledged, in flight, or in memory. */
   sentTo(record: CheckpointRecord): number {
     return this.#shippers.get(record)?.deliverableTo ?? this.context.settling.sentTo(record);
   }
@@ -113,7 +113,7 @@ export class HeldFiles {
     return file;
   }
 
-  /** After a look: a wide task only sweeps a file with which nothing is to be done. */
+  /** Call this after a look. A wide task leaves a quiet file to the sweeps. */
   leaveToSweeps(file: TailedFile, nowMs: number): void {
     if (!this.isWide || !file.isQuiet || this.looks.isDue(file, nowMs) || this.series.isWaiting(file)) return;
     this.quiet.add(file, nowMs);

@@ -4,7 +4,7 @@ import { Slice } from "../../../base/slice.ts";
 import { nextLookMs } from "./look-times.ts";
 import type { TailedFile } from "./tailed-file.ts";
 
-/** A task with so many open files is wide: it takes the short cuts of ADR 11. With fewer they would save nothing. */
+/** A task with at least this many open files is wide: it takes the short cuts of ADR 11. With fewer they would save nothing. */
 export const WIDE_FILES_MIN = 256;
 /** Quiet files are swept at least this often, whatever the kernel reports. So a lost event only delays a line. */
 export const SWEEP_SILENT_MS = 10_000;
@@ -13,7 +13,7 @@ export const IN_FULL_MS = 300_000;
 /** After a change that the kernel has not reported, no sweep is left out for this long. */
 export const DISTRUST_MS = 3_600_000;
 
-/** Since when the kernel would have reported a write to the task's files, and has not. Undefined: it might not report one. */
+/** Returns the time since which the kernel has reported no write to the task's files. Undefined: it might not report one. */
 export type Silence = () => number | undefined;
 
 /**

@@ -18,7 +18,7 @@ interface Member {
   /** The same for all files of a series. `link` lets them share one string. */
   key: string;
   readonly date: string | undefined;
-  /** The last one in its name; 0 if there is none. */
+  /** The last number in its name, or 0 if there is none. */
   readonly number: number;
   readonly hasWeekday: boolean;
   /** The files that the writer used before and after this one. The last file comes before the first, for names that come round. */

@@ -28,7 +28,7 @@ export interface Replacement {
 }
 
 /**
- * What the last look knew of a file's writers. It decides what a change of the content means.
+ * The use of a file, as of the last look. It decides how a change of the content is read.
  *
  * - `in use`, `idle`: a program may write to it. `idle`: none has for a long time.
  * - `rotated`, `at rest`: it has the name of a generation. `at rest`: it has been quiet since.
@@ -43,7 +43,7 @@ export class TailedFile extends SeenFile implements DescriptorHolder {
   shipment: Shipment | undefined;
   replacement: Replacement | undefined;
   usage: Usage = "in use";
-  /** In a row. */
+  /** The number of failed reads in a row. */
   failedReads = 0;
   /** Copies of its earlier contents come first. It is closed, and waits behind them in its lane. */
   isBehindCopies = false;
@@ -68,12 +68,12 @@ export class TailedFile extends SeenFile implements DescriptorHolder {
     return this.generation.key;
   }
 
-  /** Of the content that is being shipped. */
+  /** The record of the content that is being shipped. */
   get record(): CheckpointRecord {
     return this.cursor.ledger.record;
   }
 
-  /** Of the content that is in the file now. */
+  /** The record of the content that is in the file now. */
   get recordOnDisk(): CheckpointRecord {
     return this.replacement?.record ?? this.record;
   }
@@ -88,7 +88,7 @@ export class TailedFile extends SeenFile implements DescriptorHolder {
     return this.cursor.offset >= this.size && this.cursor.ledger.isSettled;
   }
 
-  /** Is it a live file with which nothing is to be done until it changes? */
+  /** Is it a live file that needs no work until it changes? */
   get isQuiet(): boolean {
     return this.showsChanges && this.generation.isHeld && this.closeCost.kind === "idle";
   }
@@ -110,7 +110,7 @@ export class TailedFile extends SeenFile implements DescriptorHolder {
     return this.size > (this.replacement?.record.offset ?? this.cursor.ledger.ackedTo) ? this.diskBytes : 0;
   }
 
-  /** What it would cost to close it. */
+  /** The cost of closing the file. */
   get closeCost(): CloseCost {
     const { state, sinceMs, isLive } = this.generation;
     // A file that can't be read may have another content, whatever its size.

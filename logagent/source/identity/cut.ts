@@ -2,8 +2,8 @@ import type { CheckpointRecord, LossReason } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 
 /**
- * Parts a content from its file, which was truncated or overwritten. The next search finds the copy, and the content is read on there like
- * any rotated file. Without a copy it is written off then. `successor` is the record of what the file has now.
+ * Parts a content from its file, which was truncated or overwritten. The next search finds the copy, and reading resumes there.
+ * Without a copy, that search writes the content off. `successor` is the record of the file's new content.
  */
 export function cut(
   record: CheckpointRecord,

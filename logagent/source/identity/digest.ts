@@ -3,16 +3,16 @@ import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
 import { eachChunk } from "../compressed/unpack.ts";
 import { FINGERPRINT_BYTES, hashBefore, hashOf, holdsBefore, isSameBytes, TAIL_BYTES } from "./file-hash.ts";
 
-/** What is compared of a content that may be a copy of another one. */
+/** The facts that show whether a content is a copy of another one. */
 export interface Digest {
   readonly size: number;
-  /** Of its last bytes. */
+  /** The hash of its last bytes. */
   readonly tail: BytesHash;
-  /** Do these bytes stand right before `to`? */
+  /** Are the hashed bytes right before `to`? */
   readonly holds: (expected: BytesHash, to: number) => boolean;
 }
 
-/** Of a plain file. It is valid while the file is open, and throws what `read` throws. */
+/** Returns the digest of a plain file. It is valid while the file is open. Throws what `read` throws. */
 export function digestOfFile(fd: number, size: number): Digest {
   return {
     size,

@@ -19,9 +19,9 @@ export const COPY_TAKES_MS = 600_000;
 /** A larger folder is not read here, because thousands of its files may be truncated at once. The next search reads it once for all. */
 const FOLDER_BYTES_MAX = 8n * 1024n;
 
-/** Is it worth a search for a copy of this content? Only names and times are looked at. */
+/** May this content have a copy? The check uses only names and times. */
 export function mayHaveCopy(record: CheckpointRecord, { deps }: SourceContext): boolean {
-  // `rotatelogs -n` has come round to its first name. The files beside it are logs by themselves.
+  // `rotatelogs -n` has come round to its first name. The files beside it are separate logs.
   if (hasEndedInPlace(record) && isKnownLog(`${record.path}.1`, deps.checkpoints)) return false;
   const logs = [record.path, deps.scans.mounts.linkTarget(record.path) ?? []].flat();
   const isCandidate = (path: string) => {
@@ -43,7 +43,7 @@ export function mayHaveCopy(record: CheckpointRecord, { deps }: SourceContext): 
   return foldersOf(record).some((folder) => hasCandidate(folder, 1));
 }
 
-/** An older copy is of an earlier content, even if it has the same bytes. */
+/** An older copy belongs to an earlier content, even if it has the same bytes. */
 export function mayBeCopyByTime(stats: FileStamp, record: CheckpointRecord): boolean {
   return copiedAtMs(stats) >= lastAtPathMs(record) - COPY_TAKES_MS;
 }

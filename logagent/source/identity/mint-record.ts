@@ -14,10 +14,10 @@ import type { NamedFile } from "../lanes/sighting.ts";
 import { hashBefore, hashHead } from "./file-hash.ts";
 import { writtenSize } from "./written-end.ts";
 
-/** How far back from the end of a file `from: end` looks for the start of a line that is being written. */
+/** `from: end` searches this many bytes back for the start of an unfinished line. */
 const UNFINISHED_LINE_BYTES_MAX = 64 * 1024;
 
-/** A record for content that was never shipped. It is read from `offset`. While it cannot be read, it is known as an empty one is. */
+/** Creates the record of a new content, which is read from `offset`. An unreadable file gets an empty fingerprint. */
 export function mintRecord(
   file: { readonly path: string; readonly fd: number; readonly identity: FileIdentity },
   {
@@ -37,7 +37,7 @@ export function mintRecord(
     ino,
     birthtimeNs,
     path,
-    // The task may be on its way out.
+    // A new config may have given the path to another entry.
     entry: claims.heirOf({ path, entry }) ?? entry,
     topic: topicOfFile(context.entry, path),
     fingerprint: isReadable ? hashHead(file.fd) : NO_BYTES,
@@ -51,7 +51,7 @@ export function mintRecord(
   return record;
 }
 
-/** A record for content that has replaced another one in the same file. */
+/** Creates the record of a content that has replaced another one in the same file. */
 export function mintSuccessor(
   before: CheckpointRecord,
   file: { readonly fd: number; readonly identity: FileIdentity },
@@ -62,7 +62,7 @@ export function mintSuccessor(
     { offset: 0, hasComeRound: hasEndedInPlace(before) },
     context,
   );
-  // As far as its path goes nothing is new.
+  // The new content inherits the times at the path, so an open gap stays open.
   const { checkpoints } = context.deps;
   checkpoints.note(record, { kind: "seen", atMs: before.seenAtMs });
   if (before.leftAtMs !== undefined)
@@ -70,7 +70,7 @@ export function mintSuccessor(
   return record;
 }
 
-/** A record for a rotated file that is not open, and that no look saw at `lane`. The next search finds the file again by this record. */
+/** Creates the record of a closed, rotated file that was never seen at `lane`. The next search finds the file by this record. */
 export function mintUnseen(
   { path, stats, lane }: NamedFile & { readonly lane: string },
   content: Pick<CheckpointRecord, "fingerprint" | "seen" | "isPacked">,
@@ -91,7 +91,7 @@ export function mintUnseen(
   return record;
 }
 
-/** Behind the last newline, so that a line which is being written is shipped whole; the end when there is none near. */
+/** Returns the offset after the last newline, so that an unfinished line is shipped whole. Returns the end if no newline is near. */
 export function lastLineStart(fd: number, size: number): number {
   const bytes = Buffer.allocUnsafe(Math.min(size, UNFINISHED_LINE_BYTES_MAX));
   const from = size - bytes.byteLength;

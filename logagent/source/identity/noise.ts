@@ -3,7 +3,7 @@ import { bytesAt } from "../compressed/packing.ts";
 const HEAD_BYTES = 1024;
 /** One random byte in ten is a control character. Text has hardly any. */
 const CONTROL_SHARE_MAX = 0.04;
-/** Of 27. A log that separates its fields with control characters uses a few of them. */
+/** There are 27 kinds. A log that separates its fields with control characters uses only a few. */
 const CONTROL_KINDS_MIN = 10;
 
 /** Does a file begin with random bytes, as `shred` writes them? Throws what `read` throws. */

@@ -34,13 +34,13 @@ export interface Recognition {
   readonly record: CheckpointRecord | undefined;
   /** The record was there before. */
   readonly isKnown: boolean;
-  /** False: the file can't be read, and only its identity says that the record is its own. */
+  /** False: the file can't be read, so only its identity links it to the record. */
   readonly isCompared: boolean;
 }
 
 /**
- * Finds the record that goes on in a file, or makes a new one. Earlier contents of the file are cut or written off. A file that can't be
- * read gets a record too if its identity is clear, because it may be deleted before it can be read. Otherwise this throws what `read` throws.
+ * Finds the record of a file's content, or creates one. Earlier contents are cut or written off. An unreadable file gets a record too
+ * if its identity is clear, because it may be deleted before it can be read. Otherwise this throws what `read` throws.
  */
 export function recognize(file: Candidate, context: SourceContext): Recognition {
   const known = context.deps.checkpoints.find(file.stats);
@@ -54,14 +54,14 @@ export function recognize(file: Candidate, context: SourceContext): Recognition 
   }
 }
 
-/** Does an open file still hold what the record says of it? */
+/** Does an open file still match its record? */
 export function mayGoOn(record: CheckpointRecord, fd: number, size: number): boolean {
   // After a crash all that was seen may have been sent.
   const least = record.isUnsure ? record.seen : record.offset;
   return least <= size && holdsKnown(fd, record);
 }
 
-/** This task reads on in a content. */
+/** Assigns a content to this task, which resumes it. */
 export function resume(record: CheckpointRecord, { entry, deps }: SourceContext): void {
   record.isUnsure = false;
   deps.checkpoints.assign(record, { entry: entry.path, topic: topicOfFile(entry, record.path) });
@@ -134,7 +134,7 @@ function replace(
     cut(record, { reason, successor }, context);
     return;
   }
-  // A record that knew nothing of its file is simply made anew.
+  // A record that knew nothing of its file is replaced without a loss.
   const isRenewed =
     !isDistinct(record) && (record.doubted ?? record.seen) <= record.offset && successor !== undefined;
   if (!isDone(record) && !isRenewed) context.lostRest(record, settling.sentTo(record), reason);

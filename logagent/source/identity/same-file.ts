@@ -7,29 +7,28 @@ import type { CheckpointRecord } from "../../checkpoint/record.ts";
  */
 const SEEN_LATE_MS = 15_000;
 
-/** How a file that was found compares with what is known of another one that was at its path, and is nowhere any more. */
+/** Compares a found file with the record of a missing file that had the same path. */
 export interface Likeness {
-  /** All that is known of the other one stands in it. */
+  /** The file has all bytes that the record knows. */
   readonly holdsAll: boolean;
-  /** There is more in it than was seen of the other one. */
+  /** The file is larger than the record says. */
   readonly hasGrown: boolean;
-  /** It was written after the other one was seen last. */
+  /** The file was written after the missing one was last seen. */
   readonly isWrittenSince: boolean;
-  /** Where it is, a file may get another inode number or birth, and go on. */
+  /** The file system may give a file another inode number or birth time. */
   readonly mayBeRenumbered: boolean;
 }
 
 /**
- * Are they the same file, though the kernel gives it another identity? The same bytes alone don't say so: a job that prints the same each
- * night makes a new file with them, and that one is to be shipped as well. In doubt they are two: lines that come twice are better
- * than lines that never come.
+ * Is it the same file under another identity? Equal bytes are no proof, because a job may print the same text each night. In doubt the
+ * files differ: duplicate lines are better than lost lines.
  */
 export function isSameFile({ holdsAll, hasGrown, isWrittenSince, mayBeRenumbered }: Likeness): boolean {
-  // Whoever copies a folder, or moves a volume to another machine, keeps the times.
+  // A copied folder or a moved volume keeps its file times.
   return holdsAll && (hasGrown ? mayBeRenumbered : !isWrittenSince);
 }
 
-/** Was a file written after the one of the record was seen last? */
+/** Was the file written after the record's file was last seen? */
 export function isWrittenSince(
   { seenAtMs, writtenAtMs = 0 }: Pick<CheckpointRecord, "seenAtMs" | "writtenAtMs">,
   { mtimeMs, birthtimeNs }: Pick<BigIntStats, "mtimeMs" | "birthtimeNs">,

@@ -23,11 +23,11 @@ export interface Suspect {
   readonly isMatched: boolean;
 }
 
-/** What is known of the log. */
+/** The known facts about the log. */
 export interface LogFacts {
   /** The names that its known generations have now. */
   readonly knownNames: readonly PlacedName[];
-  /** Of all files in the log's own folder that are named after it. */
+  /** The names of all files in the log's folder that are named after it. */
   readonly besideNames?: readonly (GenerationName & Pick<Suspect, "isCompressed">)[];
   /** The birth of the live file; undefined if there is none, or births are not kept. */
   readonly liveBornNs: bigint | undefined;

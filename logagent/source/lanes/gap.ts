@@ -11,9 +11,9 @@ import type { NamedFile } from "./sighting.ts";
  * from the records alone, so it outlasts a crash.
  */
 export function gapSinceMs(path: {
-  /** Of the files that were first found at the path. */
+  /** The records of the files that were first found at the path. */
   readonly records: readonly CheckpointRecord[];
-  /** Of the file that is there now, if it has a record. */
+  /** The record of the file that is there now, if it has one. */
   readonly live: CheckpointRecord | undefined;
   /** That file was written while it was closed. */
   readonly isWrittenUnwatched: boolean;

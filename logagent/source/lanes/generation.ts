@@ -27,7 +27,7 @@ export const TRANSITIONS: Readonly<Record<State, readonly State[]>> = {
   "written off": ["found", "waiting", "open"],
 };
 
-/** How a file was when it was closed with nothing left to read. Times are monotonic milliseconds. */
+/** The state of a file when it was closed with nothing left to read. Times are monotonic milliseconds. */
 export interface LastClose {
   readonly stamp: FileStamp;
   readonly grownAtMs: number;
@@ -45,7 +45,7 @@ export class Generation {
   /** When a scan first found it away from its path; undefined while it is the live file. */
   movedAtMs: number | undefined;
 
-  /** What the checkpoints know of the content that is in the file now. */
+  /** The record of the content that is in the file now. */
   record: CheckpointRecord | undefined;
   /** The file was there before an entry with `from: end`, and has no record yet. */
   startsAtEnd = false;
@@ -75,7 +75,7 @@ export class Generation {
     return this.movedAtMs === undefined;
   }
 
-  /** False if it has no file, or has nothing to ship: `shred` may have changed its times since. Such a one orders no others. */
+  /** False if it has no file, or has nothing to ship: `shred` may have changed its times since. It is then not used to order others. */
   get hasTrueAge(): boolean {
     return this.age.path !== "" && (this.record === undefined || !isDone(this.record));
   }

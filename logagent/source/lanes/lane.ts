@@ -20,7 +20,7 @@ export class Lane {
   /** Gives a generation its place. The others keep their order, whatever a clock that has jumped says. */
   add(generation: Generation): void {
     const compareTo = (other: Generation) => (other.hasTrueAge ? compareAges(generation.age, other.age) : 0);
-    // Without a birth the last writes are compared, and a late write makes an old file look young. The files behind that one tell.
+    // Without a birth time the last writes are compared, and a late write makes an old file look young. The files after it correct that.
     const lastOlder =
       generation.age.bornMs === 0
         ? this.#generations.findLastIndex((other) => !other.isLive && compareTo(other) > 0)

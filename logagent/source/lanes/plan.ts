@@ -35,7 +35,7 @@ export interface Circumstances {
   readonly isInFlight: (record: CheckpointRecord) => boolean;
 }
 
-/** What to do with each generation of a lane that was sighted and is not open, the oldest first. */
+/** Plans a step for each sighted generation of a lane that is not open, the oldest first. */
 export function planLane(
   lane: Lane,
   sightings: ReadonlyMap<string, Sighting>,

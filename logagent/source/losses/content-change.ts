@@ -11,7 +11,7 @@ import { mintSuccessor } from "../identity/mint-record.ts";
 import { isOverwritten, isRotated, isShredded, usageOf, wasAtRest } from "./overwritten.ts";
 import { noteSeen } from "./unread.ts";
 
-/** After a look: checks that the file still has its content, and reports bytes that were cut off unread. Throws what `read` throws. */
+/** Checks after a look that the file still has its content. Reports bytes that were cut off unread. Throws what `read` throws. */
 export function followContent(file: TailedFile, look: FileLook, context: SourceContext): void {
   if (
     file.usage === "overwritten" &&
@@ -136,7 +136,7 @@ function contentChange(file: TailedFile, look: FileLook, context: SourceContext)
   }
 }
 
-/** Does the file still have the bytes that were seen behind `offset`? A shorter file is dealt with by its size. */
+/** Does the file still have the seen bytes after `offset`? The caller detects a shorter file by its size. */
 function holdsUnread({ fd, size, recordOnDisk: record }: TailedFile, offset: number): boolean {
   const { furthest } = record;
   return furthest === undefined || furthest.to <= offset || furthest.to > size || holdsFurthest(fd, record);

@@ -6,7 +6,7 @@ import { IDLE_MS, ROTATE_QUIET_MS } from "../held/rotation-times.ts";
 import type { TailedFile, Usage } from "../held/tailed-file.ts";
 import { isNoise } from "../identity/noise.ts";
 
-/** After a look that found the content as it was. */
+/** Returns the usage of a file after a look that found its content unchanged. */
 export function usageOf(file: TailedFile, nowMs: number): Usage {
   const quietMs = nowMs - file.grownAtMs;
   if (!file.generation.isLive && hasRotatedName(file))

@@ -8,15 +8,15 @@ import { FINGERPRINT_BYTES, hashBefore, longerHead } from "../identity/file-hash
 import { writtenSize } from "../identity/written-end.ts";
 import { readFailed } from "./read-trouble.ts";
 
-/** An open file, as far as it goes now. */
+/** An open file with its current size. */
 interface Seen {
   readonly fd: number;
   readonly size: number;
 }
 
 /**
- * Enters what is seen of a file, with its head, which grows with it: it may wait long for its turn, and of content that replaces
- * it unread only the head tells. False: its head is another by now. Throws what `read` throws.
+ * Records the size of a file and extends its fingerprint. The file may wait long, and only the fingerprint shows a replacement
+ * meanwhile. Returns false if the head has changed. Throws what `read` throws.
  */
 export function noteSeen(
   { fd, size }: Seen,
@@ -33,7 +33,7 @@ export function noteSeen(
   return true;
 }
 
-/** Enters what a file has that is closed again to wait for its turn. So a later look can tell whether that was replaced unread. */
+/** Records the size and the hashes of a file that is closed to wait for its turn. A later look then notices a replacement. */
 export function noteWaiting(
   { fd, size }: Seen,
   record: CheckpointRecord,
@@ -46,13 +46,13 @@ export function noteWaiting(
     // The failure is reported when the file has its turn.
     if (errorCode(error) === undefined) throw error;
   }
-  // A record that could be any file's is kept only if no pattern would find its bytes again.
+  // A record without a birth time or a fingerprint fits any file. It stays only if no pattern would find its bytes again.
   if (isDistinct(record) || (record.seen > 0 && record.leftAtMs !== undefined)) return;
   checkpoints.unwritten(record, record.offset);
   checkpoints.remove(record);
 }
 
-/** Of a held file that has to wait: what is there now is told from what may replace it unread. */
+/** Hashes the end of a waiting file, so that a later look notices a replacement. */
 export function rememberUnread(file: TailedFile, context: SourceContext): void {
   try {
     noteEnd(file, file.recordOnDisk, context.deps.checkpoints);

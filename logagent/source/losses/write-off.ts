@@ -13,7 +13,7 @@ export function writeOff(record: CheckpointRecord, reason: LossReason, context: 
   checkpoints.note(record, { kind: "ended" });
 }
 
-/** A content ends where its copy does. Bytes that were seen behind that are lost. */
+/** Ends a content at the size of its copy. Seen bytes after that are lost. */
 export function endWithCopy(record: CheckpointRecord, { size, tail }: Digest, context: SourceContext): void {
   const { checkpoints } = context.deps;
   checkpoints.believe(record);

@@ -8,7 +8,7 @@ import { SMALL_CHUNK_BYTES } from "../shared/chunk-pool.ts";
 interface ReadBytes {
   /** How many bytes of the buffer are filled. */
   readonly end: number;
-  /** Why the bytes behind them can't be read. */
+  /** The error that stopped the read after these bytes. */
   readonly failure?: unknown;
 }
 
@@ -20,8 +20,8 @@ export interface ChunkRead extends ReadBytes {
 }
 
 /**
- * Reads on at the file's cursor, and enters what it saw in the record. The read starts a little before the cursor, and compares these
- * bytes with what they were. So a file that was truncated and has grown again is never taken for its own continuation.
+ * Reads at the file's cursor, and updates the record. The read starts a little before the cursor, and checks that those bytes are
+ * unchanged. So it notices a file that was truncated and has grown again.
  */
 export async function readChunk(
   file: TailedFile,
@@ -64,8 +64,8 @@ function writtenEnd({ size, paddedTo }: TailedFile, bytes: Buffer, base: number)
 }
 
 /**
- * Reads a whole buffer, or to the end of the file. A read that stops short of what is known to be there may have come to a page
- * that cannot be read: only the next one tells that from a file that was cut off. Rejects when there is nothing before that.
+ * Fills the buffer, or reads to the end of the file. A short read may mean an unreadable page or a truncation. Only the next read
+ * tells which. Rejects if no byte could be read.
  */
 async function readInto(file: TailedFile, bytes: Buffer, position: number, clock: Clock): Promise<ReadBytes> {
   const { size } = file;
@@ -86,7 +86,7 @@ async function readInto(file: TailedFile, bytes: Buffer, position: number, clock
   return { end };
 }
 
-/** Only files that have had a backlog are in it. */
+/** It has only the files that have had a backlog. */
 const largeReads = new WeakMap<TailedFile, LargeReads>();
 
 function largeReadsOf(file: TailedFile, clock: Clock): LargeReads {
@@ -95,7 +95,7 @@ function largeReadsOf(file: TailedFile, clock: Clock): LargeReads {
   return reads;
 }
 
-/** A large read may hold up the event loop, and so would one from a disk that tries again and again. */
+/** A large read, or a read from a failing disk, could block the event loop. So these go to the thread pool. */
 export function readOnce(
   { fd, failedReads }: TailedFile,
   bytes: Buffer,

@@ -12,12 +12,12 @@ import type { ChunkRead } from "./read-chunk.ts";
 import { readChunk } from "./read-chunk.ts";
 import type { Shipping } from "./shipping.ts";
 
-/** Lines that patterns look at before others have their turn. */
+/** Patterns check this many lines before the event loop gets a turn. */
 const LINES_PER_TURN = 512;
 
 export interface ShipOptions {
   readonly shipment: Shipment;
-  /** What of the bytes behind the last newline is shipped as it is: all of it when the file is complete. */
+  /** Tells whether an unfinished last line or record is shipped too. A complete file ships both. */
   readonly flush: Flush;
 }
 
@@ -25,7 +25,7 @@ export interface ShipOptions {
 export type ShipEnd =
   | "at end"
   | "stopped"
-  /** What was read before `offset` is no longer there: the content was replaced. */
+  /** The content was replaced: the bytes before `offset` have changed. */
   | "replaced";
 
 type ChunkEnd = ShipEnd | "more" | "line larger than chunk";
@@ -38,7 +38,7 @@ export async function shipFile(file: TailedFile, shipping: Shipping, options: Sh
   if (!shipping.topicTurns.hasTurn(file)) return "stopped";
   let needsLarge = false;
   try {
-    // Mostly what the wait before the first delivery is for; here it holds no chunk.
+    // The first delivery needs a durable record. Waiting for it here holds no chunk.
     if (!checkpoints.isDurable(file.record)) await untilAborted(checkpoints.persisted(), { signal });
     for (;;) {
       signal.throwIfAborted();
@@ -67,7 +67,7 @@ function chunkBytes(
 ): number {
   if (needsLarge)
     return Math.max(LARGE_CHUNK_BYTES, TAIL_BYTES + shipping.encodings.pipelineOf(file).chunkBytesMin);
-  // Whatever is read is shipped, so that little is read beyond a limit.
+  // All bytes that are read get shipped. A small chunk keeps the excess over the rate limit small.
   if (shipping.rateLimit !== undefined) return SMALL_CHUNK_BYTES;
   const unread = file.size - file.cursor.offset + file.cursor.tail.length;
   return unread <= SMALL_CHUNK_BYTES || shipping.topicTurns.isStuckFor(file)
@@ -112,7 +112,7 @@ interface ChunkToShip extends ShipOptions {
   readonly pipeline: LinePipeline;
 }
 
-/** All whole lines of a chunk. Under a rate limit it is one delivery, and the rest of the chunk is read again. */
+/** Delivers all whole lines of a chunk. Under a rate limit it makes one delivery, and the rest of the chunk is read again. */
 async function deliverLines(file: TailedFile, shipping: Shipping, work: ChunkToShip): Promise<void> {
   const { chunk, pipeline, flush, shipment } = work;
   const { base, end, readAtMs } = work.read;
@@ -152,14 +152,14 @@ async function deliverLines(file: TailedFile, shipping: Shipping, work: ChunkToS
   } while (shipping.rateLimit === undefined);
 }
 
-/** Only of a file that has a topic. */
+/** The file must have a topic. */
 function textsOf(file: TailedFile, { context }: Shipping): FileTexts {
   const found = textsOfFile(context.entry, file.record.path);
   invariant("texts" in found, "a file without a topic does not ship");
   return found.texts;
 }
 
-/** Counts what is looked through for lines, up to `to`; again what is read again from a line that was looked through whole. */
+/** Counts the bytes up to `to` as read. Bytes that are read again after a rewind count again. */
 function lookedThrough(file: TailedFile, to: number, { context }: Shipping): void {
   const bytes = Math.max(0, to - Math.max(file.cursor.readTo, file.cursor.offset));
   file.record.account.read += bytes;
@@ -176,7 +176,7 @@ async function allowedByRate({ rateLimit, context }: Shipping, signal: AbortSign
   }
 }
 
-/** Of a chunk's room for lines as much as the entry's rate limit allows, and little where patterns look at each line. */
+/** Limits the lines of one delivery to the rate limit's allowance. It allows only a few if patterns check each line. */
 function roomFor(
   { starts, ends }: Chunk,
   pipeline: LinePipeline,

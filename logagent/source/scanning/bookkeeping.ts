@@ -6,10 +6,10 @@ import { ROTATE_QUIET_MS } from "../held/rotation-times.ts";
 import type { NamedFile } from "../lanes/sighting.ts";
 import type { ScanPlan } from "./survey.ts";
 
-/** An entry keeps the records of so many files that are shipped and deleted. With more, the oldest are forgotten early. */
+/** An entry keeps at most this many records of shipped and deleted files. The oldest are dropped first. */
 export const FINISHED_KEPT_MAX = 1_000;
 
-/** After a search: writes into the records where their files were. This ends the gap of each lane that the search was sure of. */
+/** Updates the records with the places that a search found. This ends the gap of each lane that the search was sure of. */
 export function noteSightings({ findings, atMs }: ScanPlan, { lanes, context }: HeldFiles): void {
   const { checkpoints } = context.deps;
   for (const { key, lane, record, isHeld } of lanes.generations) {

@@ -12,7 +12,7 @@ import type { Place } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
 import { endWithCopy } from "../losses/write-off.ts";
 
-/** Enters into the records what a search has learned of files that had none, and gives each generation among them its sighting. */
+/** Records the search's results for unknown files. Each generation among them gets a sighting. */
 export function enterRelatives(findings: Findings, held: HeldFiles): void {
   const { context } = held;
   for (const relative of findings.relatives) {
@@ -123,7 +123,7 @@ function enterCopy(
   }
 }
 
-/** No tool can see the lines between a copy and the truncation. Mostly there are none, so this is counted, and is no loss record. */
+/** No tool can see the lines between a copy and the truncation. Usually there are none, so this is counted without a loss record. */
 function noteTruncation(
   record: CheckpointRecord,
   found: { readonly copy: string; readonly bytes: number | undefined },

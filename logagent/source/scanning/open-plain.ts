@@ -42,7 +42,7 @@ export function openPlain(opening: Opening, held: HeldFiles): StepResult {
   }
 }
 
-/** Goes on with a deleted file that another task has left. */
+/** Resumes a deleted file that another task has left. */
 export function openLeft({ fd, record, lanePath: lane }: LeftFile, held: HeldFiles): void {
   const { context } = held;
   const stats = statOpenFile(fd);
@@ -125,7 +125,7 @@ function holdOrWait(
   return hasLaneChanged ? "changed" : "waiting";
 }
 
-/** The path whose lines a new content in this file would be. Undefined: a search has to judge the file like an unknown one. */
+/** Returns the lane of a new content in this file. Undefined: a search has to judge the file like an unknown one. */
 function laneOfNewContent(
   { generation, file: { path, stats } }: Opening,
   record: CheckpointRecord | undefined,
@@ -146,7 +146,7 @@ function laneOfNewContent(
   return isMatched ? path : undefined;
 }
 
-/** Enters how much of a file is written, and reports the bytes that it has lost since it was seen with `sizeSeen`. */
+/** Records the written size of a file. Reports the bytes that it has lost since it had `sizeSeen`. */
 function noteSize(
   {
     fd,

@@ -6,10 +6,10 @@ import { mintUnseen } from "../identity/mint-record.ts";
 import type { Generation, State } from "../lanes/generation.ts";
 import type { NamedFile } from "../lanes/sighting.ts";
 
-/** With the path of a rotated file: what a problem is about. The problem is over when a search no longer tries that path. */
+/** The prefix of the subject of a problem with a rotated file. The problem ends when a search no longer tries that path. */
 export const ABOUT_ROTATED = "moved to ";
 
-/** The state that a step leaves its generation in. `changed`: the lane is no longer as the scan saw it. */
+/** The state of a generation after a step. `changed`: the lane is no longer as the scan saw it. */
 export type StepResult = Exclude<State, "drained"> | "changed";
 
 /** A step that opens a file. */
@@ -42,7 +42,7 @@ export function openSighted(opening: Opening, context: SourceContext): OpenedFil
   return "waiting";
 }
 
-/** What a problem with the file of a step is about. */
+/** The subject of a problem with the file of a step. */
 export function aboutOf({ generation, file }: Opening): string {
   return generation.isMatched ? file.path : `${ABOUT_ROTATED}${file.path}`;
 }

@@ -2,7 +2,7 @@ import { foldersStamp } from "../disk/folders-stamp.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { IN_FULL_MS } from "../held/quiet-files.ts";
 
-/** The stamps of so many folders are taken in one turn of the event loop. A pattern with more is always scanned in full. */
+/** One turn of the event loop stamps at most this many folders. A pattern with more is always scanned in full. */
 export const STAMPED_FOLDERS_MAX = 2_000;
 
 /** Tells a wide task that a scan would find what the last one found. It goes by the times of folders and files, not by events. */
@@ -14,7 +14,7 @@ export class SameNames {
     this.#held = held;
   }
 
-  /** Of all that the result of a scan depends on. Take it before the scan. Undefined: a scan can't be left out. */
+  /** Returns a stamp of all inputs of a scan. Take it before the scan. Undefined: the scan can't be skipped. */
   stampOf(folders: readonly string[]): string | undefined {
     const { changes, context } = this.#held;
     const { clock, own, claims, scans } = context.deps;
@@ -25,7 +25,7 @@ export class SameNames {
       : `${changes} ${own?.version} ${claims.version} ${scans.mounts.version} ${stamp}`;
   }
 
-  /** Under this stamp a scan has found just the open live files. Undefined: it has found something else. */
+  /** Remembers the stamp of a scan that found only the open live files. Pass undefined if it found anything else. */
   remember(stamp: string | undefined): void {
     this.#known =
       stamp === undefined ? undefined : { stamp, atMs: this.#held.context.deps.clock.monotonicMs() };
@@ -37,8 +37,8 @@ export class SameNames {
   }
 
   /**
-   * While the stamp holds: does a search's work if each record belongs to an open, unchanged file without a gap. A search would then
-   * only note that they were seen. False: a search is needed.
+   * Replaces a search while the stamp holds. Each record must belong to an open, unchanged file without a gap. A search would then
+   * only mark them as seen. Returns false if a search is needed.
    */
   async sweepInPlaceOfSearch(atMs: number): Promise<boolean> {
     const { quiet, files, context } = this.#held;

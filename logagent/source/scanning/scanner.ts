@@ -23,9 +23,9 @@ import { reportUnclear } from "./unclear-files.ts";
 
 /** Compressed files of one entry that are unpacked at a time. Each takes disk space until it is shipped. */
 export const UNPACKED_MAX = 64;
-/** One scan looks into so many waiting files that have changed. Of the others it notes only the size. */
+/** One scan opens at most this many waiting files that have changed. It notes only the size of the others. */
 const VISITS_MAX = 1_000;
-/** A lane whose files keep changing their names is put off for so many scans in a row. */
+/** A lane whose files keep changing their names is put off for at most this many scans in a row. */
 const UNSURE_SCANS_MAX = 8;
 
 /** Scans for the files of one entry: takes a survey, and carries out its plan. */
@@ -33,7 +33,7 @@ export class Scanner {
   readonly survey: Survey;
   readonly #context: SourceContext;
   readonly #held: HeldFiles;
-  /** By lane: in how many scans in a row it was unsure. */
+  /** The number of unsure scans in a row, by lane. */
   #unsureScans: ReadonlyMap<string, number> = new Map();
   #visitsLeft = 0;
   /** The steps of a wide task's last scan that lacked only a descriptor. */
@@ -56,8 +56,8 @@ export class Scanner {
   }
 
   /**
-   * Goes on with the last plan while there is room, because a scan of so many files takes long. The first file that has changed ends
-   * that plan: the files behind it may belong to its series.
+   * Continues the last plan while descriptors are free, because a scan of so many files takes long. The first changed file ends that
+   * plan: the files after it may belong to its series.
    */
   async openMore({ signal }: Abortable): Promise<void> {
     const { deps, timing } = this.#context;
@@ -220,7 +220,7 @@ export class Scanner {
     return this.#visitsLeft >= 0;
   }
 
-  /** Problems with files that are neither there nor open are over. */
+  /** Clears the problems of files that are neither found nor open. */
   #clearProblems({ steps, hasSearched }: ScanPlan): void {
     const { problems } = this.#context;
     if (problems.list().length === 0) return;

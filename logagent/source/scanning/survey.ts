@@ -32,7 +32,7 @@ export interface ScanPlan {
   readonly atMs: number;
 }
 
-/** The first half of a scan: look at the disk, enter what was seen, and plan. It opens no generation. */
+/** The first half of a scan: it finds the files, records the findings, and plans. It opens no generation. */
 export class Survey {
   readonly pattern: PatternFiles;
   /** The folders that would show a new file, as of the last scan. */
@@ -115,7 +115,7 @@ export class Survey {
     return found;
   }
 
-  /** While the names are the same. False: a search is needed. Only a search that is due by time alone can be replaced. */
+  /** Call this while the names are unchanged. Returns false if a search is needed. Only a periodic search can be skipped. */
   async #skipSearch(atMs: number): Promise<boolean> {
     const { timing, deps } = this.#context;
     if (!this.#isSearchDue) return true;

@@ -5,13 +5,13 @@ import { statOf } from "../disk/stat-of.ts";
 import type { Findings, Relative } from "../finding/findings.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 
-/** A record remembers so many of them. */
+/** A record remembers at most this many unclear files. */
 const UNCLEAR_PER_RECORD_MAX = 20;
 
 /** A file that may be a rotated file of the log at `lane`, or another program's log. Only a person knows its topic. */
 export type UnclearFile = Pick<Relative, "path" | "lane">;
 
-/** After a search: shows a note for each unclear file. The live file's record keeps them when the gap has ended. */
+/** Shows a note for each unclear file after a search. The live file's record keeps their paths after the gap has ended. */
 export function reportUnclear(findings: Findings, { lanes, context }: HeldFiles): void {
   const files = unclearFiles(findings, context);
   for (const [lane, ofLane] of Map.groupBy(files, (file) => file.lane)) {
@@ -24,7 +24,7 @@ export function reportUnclear(findings: Findings, { lanes, context }: HeldFiles)
   context.problems.replace("unclear ", new Map(files.map((file) => [file.path, unclearNote(file)])));
 }
 
-/** Those of this search and of earlier ones, until they are shipped, renamed or deleted. */
+/** Returns the unclear files of this search and of earlier ones, until they are shipped, renamed or deleted. */
 export function unclearFiles(
   { relatives, unsureLanes }: Findings,
   { entry, deps }: SourceContext,

@@ -23,7 +23,7 @@ interface Claimant {
   readonly excluded: ExcludedPaths | undefined;
 }
 
-/** What an entry claims. */
+/** The fields that decide which files an entry claims. */
 type Claiming = Pick<Entry, "path"> & Partial<Pick<Entry, "excludePaths">>;
 
 /** The owner of a file that every matching entry excludes. No real entry has this path. */
@@ -48,7 +48,7 @@ export class FileClaims {
   readonly #owners = new Map<string, string | undefined>();
   readonly #claims = new Map<string, Claim>();
 
-  /** Sets the order. The supervisor calls it with every entry, or its `path`, before it starts or stops tasks for a config. */
+  /** Sets the order. `followPaths` calls it with every entry before the tasks of a config start or stop. */
   setOrder(entries: readonly (string | Claiming)[]): void {
     this.#setOrder(entries.map((entry, place) => this.#claimantOf(entry, place)));
   }

@@ -13,7 +13,7 @@ export const EXHAUSTED_MS = 10_000;
 /** This share of the held descriptors is then freed for sockets, checkpoints and folders. */
 const SPARED_OF_HELD = 0.1;
 
-/** What a held file would lose if it were closed. Times are monotonic milliseconds. */
+/** The cost of closing a held file. Times are monotonic milliseconds. */
 export type CloseCost =
   /** It loses nothing: it is at its path, fully read and acknowledged. `sinceMs`: when it last grew. */
   | { readonly kind: "idle"; readonly sinceMs: number }
