@@ -9,6 +9,8 @@ const SEPARATORS = "._-";
 const WHOLE_NAME = /^.+\.[A-Za-z]+(?=[._-].)/;
 /** `2026-11-21`, `20261121`: within a name, a smaller number may be that of another program's file. */
 const DATE = /^(?:19|20)\d\d[._:-]?[01]\d/;
+/** `220261121`, `2-20261121`: the number of a program's instance, and a date. A time in seconds since 1970 is none. */
+const NUMBER_AND_DATE = /^(?!1[6-9]\d{8}$)\d{1,5}?(?=[._-]?20\d\d[._-]?[01]\d[._-]?[0-3]\d(?!\d))/;
 /** svlogd and multilog write into `current`, and name what is full by its time (TAI64N). */
 const TAI_NAME = /^@([\da-f]{24})(?:\.[a-z])?$/;
 /** What the file that is written to may have where its generations have a mark: `app.0.log`, `svc_rCURRENT.log`. */
@@ -129,6 +131,11 @@ export function isDate(mark: string): boolean {
   return DATE.test(mark);
 }
 
+/** Does a mark have a number before its date? That number may belong to the name of another log. */
+export function isNumberAndDate(mark: string): boolean {
+  return !isDate(mark) && NUMBER_AND_DATE.test(mark);
+}
+
 /** Orders what rotation put into the names of one path's files: the older one first. */
 export function compareMarks(a: string, b: string): number {
   const [numbersA, numbersB] = [numbersIn(a), numbersIn(b)];
@@ -147,6 +154,8 @@ function startsOfMarks(name: string, from: number, end: number): readonly number
   const starts: number[] = [];
   for (let at = end - 1; at > from; at -= 1) if (SEPARATORS.includes(name[at] ?? "")) starts.push(at);
   const isSeparator = (at: number) => at > 0 && SEPARATORS.includes(name[at] ?? "");
+  const dateAt = from + (NUMBER_AND_DATE.exec(name.slice(from, end))?.[0].length ?? 0);
+  if (dateAt > from && !isSeparator(dateAt) && !isDate(name.slice(from))) starts.push(dateAt);
   if (!isSeparator(from - 1)) return [...starts, from];
   // pm2 writes two: `app__2026-11-21.log`.
   return [...starts, from - 1, ...(isSeparator(from - 2) ? [from - 2] : [])];
@@ -161,7 +170,8 @@ function frontMark(name: string, mark: string): readonly GenerationName[] {
   return [{ before, mark, gap: `*${before}`, form: formOf(mark) + separator + before, isAppended: false }];
 }
 
-function formOf(mark: string): string {
+/** The text with `#` in place of each number. */
+export function formOf(mark: string): string {
   return mark.replace(/\d+/g, "#");
 }
 

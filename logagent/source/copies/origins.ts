@@ -17,7 +17,13 @@ import { FINGERPRINT_BYTES, hashOf, holdsFurthest } from "../identity/file-hash.
 import type { NamedFile } from "../lanes/sighting.ts";
 import { Candidates, rank } from "./candidates.ts";
 import type { Copy, Whereabouts } from "./made-of.ts";
-import { matchesContent, matchesOpenFile, matchesRecord } from "./made-of.ts";
+import {
+  knowsMoreThanHeader,
+  matchesContent,
+  matchesOpenFile,
+  matchesRecord,
+  mayShareOnlyHeader,
+} from "./made-of.ts";
 
 /** The origin of an unknown file. */
 export type Origin =
@@ -29,7 +35,13 @@ export type Origin =
       readonly isOriginalGone: boolean;
     }
   /** No known content. `blank` is a record that knew no byte of a file that is gone; this may be that file. */
-  | { readonly kind: "new"; readonly head: BytesHash; readonly blank?: CheckpointRecord | undefined }
+  | {
+      readonly kind: "new";
+      readonly head: BytesHash;
+      readonly blank?: CheckpointRecord | undefined;
+      /** It has all known bytes of a content, but they are too few for its doubtful name. */
+      readonly beginsAlike?: boolean;
+    }
   /** It is a backup or an unfinished copy of a file that is still there, and that file is read. */
   | { readonly kind: "being made" }
   /** It was renamed or is still written: the next search knows more. */
@@ -48,6 +60,8 @@ interface Question extends NamedFile {
   readonly hasRival?: boolean;
   /** The file at `lane` has a record, so this may be a backup of it. */
   readonly isLiveKnown?: boolean;
+  /** Another program's file could have its name. */
+  readonly isDoubtful: boolean;
   /** A generation with this birth came before the file. So the file is no copy of a still older one. */
   readonly bornAfterNs?: bigint;
 }
@@ -123,13 +137,14 @@ export class Origins {
     }
   }
 
-  #ofPlain({ fd, stats }: OpenedFile, { lane }: Question): Origin {
+  #ofPlain({ fd, stats }: OpenedFile, { lane, isDoubtful }: Question): Origin {
     const digest = digestOfFile(fd, Number(stats.size));
-    const record = this.orphansAt(lane).find(
+    const alike = this.orphansAt(lane).filter(
       (one) => this.mayHavePlainCopy(one) && matchesRecord({ stats, digest }, one),
     );
+    const record = alike.find((one) => !isDoubtful || knowsMoreThanHeader(one));
     return record === undefined
-      ? { kind: "new", head: NO_BYTES }
+      ? { kind: "new", head: NO_BYTES, beginsAlike: alike.length > 0 }
       : { kind: "copy", record, digest, isOriginalGone: true };
   }
 
@@ -202,6 +217,7 @@ export class Origins {
       if (place === undefined || place.kind === "taken" || place.kind === "unknown") return CHANGING;
       if (isOtherGeneration(place, copy.path) || !matchesContent(copy, { record, place }, openLimits))
         continue;
+      if (copy.isDoubtful && place.kind === "gone" && mayShareOnlyHeader(copy, record)) continue;
       // The open file was rewritten before it was compressed. Its next look gives that content a record.
       if (place.kind === "open" && !holdsFurthest(place.fd, record) && matchesOpenFile(copy, place.fd))
         return CHANGING;

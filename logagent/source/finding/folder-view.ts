@@ -15,6 +15,7 @@ import { lastingKeyOf } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
 import { statOf } from "../disk/stat-of.ts";
+import { isClearlyOf } from "../lanes/evidence.ts";
 import type { NamedFile } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
 import type { PathFacts } from "./findings.ts";
@@ -123,7 +124,7 @@ export class FolderView {
       found.push(
         keys
           .flatMap((key) => byLog.get(key) ?? [])
-          .filter(({ path, name }) => path !== log && !isOfOther(name)),
+          .filter((one) => one.path !== log && !isOfOther(one.name) && !isOfSibling(one, { log, all })),
       );
     }
     return found.flat();
@@ -134,6 +135,20 @@ export class FolderView {
     this.#listings.set(folder, listing);
     return listing;
   }
+}
+
+/** `app2-20261121.log` belongs to `app2.log` if that is there, and not to `app.log`. `all` has the names in the file's folder. */
+function isOfSibling(
+  { path, name }: Namesake,
+  { log, all }: { readonly log: string; readonly all: ReadonlySet<string> },
+): boolean {
+  return namesBefore(path).some(
+    ({ before }) =>
+      before.length > name.before.length &&
+      before !== basename(log) &&
+      all.has(before) &&
+      !isClearlyOf(before, { lane: log }),
+  );
 }
 
 async function indexNames({ files }: FolderInodes, slice: Slice): Promise<Names> {

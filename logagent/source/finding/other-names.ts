@@ -1,5 +1,6 @@
 import { dirname } from "node:path";
-import { uncompressedPath } from "../../../base/generation-name.ts";
+import { clearPathsBefore, uncompressedPath } from "../../../base/generation-name.ts";
+import { statOf } from "../disk/stat-of.ts";
 import { byAge } from "../lanes/age.ts";
 import type { Verdict } from "../lanes/evidence.ts";
 import { isBornSince } from "../lanes/gap.ts";
@@ -58,12 +59,24 @@ async function findCompressedIn(
     const mayBeNew = mayHaveBeenLive(file.path, relatives) && isBornSince(file, searchedAtMs);
     if (!mayBeNew && !hasOrphans) continue;
     const lane = uncompressedPath(file.path);
-    const origin = await relatives.origins.of({ ...file, lane, mayBeNew });
+    const origin = await relatives.origins.of({
+      ...file,
+      lane,
+      mayBeNew,
+      isDoubtful: isOfOtherLog(lane, relatives),
+    });
     isSure &&= origin.kind !== "changing";
     if (mayBeNew || origin.kind === "copy")
       relatives.add({ ...file, lane, origin, verdict: mayBeNew ? WAS_LIVE : undefined });
   }
   return isSure;
+}
+
+/** Is the path named after a file that is there, and that misses no generation? */
+function isOfOtherLog(path: string, { origins }: Relatives): boolean {
+  return clearPathsBefore(path).some(
+    (log) => origins.orphansAt(log).length === 0 && statOf(log) !== undefined,
+  );
 }
 
 function mayHaveBeenLive(packedPath: string, relatives: Relatives): boolean {

@@ -22,13 +22,14 @@ import { holdsKnown } from "../identity/file-hash.ts";
 import { isWrittenAgain } from "../identity/may-have-copy.ts";
 import { byAge, wasRotatedBefore } from "../lanes/age.ts";
 import type { Verdict } from "../lanes/evidence.ts";
-import { judgeSuspects } from "../lanes/evidence.ts";
 import { isBornSince, lastAtPathMs } from "../lanes/gap.ts";
 import type { NamedFile, Sighting } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
 import type { Findings, PathFacts, Relative } from "./findings.ts";
 import type { FolderView, Namesake } from "./folder-view.ts";
 import { mayReuseInode } from "./known-files.ts";
+import type { Found, Named } from "./suspects.ts";
+import { isDoubtful, judgeFound } from "./suspects.ts";
 
 const NEW: Origin = { kind: "new", head: NO_BYTES };
 
@@ -45,21 +46,12 @@ interface Parts {
   readonly context: SourceContext;
 }
 
-type Named = Omit<Namesake, "identity">;
-type Found = NamedFile & Named;
-
-/** The names that a suspect is compared with. See `LogFacts`. */
-interface Neighbours {
-  readonly known: readonly Named[];
-  readonly beside: readonly Named[];
-  readonly countsOn: boolean;
-}
-
 /** The facts about a file before the search reads it. `older` has the new files that came before it. */
 interface Clues {
   readonly mayBeNew: boolean;
   readonly hasRival: boolean;
   readonly older: readonly Found[];
+  readonly known: readonly Named[];
 }
 
 /** One search among the files that have no record. It adds its results to `findings.relatives`. */
@@ -90,13 +82,13 @@ export class Relatives {
       const mayBeNew = this.#mayBeNew(file, lane, isInGap);
       const origin: Origin = isTruncated
         ? CHANGING
-        : await this.#originOf(file, facts, { mayBeNew, hasRival, older: found });
+        : await this.#originOf(file, facts, { mayBeNew, hasRival, older: found, known });
       if (origin.kind === "copy") known.push(file);
       if (mayBeNew && (origin.kind === "new" || origin.kind === "unreadable"))
         found.push({ ...file, origin });
       else this.add({ ...file, lane, origin, verdict: undefined });
     }
-    const verdicts = this.#judge(found, facts, { known, beside, countsOn });
+    const verdicts = judgeFound(found, { ...facts, known, beside, countsOn }, this.parts.findings);
     for (const [at, file] of found.entries()) this.add({ ...file, lane, verdict: verdicts[at] });
     if (known.length === 0 && found.length === unknown.length) this.#noteOverrun(facts, verdicts);
     // `copytruncate` may have taken its second step since the check above.
@@ -120,30 +112,6 @@ export class Relatives {
     const isAffected = unknown.length + this.origins.orphansAt(facts.path).length > 0;
     if (isAffected && this.#wasRotatedMeanwhile(facts)) unsureLanes.add(facts.path);
     if (unsureLanes.has(facts.path)) for (const { path } of unknown) unsureLanes.add(path);
-  }
-
-  #judge(
-    found: readonly Found[],
-    { path: lane, live }: PathFacts,
-    { known, beside, countsOn }: Neighbours,
-  ): readonly Verdict[] {
-    const placed = ({ path, name }: Named) => ({
-      ...name,
-      isBelow: dirname(dirname(path)) === dirname(lane),
-    });
-    const suspects = found.map((file) => ({
-      ...file,
-      name: placed(file),
-      isMatched: this.parts.findings.sightings.get(fileKeyOf(file.stats))?.isMatched === true,
-      isCompressed: isCompressedName(file.path),
-    }));
-    return judgeSuspects(suspects, {
-      knownNames: known.map(placed),
-      besideNames: beside.map(({ path, name }) => ({ ...name, isCompressed: isCompressedName(path) })),
-      liveBornNs: live?.place.stats.birthtimeNs || undefined,
-      isLiveKnown: live?.record !== undefined,
-      countsOn,
-    });
   }
 
   /** The names of a path's known generations, and the unknown files that are named like them, the oldest first. */
@@ -181,7 +149,7 @@ export class Relatives {
   async #originOf(
     file: Found,
     { path: lane, live }: PathFacts,
-    { mayBeNew, hasRival, older }: Clues,
+    { mayBeNew, hasRival, older, known }: Clues,
   ): Promise<Origin> {
     const orphans = this.origins.orphansAt(lane);
     const isPacked = isCompressedName(file.path);
@@ -195,6 +163,7 @@ export class Relatives {
           mayBeNew,
           hasRival,
           isLiveKnown: live?.record !== undefined,
+          isDoubtful: isDoubtful(file, { path: lane, known }),
           bornAfterNs: older.findLast((other) => wasRotatedBefore(other, file))?.stats.birthtimeNs ?? 0n,
         })
       : NEW;

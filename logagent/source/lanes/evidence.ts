@@ -1,5 +1,5 @@
 import type { GenerationName } from "../../../base/generation-name.ts";
-import { compareMarks, isDate, namesBefore } from "../../../base/generation-name.ts";
+import { compareMarks, formOf, isDate, isNumberAndDate, namesBefore } from "../../../base/generation-name.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 
 /** Two events this close may belong to one rotation: a service may open its next log late. */
@@ -8,10 +8,12 @@ export const ROTATION_TAKES_NS = 10_000_000_000n;
 const SMALL_NUMBER_MAX = 99;
 /** A plain number. Times have more digits, and only counters are padded with zeros. */
 const NUMBER = /^[1-9]\d{0,6}$/;
+/** The usual names of a folder for rotated files. Another folder may belong to another program. */
+const ARCHIVE = /(?:^|[._-])(?:old|archived?|archives|backups?|bak|rotated|history)(?:[._-]?logs?)?$/i;
 
 export interface PlacedName extends GenerationName {
-  /** The file is in a folder below the log's. */
-  readonly isBelow?: boolean;
+  /** The name of the file's folder, if that is directly below the log's. */
+  readonly below?: string | undefined;
 }
 
 /** A file that has the name of a generation, and was born while no look saw the log's path. */
@@ -21,6 +23,8 @@ export interface Suspect {
   readonly isCompressed: boolean;
   /** The entry's pattern matches it. If it is no generation, it is shipped as a log by itself. */
   readonly isMatched: boolean;
+  /** It begins like a content that has lost its file. But they may share only a header. */
+  readonly beginsAlike?: boolean;
 }
 
 /** The known facts about the log. */
@@ -70,6 +74,19 @@ export function isClearlyOf(path: string, { lane }: { readonly lane: string }): 
   );
 }
 
+/** Could another program's file have this name and place? Then a header that it shares with the log does not make it a copy. */
+export function mayBeStrangers(
+  { name, isCompressed }: Pick<Suspect, "name" | "isCompressed">,
+  knownNames: readonly PlacedName[],
+): boolean {
+  if (isInStrangeFolder(name, knownNames)) return true;
+  if (knownNames.some(({ form, mark }) => form === name.form && mayBePort(mark) === mayBePort(name.mark)))
+    return false;
+  if (mayBePort(name.mark) || isNumberAndDate(name.mark)) return true;
+  // `app.1.log` comes from logrotate's `extension`. No tool calls a plain copy `app2.log`.
+  return !(isCompressed || name.isAppended || isDate(name.mark) || name.form.includes(".#."));
+}
+
 type Signs = Readonly<
   Record<"isFormKnown" | "isFormRotated" | "isMarkInLine" | "isMisplaced" | "hasEnded", boolean>
 >;
@@ -84,6 +101,8 @@ function judge(
   const mayBeCopy = name.isAppended
     ? (isLiveKnown && countsOn !== true) || !isMatched
     : isLiveKnown && signs.isFormKnown;
+  if (suspect.beginsAlike === true && !isMatched && !isCompressed)
+    return { kind: "unclear", why: "it begins like the log, but they may share only a header" };
   if (isYounger && !mayBeCopy) return { kind: "other", why: "it is younger than the live file" };
   if (isMatched && liveBornNs === undefined && !isCompressed && !wasRenamed(stats) && !signs.isFormKnown)
     return { kind: "other", why: "it was written under the name that it has" };
@@ -98,7 +117,8 @@ function judge(
       why: "its number does not continue those of the rotated files",
     };
   }
-  if (signs.isMisplaced) return { kind: "unclear", why: "the log's rotated files are in another folder" };
+  if (signs.isMisplaced)
+    return { kind: "unclear", why: "the log's rotated files are not known to be in its folder" };
 
   if (name.isAppended && hasOtherForm && !showsRotation(suspect))
     return { kind: "unclear", why: "it was never renamed, and the log's rotated files have other names" };
@@ -123,14 +143,20 @@ function judge(
   return { kind: "unclear", why: "its times show no rotation" };
 }
 
-/** Is it in a folder below, while files of its kind stay beside the log? A program may move only the files that it compresses. */
+/** Is it in a folder below that is no archive, or while files of its kind stay beside the log? A program may move only compressed files. */
 function isMisplaced({ name, isCompressed }: Suspect, { knownNames, besideNames = [] }: LogFacts): boolean {
   const known = knownNames.filter(({ form }) => form === name.form);
-  if (name.isBelow !== true || known.some(({ isBelow }) => isBelow)) return false;
+  if (isInStrangeFolder(name, knownNames)) return true;
+  if (name.below === undefined || known.some(({ below }) => below !== undefined)) return false;
   if (!isCompressed && known.length > 0) return true;
   return besideNames.some(
     (other) => other.form === name.form && (other.mark === name.mark || (isCompressed && other.isCompressed)),
   );
+}
+
+function isInStrangeFolder({ below }: PlacedName, knownNames: readonly PlacedName[]): boolean {
+  if (below === undefined || ARCHIVE.test(below) || isDate(below)) return false;
+  return !knownNames.some((known) => known.below !== undefined && formOf(known.below) === formOf(below));
 }
 
 function showsRotation({ name, stats, isCompressed }: Suspect): boolean {
@@ -154,7 +180,9 @@ function hasSuccessor({ stats, isCompressed }: Suspect, births: readonly bigint[
 
 /** A large number counts only beside the numbers of other generations. */
 function isMarkInLine(suspect: Suspect, suspects: readonly Suspect[], { knownNames }: LogFacts): boolean {
-  const { mark, form } = suspect.name;
+  const { mark, form, isAppended } = suspect.name;
+  if (isNumberAndDate(mark) && !isAppended)
+    return knownNames.some((known) => known.form === form && isNumberAndDate(known.mark));
   if (!mayBePort(mark)) return true;
   const rotated = suspects
     .filter((other) => other !== suspect && showsRotation(other))

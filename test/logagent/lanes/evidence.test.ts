@@ -124,7 +124,7 @@ function nameOf(path: string): GenerationName {
 test("judgeSuspects() doubts a file in a folder below, where the rotated files lie beside the log", () => {
   const stats = { size: 1n, birthtimeNs: 1n, mtimeNs: 2n, ctimeNs: 3n };
   const suspect = {
-    name: { ...nameOf("app.log.1"), isBelow: true },
+    name: { ...nameOf("app.log.1"), below: "old" },
     stats,
     isCompressed: false,
     isMatched: false,

@@ -1,0 +1,54 @@
+import { basename, dirname } from "node:path";
+import { isCompressedName } from "../../../base/generation-name.ts";
+import type { Origin } from "../copies/origins.ts";
+import type { PlacedName, Verdict } from "../lanes/evidence.ts";
+import { judgeSuspects, mayBeStrangers } from "../lanes/evidence.ts";
+import type { NamedFile } from "../lanes/sighting.ts";
+import { fileKeyOf } from "../lanes/sighting.ts";
+import type { Findings, PathFacts } from "./findings.ts";
+import type { Namesake } from "./folder-view.ts";
+
+export type Named = Omit<Namesake, "identity">;
+export type Found = NamedFile & Named;
+
+/** The log that suspects are judged for, and the names that they are compared with. See `LogFacts`. */
+interface Log extends PathFacts {
+  readonly known: readonly Named[];
+  readonly beside: readonly Named[];
+  readonly countsOn: boolean;
+}
+
+/** Puts what a search has found before the pure rules of evidence.ts. Returns a verdict for each file. */
+export function judgeFound(
+  found: readonly (Found & { readonly origin: Origin })[],
+  { path: lane, live, known, beside, countsOn }: Log,
+  { sightings }: Findings,
+): readonly Verdict[] {
+  const suspects = found.map((file) => ({
+    ...file,
+    name: placedName(file, lane),
+    isMatched: sightings.get(fileKeyOf(file.stats))?.isMatched === true,
+    isCompressed: isCompressedName(file.path),
+    beginsAlike: file.origin.kind === "new" && file.origin.beginsAlike === true,
+  }));
+  return judgeSuspects(suspects, {
+    knownNames: known.map((file) => placedName(file, lane)),
+    besideNames: beside.map(({ path, name }) => ({ ...name, isCompressed: isCompressedName(path) })),
+    liveBornNs: live?.place.stats.birthtimeNs || undefined,
+    isLiveKnown: live?.record !== undefined,
+    countsOn,
+  });
+}
+
+/** Do name and place leave open whether a file belongs to the log? */
+export function isDoubtful(file: Named, { path: lane, known }: Pick<Log, "path" | "known">): boolean {
+  return mayBeStrangers(
+    { name: placedName(file, lane), isCompressed: isCompressedName(file.path) },
+    known.map((other) => placedName(other, lane)),
+  );
+}
+
+function placedName({ path, name }: Named, lane: string): PlacedName {
+  const folder = dirname(path);
+  return { ...name, below: dirname(folder) === dirname(lane) ? basename(folder) : undefined };
+}
