@@ -2,8 +2,9 @@ import type { Abortable } from "../../../base/until-aborted.ts";
 import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
 import { eachChunk } from "../compressed/unpack.ts";
 import { FINGERPRINT_BYTES, hashBefore, hashOf, holdsBefore, isSameBytes, TAIL_BYTES } from "./file-hash.ts";
+import { endOfUnits, withoutZeros, writtenSize } from "./written-end.ts";
 
-/** The facts that show whether a content is a copy of another one. */
+/** The facts that show whether a content is a copy of another one. Zeros at its end were never written, and do not count. */
 export interface Digest {
   readonly size: number;
   /** The hash of its last bytes. */
@@ -13,7 +14,8 @@ export interface Digest {
 }
 
 /** Returns the digest of a plain file. It is valid while the file is open. Throws what `read` throws. */
-export function digestOfFile(fd: number, size: number): Digest {
+export function digestOfFile(fd: number, fileSize: number): Digest {
+  const size = writtenSize(fd, fileSize);
   return {
     size,
     tail: hashBefore(fd, size),
@@ -31,7 +33,7 @@ export async function packedHead(
     head = Buffer.concat([head, chunk.subarray(0, FINGERPRINT_BYTES - head.byteLength)]);
     return head.byteLength < FINGERPRINT_BYTES;
   });
-  return { head, isIntact };
+  return { head: withoutZeros(head), isIntact };
 }
 
 /** Reads a compressed file through, and keeps only the bytes that these records have hashes of. Undefined: the file is not whole. */
@@ -44,18 +46,25 @@ export async function digestOfPacked(
   const kept = new Map<number, Buffer>();
   let window = Buffer.alloc(0);
   let size = 0;
+  /** Up to the last byte that is not zero. */
+  let text: { readonly to: number; readonly last: Buffer } = { to: 0, last: window };
   const isWhole = await eachChunk(fd, options, (chunk) => {
     window = Buffer.concat([window.subarray(-TAIL_BYTES), chunk]);
     const from = size;
     size += chunk.byteLength;
     for (const to of ends)
       if (to > from && to <= size) kept.set(to, window.subarray(0, window.byteLength - (size - to)));
+    const zeros = chunk.byteLength - withoutZeros(chunk).byteLength;
+    if (zeros < chunk.byteLength)
+      text = { to: size - zeros, last: window.subarray(0, window.byteLength - zeros) };
     return true;
   });
   if (!isWhole) return undefined;
+  const textTo = Math.min(endOfUnits(text.last, text.to) ?? text.to, size);
+  const last = Buffer.concat([text.last, Buffer.alloc(textTo - text.to)]);
   const holds = (expected: BytesHash, to: number) =>
     isSameBytes(expected, kept.get(to)?.subarray(-expected.length) ?? Buffer.alloc(0));
-  return { size, tail: hashOf(window.subarray(-TAIL_BYTES)), holds };
+  return { size: textTo, tail: hashOf(last.subarray(-TAIL_BYTES)), holds };
 }
 
 /** Does a content have all bytes that a record knows? `mayBeShorter`: the file may have grown between the copy and its truncation. */

@@ -83,8 +83,8 @@ export class WrittenEnd {
 
   #withoutGap(fd: number, size: number, nowMs: number): number {
     const to = this.#textTo;
-    // The text may end with the zero byte of a UTF-16 code unit.
-    if (isUtf16(bytesBetween(fd, Math.max(0, to - UNITS_BYTES), to))) return Math.min(to + (to % 2), size);
+    const unitsTo = endOfUnits(bytesBetween(fd, Math.max(0, to - UNITS_BYTES), to), to);
+    if (unitsTo !== undefined) return Math.min(unitsTo, size);
     const from = Math.max(Math.min(this.#to ?? to, to), to - scratch.byteLength);
     const zero = bytesBetween(fd, from, to).indexOf(0);
     if (zero === -1) {
@@ -100,6 +100,11 @@ export class WrittenEnd {
 /** How many bytes of a file of this size are written, as far as one look tells. Never throws. */
 export function writtenSize(fd: number, size: number): number {
   return new WrittenEnd().look(fd, size, { touched: true, nowMs: 0 });
+}
+
+/** UTF-16 text may end with the zero byte of a code unit. `text` ends with the last other byte, at `to`. Undefined: it is no UTF-16. */
+export function endOfUnits(text: Buffer, to: number): number | undefined {
+  return isUtf16(text.subarray(-UNITS_BYTES)) ? to + (to % 2) : undefined;
 }
 
 /** Strips trailing zeros. */

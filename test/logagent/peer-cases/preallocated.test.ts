@@ -4,6 +4,7 @@ import {
   closeSync,
   ftruncateSync,
   openSync,
+  renameSync,
   truncateSync,
   writeFileSync,
   writeSync,
@@ -11,7 +12,18 @@ import {
 import { suite, test } from "node:test";
 import { ZEROS_PER_LOOK_BYTES } from "../../../logagent/source/identity/written-end.ts";
 import type { SourceBed } from "../../support/source-bed.ts";
-import { linesAt, losses, numbered, openCase, SETTLED_MS, text, whileDown } from "./tail-case.ts";
+import {
+  compress,
+  copyTruncate,
+  kernelTick,
+  linesAt,
+  losses,
+  numbered,
+  openCase,
+  SETTLED_MS,
+  text,
+  whileDown,
+} from "./tail-case.ts";
 
 /** What log4j2 maps at a time, unless it is told. */
 const REGION_BYTES = 32 * 1024 * 1024;
@@ -167,4 +179,39 @@ suite("a file with a region of zeros at its end", () => {
     assert.deepEqual(losses(bed), []);
     await bed.stop(running);
   });
+});
+
+suite("the zeros at the end of a copy are no bytes of the log", () => {
+  const compressed = (rotate: typeof copyTruncate) => (path: string, copy: string) => {
+    rotate(path, copy);
+    compress(copy, "gz");
+  };
+  const rotations = {
+    copytruncate: copyTruncate,
+    "copytruncate and gzip": compressed(copyTruncate),
+    "rename and gzip": compressed(renameSync),
+  };
+  for (const [name, rotate] of Object.entries(rotations)) {
+    test(`${name}, twice while no agent runs`, async () => {
+      await using bed = await openCase();
+      let mapping = new Mapping(bed.path("app.log"), 256 * 1024);
+      mapping.write(numbered("app", 0, 3));
+      let running = bed.start({ path: bed.path("app.log") });
+      await bed.run(running, SETTLED_MS);
+      running = await whileDown(bed, running, async () => {
+        mapping.write(numbered("app", 3, 3));
+        for (const day of [2, 3]) {
+          await kernelTick();
+          rotate(bed.path("app.log"), bed.path(`app.log-2026010${day}`));
+          await kernelTick();
+          mapping = new Mapping(bed.path("app.log"), 256 * 1024);
+          mapping.write(numbered("app", 3 * day, 3));
+        }
+      });
+      await bed.run(running, 6 * SETTLED_MS);
+      assertWhole(bed, 12);
+      assert.ok([...bed.checkpoints.records()].every(({ seen, offset }) => seen === offset));
+      await bed.stop(running);
+    });
+  }
 });
