@@ -37,7 +37,9 @@ async function explain(typed: string, flags: { readonly config: string }): Promi
     const inspection = await inspect(entry, agent.deps);
     const rows = rowsOf(inspection, agent.deps);
     const lanes = new Set(
-      rows.filter((row) => row.lane === path || isSameFileAs(row.path, path)).map(({ lane }) => lane),
+      rows
+        .filter((row) => path === entry.path || row.lane === path || isSameFileAs(row.path, path))
+        .map(({ lane }) => lane),
     );
     for (const lane of lanes) blocks.push(laneText(entry, lane, rows));
     const isOwner = agent.deps.claims.ownerOf(path) === entry.path;

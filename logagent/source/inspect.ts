@@ -37,6 +37,14 @@ export async function inspect(entry: Entry, deps: TailDeps): Promise<Inspection>
     signal,
     gapOf: (facts) => allGaps(facts, packedSinceMs),
   });
+  // Somebody may have compressed a shipped generation anew.
+  const vanished = new Set(
+    steps.flatMap(({ sighting: { place, record, lane } }) =>
+      place.kind === "gone" && (record?.isPacked === true || record?.packedAs !== undefined)
+        ? `${lane} ${record.fingerprint.hash}`
+        : [],
+    ),
+  );
   const isMissed = ({ verdict, origin, path, stats, lane }: Relative) => {
     if (
       verdict?.kind !== "generation" ||
@@ -48,7 +56,8 @@ export async function inspect(entry: Entry, deps: TailDeps): Promise<Inspection>
       findings.relatives.some((one) => one.verdict !== undefined && fileKeyOf(one.stats) === fileKeyOf(stats))
     )
       return false;
-    if (isCompressedName(path)) return origin.kind === "new" && origin.head.length > 0;
+    if (isCompressedName(path))
+      return origin.kind === "new" && origin.head.length > 0 && !vanished.has(`${lane} ${origin.head.hash}`);
     return stats.size > 0n && !findings.sightings.has(fileKeyOf(stats));
   };
   const { relatives } = past.findings;

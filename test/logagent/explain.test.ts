@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
-import { appendFileSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, renameSync, unlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
+import { zstdCompressSync } from "node:zlib";
 import { nodeDisk } from "../../base/node-disk.ts";
 import { lastGoodFile } from "../../logagent/config/last-good.ts";
 import { runBin } from "../support/process.ts";
@@ -9,9 +10,10 @@ import type { SourceBed } from "../support/source-bed.ts";
 import { compress, kernelTick, openCase, SETTLED_MS, whileDown } from "./peer-cases/tail-case.ts";
 
 /** An agent that has seen `app.log` being rotated twice. `between` runs while it is down; a third file follows. */
-async function rotatedLog(between: (bed: SourceBed) => void) {
+async function rotatedLog(between: (bed: SourceBed) => void, pattern = "app.log") {
   const bed = await openCase();
-  const entry = { path: bed.path("app.log"), topic: "t" };
+  const log = bed.path("app.log");
+  const entry = { path: bed.path(pattern), topic: "t" };
   const config = join(bed.folder, "agent.yaml");
   writeFileSync(
     config,
@@ -22,15 +24,15 @@ async function rotatedLog(between: (bed: SourceBed) => void) {
     revision: 1,
     value: JSON.stringify([entry]),
   });
-  writeFileSync(entry.path, "first\n");
+  writeFileSync(log, "first\n");
   let running = bed.start(entry);
   await bed.step(running);
   running = await whileDown(bed, running, async () => {
-    renameSync(entry.path, bed.path("app.log.2"));
+    renameSync(log, bed.path("app.log.2"));
     await kernelTick();
     between(bed);
     await kernelTick();
-    writeFileSync(entry.path, "third\n");
+    writeFileSync(log, "third\n");
   });
   await bed.run(running, SETTLED_MS);
   await bed.stop(running);
@@ -67,6 +69,24 @@ suite("logagent explain and audit", () => {
     const { code, stderr } = await run("audit");
     assert.equal(code, 1);
     assert.match(stderr, /Not shipped: \S+app.log.31337 may be a rotated/);
+  });
+
+  test("find nothing missing if a shipped generation is compressed anew", async () => {
+    const { bed, run } = await rotatedLog((bed) => {
+      writeFileSync(bed.path("app.log.1"), "second\n");
+      compress(bed.path("app.log.1"), "gz");
+    });
+    await using _ = bed;
+    writeFileSync(bed.path("app.log.1.zst"), zstdCompressSync("second\n"));
+    unlinkSync(bed.path("app.log.1.gz"));
+    const { code, stderr } = await run("audit");
+    assert.deepEqual({ code, stderr }, { code: 0, stderr: "" });
+  });
+
+  test("list all logs of an entry for its pattern", async () => {
+    const { bed, run } = await rotatedLog(() => undefined, "*.log");
+    await using _ = bed;
+    assert.match((await run("explain", bed.path("*.log"))).stdout, /^\S+app.log goes to topic t/);
   });
 
   for (const pack of ["", ".gz"]) {
