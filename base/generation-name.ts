@@ -1,7 +1,7 @@
 /** What programs put behind the name of a file that they have compressed. */
-const COMPRESSED = /\.(gz|zst|xz|bz2|lz4|lzma|zip|br|Z)$/;
-/** A number, a date, a time, and several of them in a row; or `old`. */
-const MARKS = /\d(?:[\d._:T,+-]*\d)?|(?<=[._-])old(?=\.|$)/g;
+const COMPRESSED = /(?:\.tar)?\.(?:gz|zst|xz|bz2|lz4|lzma|zip|br|Z|tar|tgz)$/;
+/** A number, a date, a time, and several of them in a row; or `old`. Caddy writes the reason of the rotation behind the time. */
+const MARKS = /\d(?:[\d._:T,+-]*\d)?(?:(?<=\.\d{3})-(?:size|time))?|(?<=[._-])old(?=\.|$)/g;
 /** What may stand behind the mark: `.log`, `.log.json`. */
 const EXTENSIONS = /^(?:\.[A-Za-z][A-Za-z\d]*)*$/;
 const SEPARATORS = "._-";
@@ -9,6 +9,8 @@ const SEPARATORS = "._-";
 const WHOLE_NAME = /^.+\.[A-Za-z]+(?=[._-].)/;
 /** `2026-11-21`, `20261121`: within a name, a smaller number may be that of another program's file. */
 const DATE = /^(?:19|20)\d\d[._:-]?[01]\d/;
+const DATE_IN_NAME = /(?<!\d)(?:19|20)\d\d[._:-]?[01]\d(?:[\d._:T-]*\d)?/;
+const LAST_NUMBER = /\d+(?=\D*$)/;
 /** `220261121`, `2-20261121`: the number of a program's instance, and a date. A time in seconds since 1970 is none. */
 const NUMBER_AND_DATE = /^(?!1[6-9]\d{8}$)\d{1,5}?(?=[._-]?20\d\d[._-]?[01]\d[._-]?[0-3]\d(?!\d))/;
 /** svlogd and multilog write into `current`, and name what is full by its time (TAI64N). */
@@ -172,7 +174,14 @@ function frontMark(name: string, mark: string): readonly GenerationName[] {
 
 /** The text with `#` in place of each number. */
 export function formOf(mark: string): string {
-  return mark.replace(/\d+/g, "#");
+  return mark.replace(/\d+(?:-(?:size|time)$)?/g, "#");
+}
+
+/** Guesses what rotation changes in any name: all numbers from its date on, or else its last number. `form` is the same for all. */
+export function changingPartOf(path: string): Pick<GenerationName, "mark" | "form"> {
+  const name = uncompressedPath(path.slice(path.lastIndexOf("/") + 1));
+  const { 0: mark = "", index = 0 } = DATE_IN_NAME.exec(name) ?? LAST_NUMBER.exec(name) ?? {};
+  return { mark, form: name.slice(0, index) + formOf(name.slice(index)) };
 }
 
 function numbersIn(mark: string): readonly number[] {

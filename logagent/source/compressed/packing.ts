@@ -19,7 +19,7 @@ const MAGICS = {
   rar: /^526172211a07/,
 } as const;
 
-export type Packing = keyof typeof MAGICS | "brotli";
+export type Packing = keyof typeof MAGICS | "brotli" | "tar";
 
 const FORMATS = Object.entries(MAGICS) as (readonly [keyof typeof MAGICS, RegExp])[];
 const MAGIC_BYTES = 10;
@@ -28,6 +28,9 @@ const SKIPPABLE = /^5[\da-f]2a4d18/;
 const SKIPPABLE_HEADER_BYTES = 8;
 /** Programs write one of them, or one for each thread. */
 const SKIPPABLE_MAX = 64;
+
+/** A tar file has this text in its first header. In a compressed one, only the name shows it without unpacking. */
+const TAR = { magic: "ustar", at: 257, name: /\.(?:tar\.\w+|tgz)$/ } as const;
 
 /** This many bytes are enough to recognize text. */
 const TEXT_BYTES = 256;
@@ -46,10 +49,20 @@ export function packingOf(fd: number): Packing | undefined {
       continue;
     }
     const found = FORMATS.find(([, magic]) => magic.test(hex))?.[0];
-    if (found !== undefined || at > 0) return found ?? "zstd";
+    if (found !== undefined || at > 0) return hasName(fd, TAR.name) ? "tar" : (found ?? "zstd");
     break;
   }
-  return hasName(fd, /\.br$/) && !isText(fd) && bytesAt(fd, 0, 1).byteLength > 0 ? "brotli" : undefined;
+  if (isText(fd)) return undefined;
+  if (bytesAt(fd, TAR.at, TAR.magic.length).toString("latin1") === TAR.magic) return "tar";
+  return hasName(fd, /\.br$/) && bytesAt(fd, 0, 1).byteLength > 0 ? "brotli" : undefined;
+}
+
+/** Does a content begin like an archive or a compressed file? */
+export function beginsPacked(bytes: Buffer): boolean {
+  const hex = bytes.toString("hex", 0, MAGIC_BYTES);
+  const isTar =
+    bytes.includes(0) && bytes.toString("latin1", TAR.at, TAR.at + TAR.magic.length) === TAR.magic;
+  return isTar || FORMATS.some(([, magic]) => magic.test(hex));
 }
 
 /**

@@ -3,7 +3,7 @@ import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
 import type { Abortable } from "../../../base/until-aborted.ts";
 import type { LossReason } from "../../checkpoint/record.ts";
-import { mayBecomePacked, packingOf } from "./packing.ts";
+import { beginsPacked, mayBecomePacked, packingOf } from "./packing.ts";
 import { DamagedFile, isReadable, unpackedChunks } from "./unpacked-chunks.ts";
 
 const NS_PER_SECOND = 1_000_000_000;
@@ -75,8 +75,12 @@ export async function eachChunk(
   const packing = packingOf(fd);
   if (packing === undefined) return false;
   try {
+    let isFirst = true;
     for await (const chunk of unpackedChunks(fd, packing)) {
       signal.throwIfAborted();
+      // A file that was compressed twice has no lines either.
+      if (isFirst && beginsPacked(chunk)) return false;
+      isFirst = false;
       if (!(await take(chunk))) break;
     }
     return true;

@@ -48,6 +48,7 @@ export type Origin =
   | { readonly kind: "changing" }
   | { readonly kind: "unreadable"; readonly problem: string };
 
+export const NEW: Origin = { kind: "new", head: NO_BYTES };
 export const BEING_MADE: Origin = { kind: "being made" };
 export const CHANGING: Origin = { kind: "changing" };
 

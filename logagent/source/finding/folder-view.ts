@@ -1,6 +1,7 @@
 import { basename, dirname, join } from "node:path";
 import type { GenerationName } from "../../../base/generation-name.ts";
 import {
+  changingPartOf,
   isCompressedName,
   isDate,
   keysOfLog,
@@ -36,6 +37,8 @@ interface Names {
 
 /** All tasks share the listing of a folder, and so this index of it. Entries and files then cost their sum, not their product. */
 const indexes = new WeakMap<FolderInodes, Names>();
+/** The same by {@link changingPartOf}. Few folders need it. */
+const formIndexes = new WeakMap<FolderInodes, ReadonlyMap<string, readonly Omit<Namesake, "name">[]>>();
 
 /** The folders as one search sees them. Each is listed once. */
 export class FolderView {
@@ -107,6 +110,16 @@ export class FolderView {
     const names = indexes.get(listing) ?? (await indexNames(listing, new Slice(this.#context.deps.clock)));
     indexes.set(listing, names);
     return names;
+  }
+
+  async withForm(folder: string, form: string): Promise<readonly Omit<Namesake, "name">[]> {
+    const listing = await this.list(folder);
+    const files = listing.files
+      .entries()
+      .map(([ino, { path, dev, birthtimeNs }]) => ({ path, identity: { dev, ino, birthtimeNs } }));
+    const byForm = formIndexes.get(listing) ?? Map.groupBy(files, ({ path }) => changingPartOf(path).form);
+    formIndexes.set(listing, byForm);
+    return byForm.get(form) ?? [];
   }
 
   async #namedAfter(

@@ -1,9 +1,13 @@
 import { dirname } from "node:path";
-import { clearPathsBefore, uncompressedPath } from "../../../base/generation-name.ts";
+import { clearPathsBefore, isCompressedName, uncompressedPath } from "../../../base/generation-name.ts";
+import { namesChangedAt } from "../../checkpoint/inodes-in.ts";
+import { NEW } from "../copies/origins.ts";
+import { msOf } from "../disk/kernel-tick.ts";
 import { statOf } from "../disk/stat-of.ts";
 import { byAge } from "../lanes/age.ts";
 import type { Verdict } from "../lanes/evidence.ts";
 import { isBornSince } from "../lanes/gap.ts";
+import type { NamedFile } from "../lanes/sighting.ts";
 import type { Relatives } from "./relatives.ts";
 
 /**
@@ -13,10 +17,16 @@ import type { Relatives } from "./relatives.ts";
 export async function findOtherNames(
   relatives: Relatives,
   searched: readonly string[],
-  searchedAtMs: number,
+  {
+    patternFolders,
+    searchedAtMs,
+  }: { readonly patternFolders: Iterable<string>; readonly searchedAtMs: number },
 ): Promise<void> {
   const { view, context, findings } = relatives.parts;
   const folders = new Map<string, string[]>();
+  // A whole folder may have come since, with compressed files alone.
+  for (const folder of patternFolders)
+    if (msOf(namesChangedAt(folder) ?? 0n) >= searchedAtMs) folders.set(folder, []);
   for (const path of searched) {
     const orphans = relatives.origins.orphansAt(path);
     // An entry without wildcards has no other paths.
@@ -39,8 +49,18 @@ export async function findOtherNames(
 
 const WAS_LIVE: Verdict = {
   kind: "generation",
-  why: "the entry matches the name that it had before it was compressed",
+  why: "the entry matches the name that it had before it was moved or compressed",
 };
+
+/** Adds a new file as the only generation of `lane`, if the entry matches that path and knows no file of it. */
+export async function addIfWasLive(file: NamedFile, lane: string, relatives: Relatives): Promise<void> {
+  const { origins, parts } = relatives;
+  if (!mayHaveBeenLive(lane, relatives) || parts.context.isForeign(file.path)) return;
+  const origin = isCompressedName(file.path)
+    ? await origins.of({ ...file, lane, mayBeNew: true, isDoubtful: false })
+    : NEW;
+  relatives.add({ ...file, lane, origin, verdict: WAS_LIVE });
+}
 
 /** False: one of them was renamed meanwhile, or is still being written. */
 async function findCompressedIn(
@@ -79,9 +99,9 @@ function isOfOtherLog(path: string, { origins }: Relatives): boolean {
   );
 }
 
-function mayHaveBeenLive(packedPath: string, relatives: Relatives): boolean {
+function mayHaveBeenLive(foundPath: string, relatives: Relatives): boolean {
   const { paths, context } = relatives.parts;
-  const path = uncompressedPath(packedPath);
+  const path = uncompressedPath(foundPath);
   return (
     context.deps.claims.ownerOf(path) === context.entry.path &&
     !paths.has(path) &&

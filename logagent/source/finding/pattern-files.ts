@@ -1,4 +1,5 @@
 import type { BigIntStats } from "node:fs";
+import { dirname } from "node:path";
 import { compileGlob, type Glob, matchesAny } from "../../../base/glob.ts";
 import { Slice } from "../../../base/slice.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../conf/excluded-paths.ts";
@@ -23,6 +24,8 @@ export interface FoundByPattern {
   readonly present: ReadonlyMap<string, Present>;
   /** The folders that would show a new file. */
   readonly folders: readonly string[];
+  /** The folders in which a wildcard of the pattern could match further names. */
+  readonly patternFolders: Iterable<string>;
   /** False: a folder could not be read, or a limit was reached. */
   readonly isComplete: boolean;
   /** The files have names only in `folders`, and no link leads to them. */
@@ -66,7 +69,18 @@ export class PatternFiles {
     const sentences = [...found.problems, ...found.refusals, ...slips];
     this.#context.problems.replace("folder: ", new Map(sentences.map((sentence) => [sentence, sentence])));
     const hasNoLinks = found.isListed && present.values().every(({ stats }) => stats.nlink === 1n);
-    return { present, hasNoLinks, folders: found.folders, isComplete: found.problems.length === 0 };
+    // The walk lists no folder in which the pattern names one file.
+    const named = this.#hasWildFolders ? found.paths.map(dirname) : [];
+    const patternFolders = this.#globs.every(({ isLiteral }) => isLiteral)
+      ? []
+      : new Set([...found.folders, ...named]);
+    return {
+      present,
+      hasNoLinks,
+      patternFolders,
+      folders: found.folders,
+      isComplete: found.problems.length === 0,
+    };
   }
 
   /** Returns the files at these paths, except those that other entries ship. */

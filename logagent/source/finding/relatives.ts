@@ -1,18 +1,11 @@
 import { dirname, join } from "node:path";
 import { isCompressedName, namesBefore } from "../../../base/generation-name.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
-import {
-  hasEndedInPlace,
-  isDone,
-  isParted,
-  isUnjudged,
-  lastingKeyOf,
-  NO_BYTES,
-} from "../../checkpoint/record.ts";
+import { hasEndedInPlace, isDone, isParted, isUnjudged, lastingKeyOf } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Whereabouts } from "../copies/made-of.ts";
 import type { Origin } from "../copies/origins.ts";
-import { BEING_MADE, CHANGING, Origins } from "../copies/origins.ts";
+import { BEING_MADE, CHANGING, NEW, Origins } from "../copies/origins.ts";
 import { COPY_WAIT_MS, repeatsLiveFile } from "../copies/repeats-live.ts";
 import { bornNs } from "../disk/file-stamp.ts";
 import { msOf } from "../disk/kernel-tick.ts";
@@ -31,8 +24,6 @@ import { mayReuseInode } from "./known-files.ts";
 import type { Found, Named } from "./suspects.ts";
 import { isDoubtful, judgeFound } from "./suspects.ts";
 
-const NEW: Origin = { kind: "new", head: NO_BYTES };
-
 const NO_BIRTH: Verdict = {
   kind: "unclear",
   why: "without birth times, a compressed file can't be told from one that was shipped",
@@ -44,6 +35,12 @@ interface Parts {
   readonly places: ReadonlyMap<CheckpointRecord, Whereabouts>;
   readonly paths: ReadonlyMap<string, PathFacts>;
   readonly context: SourceContext;
+}
+
+/** The names of a path's known generations, and the unknown files that are named like them, the oldest first. */
+interface Namesakes {
+  readonly known: Named[];
+  readonly unknown: readonly Found[];
 }
 
 /** The facts about a file before the search reads it. `older` has the new files that came before it. */
@@ -69,8 +66,17 @@ export class Relatives {
 
   /** Finds and judges the files that are named like generations of a path. */
   async findNamedAfter(facts: PathFacts, isInGap: (file: NamedFile) => boolean): Promise<void> {
+    await this.explain(facts, isInGap, await this.#namesakesOf(facts));
+  }
+
+  /** Finds the origin of each unknown file, and judges the new ones. */
+  async explain(
+    facts: PathFacts,
+    isInGap: (file: NamedFile) => boolean,
+    namesakes: Namesakes,
+  ): Promise<void> {
     const { path: lane, live } = facts;
-    const { known, unknown } = await this.#namesakesOf(facts);
+    const { known, unknown } = namesakes;
     const countsOn = this.#countsOn(facts);
     const hasComeRound = countsOn && live?.record !== undefined && hasEndedInPlace(live.record);
     // Its copies can be told apart only when its record has been cut.
@@ -114,8 +120,7 @@ export class Relatives {
     if (unsureLanes.has(facts.path)) for (const { path } of unknown) unsureLanes.add(path);
   }
 
-  /** The names of a path's known generations, and the unknown files that are named like them, the oldest first. */
-  async #namesakesOf(facts: PathFacts): Promise<{ known: Named[]; unknown: Found[] }> {
+  async #namesakesOf(facts: PathFacts): Promise<Namesakes> {
     const { findings, view } = this.parts;
     const { path, records } = facts;
     const wasCut = this.origins.orphansAt(path).some(({ cutBy }) => cutBy !== undefined);

@@ -3,6 +3,7 @@ import { Slice } from "../../../base/slice.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { isUnjudged } from "../../checkpoint/record.ts";
 import type { HeldFiles } from "../held/held-files.ts";
+import { AlikeNames } from "./alike-names.ts";
 import type { Findings, GapRule, PathFacts } from "./findings.ts";
 import { FolderView } from "./folder-view.ts";
 import { locateRecords } from "./known-files.ts";
@@ -14,6 +15,8 @@ export interface SearchOptions {
   readonly gapOf: GapRule;
   /** The time of the last complete search, in milliseconds since the Unix epoch. */
   readonly searchedAtMs: number;
+  /** The folders in which the pattern could match further names. */
+  readonly patternFolders: Iterable<string>;
 }
 
 /**
@@ -47,7 +50,12 @@ export async function search(findings: Findings, held: HeldFiles, options: Searc
     await relatives.findNamedAfter(facts, isInGap);
   }
   const searched = wanted.map(({ facts }) => facts.path);
-  await findOtherNames(relatives, searched, options.searchedAtMs);
+  await findOtherNames(relatives, searched, options);
+  const alikeNames = new AlikeNames(relatives, options.searchedAtMs);
+  for (const { facts, isInGap } of wanted) {
+    if (slice.isOver) await slice.giveTurn(options);
+    if (isInGap !== undefined) await alikeNames.find(facts, isInGap);
+  }
 }
 
 function pathsOf(

@@ -1,26 +1,14 @@
-import { basename, dirname } from "node:path";
 import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
 import { compareInSeries, compareLastWrites } from "../lanes/age.ts";
 import type { Lanes } from "../lanes/lanes.ts";
+import type { SeriesName } from "./series-name.ts";
+import { APPENDED_NUMBER, readSeriesName } from "./series-name.ts";
 import type { TailedFile } from "./tailed-file.ts";
 
-/** A date, with the time or the counter behind it. */
-const DATE = /(?:19|20)\d\d[._:-]?[01]\d[._:-]?[0-3]\d(?:[\d._:T-]*\d)?/;
-/** As `%a` or `%A` of strftime gives it, at the end of the name: `ceph-mon.1.log` has none. */
-const WEEKDAY = /(?<![a-z])(?:mon|tue|wed|thu|fri|sat|sun)(?:[a-z]{0,3}day)?(?=(?:\.[a-z]+)?$)/i;
-/** The last number of a name, with what separates it. */
-const LAST_NUMBER = /[._-]?(\d+)(?=\D*$)/;
-/** A counter behind the extension. */
-const APPENDED_NUMBER = /\.\d+$/;
-
-interface Member {
+interface Member extends Omit<SeriesName, "series"> {
   readonly file: TailedFile;
   /** The same for all files of a series. `link` lets them share one string. */
   key: string;
-  readonly date: string | undefined;
-  /** The last number in its name, or 0 if there is none. */
-  readonly number: number;
-  readonly hasWeekday: boolean;
   /** The files that the writer used before and after this one. The last file comes before the first, for names that come round. */
   before: Member | undefined;
   next: Member | undefined;
@@ -43,22 +31,9 @@ export class Series {
   }
 
   add(file: TailedFile, topic: string): void {
-    const { lane } = file.generation;
-    const name = basename(lane);
-    const date = DATE.exec(name)?.[0];
-    const hasWeekday = WEEKDAY.test(name);
-    const undated = hasWeekday ? name.replace(WEEKDAY, "*") : name.replace(LAST_NUMBER, "");
-    const stem = date === undefined ? undated : name.replace(date, "*").replace(APPENDED_NUMBER, "");
-    const member = {
-      file,
-      key: `${topic} ${dirname(lane)}/${stem}`,
-      date,
-      number: Number(LAST_NUMBER.exec(name)?.[1] ?? 0),
-      hasWeekday,
-      before: undefined,
-      next: undefined,
-      isWaiting: true,
-    };
+    const { series, ...name } = readSeriesName(file.generation.lane);
+    const key = `${topic} ${series}`;
+    const member = { file, key, ...name, before: undefined, next: undefined, isWaiting: true };
     this.#members.set(file, member);
     this.#opened.add(member);
   }

@@ -71,7 +71,7 @@ export class Survey {
     const stamp = this.trustsFolders ? this.#sameNames.stampOf(this.folders) : undefined;
     if (this.#sameNames.holds(stamp) && (await this.#skipSearch(atMs))) return nothingNew;
     this.#sameNames.remember(undefined);
-    const { present, isComplete } = await this.#matchPattern(options);
+    const { present, isComplete, patternFolders } = await this.#matchPattern(options);
     const isSteady = this.#isSteady(present);
     if (isSteady && !this.#isSearchDue) {
       this.#sameNames.remember(stamp);
@@ -84,7 +84,13 @@ export class Survey {
       if (slice.isOver) await slice.giveTurn(options);
     }
     const hasSearched = this.#isSearchDue || this.#differsFromLanes(findings);
-    if (hasSearched) await this.#search(findings, { atMs, gapOf: (facts) => this.#gapOf(facts), ...options });
+    if (hasSearched)
+      await this.#search(findings, {
+        atMs,
+        patternFolders,
+        gapOf: (facts) => this.#gapOf(facts),
+        ...options,
+      });
     const lanes = await enterSightings(findings, held, { ...options, hasSearched, isComplete });
     held.quiet.review();
     if (isSteady && lanes.size === 0) this.#sameNames.remember(stamp);

@@ -1,9 +1,20 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { appendFileSync, renameSync, statSync, unlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import type { SourceBed } from "../../support/source-bed.ts";
 import { WRITTEN_BY } from "./packed-bytes.ts";
-import { kernelTick, losses, numbered, openCase, SETTLED_MS, text, whileDown } from "./tail-case.ts";
+import { Story } from "./story.ts";
+import {
+  compress,
+  kernelTick,
+  losses,
+  numbered,
+  openCase,
+  SETTLED_MS,
+  text,
+  whileDown,
+} from "./tail-case.ts";
 
 const ENDINGS = { bzip2: "bz2", lz4: "lz4", lzma: "lzma", xz: "xz" } as const;
 
@@ -62,6 +73,35 @@ suite("a generation that is compressed in a format that cannot be read", () => {
       assert.deepEqual(bed.sink.lines(), numbered("app", 0, 20));
       assert.deepEqual(losses(bed), []);
       await bed.stop(running);
+    });
+  }
+});
+
+suite("an archive is not shipped as lines, and its unshipped lines have a loss record", () => {
+  const tar = (ending: string) => (path: string) =>
+    execFileSync("tar", ["-caf", `${path}.${ending}`, "-C", "/", "--remove-files", path.slice(1)]);
+  const twice = (path: string) => {
+    compress(path, "gz");
+    compress(`${path}.gz`, "gz");
+  };
+  for (const [name, pack, reason] of [
+    ["tar", tar("tar"), "compressed as tar, which is not read"],
+    ["tar.gz", tar("tar.gz"), "compressed as tar, which is not read"],
+    ["tgz", tar("tgz"), "compressed as tar, which is not read"],
+    ["gz.gz", twice, undefined],
+  ] as const) {
+    test(name, async () => {
+      await using story = await Story.open();
+      await story.write("app.log");
+      await story.start("app.log*");
+      await story.whileDown(async () => {
+        await story.writeForeign("app.log", "a lost line");
+        await story.move("app.log", "app.log.1");
+        pack(story.bed.path("app.log.1"));
+        await story.write("app.log");
+      });
+      await story.assertShipped({ lossRecords: 1 });
+      if (reason !== undefined) assert.equal(losses(story.bed)[0]?.[2], reason);
     });
   }
 });
