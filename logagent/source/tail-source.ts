@@ -26,6 +26,7 @@ export class TailSource {
   readonly #following: Following;
 
   #withoutFilesSinceMs: number | undefined;
+  #lookDuringScan: Promise<void> | undefined;
   readonly #stopping = new AbortController();
 
   constructor(context: SourceContext, watches?: Pick<FolderHints, "silentSinceMs">) {
@@ -114,9 +115,21 @@ export class TailSource {
       else if (this.#scanner.mayOpenMore) await this.#scanner.openMore(this.#stopping);
     } finally {
       // Open files are still read if the scan fails.
-      if (this.#context.deps.clock.monotonicMs() >= this.#held.quiet.dueMs) await this.#held.quiet.sweepDue();
-      await this.#following.look();
+      await this.#look();
     }
+  }
+
+  /** Looks at the live files while a poll waits for its scan. A scan may take minutes, because it unpacks files. Never rejects. */
+  lookDuringScan(): Promise<void> {
+    if (!this.#following.isScanning) return Promise.resolve();
+    this.#lookDuringScan ??= this.#look()
+      .catch((error: unknown) =>
+        this.#context.problems.set("scan", `Cannot look at files: ${errorMessage(error)}`),
+      )
+      .finally(() => {
+        this.#lookDuringScan = undefined;
+      });
+    return this.#lookDuringScan;
   }
 
   /** Resolves when all shipments have ended. All lines that the last poll saw are then delivered. */
@@ -166,6 +179,11 @@ export class TailSource {
     );
   }
 
+  async #look(): Promise<void> {
+    if (this.#context.deps.clock.monotonicMs() >= this.#held.quiet.dueMs) await this.#held.quiet.sweepDue();
+    await this.#following.look();
+  }
+
   /** Scans when the task has its turn. Does nothing if the task stops meanwhile. */
   async #scan(): Promise<void> {
     const { clock, scans } = this.#context.deps;
@@ -179,6 +197,7 @@ export class TailSource {
         this.#context.timing.scanned({ beganAtMs, endedAtMs, isStale: this.#scanner.isStale });
       }
     };
+    this.#following.isScanning = true;
     try {
       await scans.run(scan, { signal });
       this.#context.problems.clear("scan");
@@ -186,6 +205,9 @@ export class TailSource {
       if (signal.aborted) return;
       if (errorCode(error) === undefined) throw error;
       this.#context.problems.set("scan", `Cannot look for files: ${errorMessage(error)}`);
+    } finally {
+      while (this.#lookDuringScan !== undefined) await this.#lookDuringScan;
+      this.#following.isScanning = false;
     }
     this.#context.refusedLines.clearIfOver();
     const hasFiles = this.openFiles > 0 || this.closedFiles > 0;

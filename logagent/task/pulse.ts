@@ -7,12 +7,16 @@ import { FolderHints } from "../source/disk/folder-hints.ts";
 export const BEAT_MIN_MS = 20;
 /** A nap ends after so long even when nobody is due. */
 const NAP_MAX_MS = 1_000;
+/** A member whose beat goes on is nudged this often. */
+export const NUDGE_MS = 250;
 /** Why a nap ends before its time. Made once: there are many naps, and an error costs its stack trace. */
 const NAP_OVER = new Error("the nap is over");
 
 export interface PulseMember {
   /** Does what is due, and resolves with the monotonic milliseconds at which more will be. Must not reject. */
   beat(): Promise<number>;
+  /** Its beat takes long. Does the work that must not wait for its end. */
+  nudge?(): void;
 }
 
 interface Seat {
@@ -81,7 +85,10 @@ export class Pulse {
     const nowMs = this.#clock.monotonicMs();
     const slice = new Slice(this.#clock);
     for (const [member, seat] of this.#seats) {
-      if (!seat.isBeating && seat.dueMs <= nowMs) void this.#beat(member, seat);
+      if (seat.dueMs > nowMs) continue;
+      seat.dueMs = nowMs + NUDGE_MS;
+      if (seat.isBeating) member.nudge?.();
+      else void this.#beat(member, seat);
       if (slice.isOver) await slice.giveTurn();
     }
   }
@@ -120,7 +127,7 @@ export class Pulse {
 
   #firstDueMs(): number {
     let firstMs = Number.POSITIVE_INFINITY;
-    for (const seat of this.#seats.values()) if (!seat.isBeating) firstMs = Math.min(firstMs, seat.dueMs);
+    for (const seat of this.#seats.values()) firstMs = Math.min(firstMs, seat.dueMs);
     return firstMs;
   }
 }

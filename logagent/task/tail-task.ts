@@ -50,6 +50,10 @@ class RunningTailTask implements TailTask, PulseMember, HintTarget {
     return this.#lastBeat;
   }
 
+  nudge(): void {
+    void this.#source.lookDuringScan();
+  }
+
   hint(hint: Hint): void {
     if (this.#source.hint(hint)) this.#pulse.hurry(this);
   }

@@ -35,6 +35,8 @@ export interface LifeOptions {
   readonly chunkPoolBytes: number;
   readonly openFilesMax: number;
   readonly isWide: boolean;
+  /** In so many turns of the event loop from the start of each scan. */
+  readonly looksDuringScan: number;
   /** Calls about files so far. */
   readonly fsCalls: () => number;
 }
@@ -113,7 +115,15 @@ export class AgentLife {
   async poll(): Promise<void> {
     if (this.source === undefined) return this.#rest();
     // While its disk is dead it waits for ever.
-    await this.#atRest(this.source.poll());
+    await this.#atRest(Promise.all([this.source.poll(), this.#lookDuringScan(this.source)]));
+  }
+
+  /** Only in the first turns: how many more a scan takes depends on the thread pool, and a seed has to replay. */
+  async #lookDuringScan(source: TailSource): Promise<void> {
+    for (let turn = 0; turn < this.#options.looksDuringScan; turn += 1) {
+      await source.lookDuringScan();
+      await nextTurn();
+    }
   }
 
   /** All is written. */

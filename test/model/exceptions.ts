@@ -56,3 +56,13 @@ export function isSizeOfTwin(size: number, { firstTwin }: Content, { world }: Fa
     world.contents.some((twin) => twin.firstTwin === firstTwin && twin.missed && twin.size >= size)
   );
 }
+
+/**
+ * A rotated file grows late, and its twin is rewritten. `cp` of the twin over that file leaves the same traces. So the late lines
+ * arrive under the twin's id. None is lost.
+ */
+export function looksCopiedOver(content: Content, contents: readonly Content[]): boolean {
+  const isRewrittenTwin = (other: Content) =>
+    other !== content && other.firstTwin === content.firstTwin && other.inode.content !== other;
+  return content.isLate && content.firstTwin !== undefined && contents.some(isRewrittenTwin);
+}

@@ -1,5 +1,6 @@
 import { hold } from "../support/violation.ts";
 import type { Content } from "./content.ts";
+import { looksCopiedOver } from "./exceptions.ts";
 import type { Inode } from "./inode.ts";
 
 interface Sent {
@@ -67,7 +68,13 @@ export class IdBook {
     const isUnknowable =
       content?.isOdd === true &&
       (content.inode.formerIno !== undefined || (content.inode.birthNs === 0n && content.missed));
-    if (content !== undefined && facts.contents.length === 1 && !mayComeAgain && !isUnknowable)
+    if (
+      content !== undefined &&
+      facts.contents.length === 1 &&
+      !mayComeAgain &&
+      !isUnknowable &&
+      !looksCopiedOver(content, contents)
+    )
       this.#requireSoleId(id, content);
     return holders;
   }

@@ -16,6 +16,7 @@ import { pick } from "./plan.ts";
 import { checkWritten } from "./written-accounts.ts";
 
 const TOPICS = ["t", "u"];
+const LOOKS_DURING_SCAN_BELOW = 4;
 
 export interface LivesOptions {
   readonly facts: Facts;
@@ -132,6 +133,7 @@ export class Lives {
       chunkPoolBytes: plan.chunkPoolBytes,
       openFilesMax: plan.openFilesMax,
       isWide: plan.isWide,
+      looksDuringScan: plan.seed % LOOKS_DURING_SCAN_BELOW,
       fsCalls: () => looks.calls,
       logger: facts.logger(() => facts.isEnding && this.current?.disk.isDead === true),
     });

@@ -27,6 +27,8 @@ export class Following {
   lookedAtMs = 0;
   /** Until this time an early look at one file gains little, and costs an extra batch. */
   crowdedUntilMs = 0;
+  /** A scan compares open files, and adds to the lanes. Meanwhile no file is closed, and only those are read whose order is settled. */
+  isScanning = false;
   readonly #context: SourceContext;
   readonly #held: HeldFiles;
   readonly #shipping: Shipping;
@@ -55,11 +57,11 @@ export class Following {
     this.lookedAtMs = nowMs;
     if (this.#signal.aborted) return;
     openFiles.makeRoom(nowMs);
-    const givenUp = this.#freeDisk();
+    const givenUp = this.isScanning ? undefined : this.#freeDisk();
     let grown = 0;
     for (const file of looks.due(nowMs)) {
       if (this.#signal.aborted) return;
-      if (looks.isDue(file, nowMs) && !givenUp.has(file)) this.#follow(file, nowMs);
+      if (looks.isDue(file, nowMs) && givenUp?.has(file) !== true) this.#follow(file, nowMs);
       if (file.grownAtMs === nowMs) grown += 1;
       // A shipment that has begun goes on first, so that its chunk is free for the next file.
       if (file.shipment !== undefined) await untilAllWait();
@@ -94,6 +96,7 @@ export class Following {
   /** Follows a file, and then the files of its series that have waited for it. */
   #follow(first: TailedFile | undefined, nowMs: number): void {
     for (let file = first; file !== undefined; file = this.#nextInSeries(file)) {
+      if (this.isScanning && !this.#held.isInOrder(file)) return;
       const isReadable = this.#lookAt(file, nowMs);
       if (file.shipment !== undefined) this.#interrupt(file, file.shipment);
       else if (this.#stepsAside(file)) return;
@@ -110,7 +113,8 @@ export class Following {
     this.#held.quiet.delete(file);
     try {
       const look = file.look(nowMs);
-      file.lookAt(nextLookMs(file, nowMs));
+      // The scan may still find the file larger, so the look after it is needed too.
+      file.lookAt(this.isScanning ? nowMs : nextLookMs(file, nowMs));
       // A write may tell that the file before it has ended.
       if (file.size !== look.sizeBefore) this.#held.quiet.wake(this.#held.series.before(file));
       context.deps.deletedFiles.note(file);
@@ -136,7 +140,7 @@ export class Following {
   }
 
   #stepsAside(file: TailedFile): boolean {
-    return mustStepAside(file) && stepAside(file, this.#held);
+    return mustStepAside(file) && (this.isScanning || stepAside(file, this.#held));
   }
 
   #moveOn(file: TailedFile, nowMs: number): void {

@@ -64,6 +64,14 @@ export class HeldFiles {
     return this.lanes.of(generation).mayShip(generation, nowMs);
   }
 
+  /** Is it a live file that stays with this task, and behind no file that is still to be opened or linked? */
+  isInOrder(file: TailedFile): boolean {
+    const { generation } = file;
+    const lane = this.lanes.of(generation);
+    if (!generation.isLive || generation.isLeaving || this.series.isWaiting(file)) return false;
+    return lane.mayOpen(generation) && !lane.hasOlder(generation, "found");
+  }
+
   /** Are bytes of a closed or cut content still on their way to the destination? */
   isInFlight(record: CheckpointRecord): boolean {
     return this.context.settling.ledgers.has(record) || this.#shippers.has(record);
