@@ -31,7 +31,7 @@ export interface GenerationName {
   readonly mark: string;
   /** The name with `*` in place of the mark and what separates it. */
   readonly gap: string;
-  /** The name with `#` in place of the mark's numbers: the generations of one log are written alike. */
+  /** The name with signs in place of the mark's numbers: the generations of one log are written alike. */
   readonly form: string;
   /** The mark stands behind a whole name: hardly another program's file is called that. */
   readonly isAppended: boolean;
@@ -172,9 +172,9 @@ function frontMark(name: string, mark: string): readonly GenerationName[] {
   return [{ before, mark, gap: `*${before}`, form: formOf(mark) + separator + before, isAppended: false }];
 }
 
-/** The text with `#` in place of each number. */
+/** The text with `@` in place of each number that is long enough for a date, and `#` in place of the others. */
 export function formOf(mark: string): string {
-  return mark.replace(/\d+(?:-(?:size|time)$)?/g, "#");
+  return mark.replace(/\d{8,}/g, "@").replace(/\d+(?:-(?:size|time)$)?/g, "#");
 }
 
 /** Guesses what rotation changes in any name: all numbers from its date on, or else its last number. `form` is the same for all. */

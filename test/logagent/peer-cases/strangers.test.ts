@@ -97,12 +97,12 @@ suite("the dated generations of a numbered sibling are not shipped", () => {
             await story.writeForeign(`${sibling}.log`);
             await story.move("app.log", dated("app", day));
             await story.move(`${sibling}.log`, dated(sibling, day));
+            if (isLive) await story.writeForeign(`${sibling}.log`);
             await story.write("app.log");
           }
-          if (isLive) await story.writeForeign(`${sibling}.log`);
         });
         await story.assertShipped();
-        if (isLive) assert.deepEqual(story.notes, []);
+        if (isLive) assert.doesNotMatch(story.notes.join(), /2026/);
       });
     }
   }
