@@ -2,6 +2,10 @@ import { type BigIntStats, fstatSync, statSync } from "node:fs";
 
 /** The kernel makes it up, so it has no birth. */
 const NEVER_BORN = "/proc/version";
+/** So many births are remembered as true. Files that are made together share a few ticks of the kernel's clock. */
+const TRUE_BIRTHS_MAX = 4_096;
+
+const trueBirths = new Set<bigint>();
 
 /**
  * What the kernel says of a file; undefined: nothing is there. Of a file whose birth is not known `birthtimeNs` is 0n. Throws what
@@ -24,7 +28,10 @@ export function statOpenFile(fd: number): BigIntStats {
  */
 function withoutFalseBirth(stats: BigIntStats): BigIntStats {
   // A real birth is earlier, but for a file that was not touched since then: only of these it has to be asked.
-  if (stats.birthtimeNs === stats.ctimeNs && areBirthsFalse()) stats.birthtimeNs = 0n;
+  if (stats.birthtimeNs !== stats.ctimeNs || trueBirths.has(stats.birthtimeNs)) return stats;
+  if (trueBirths.size >= TRUE_BIRTHS_MAX) trueBirths.clear();
+  if (areBirthsFalse()) stats.birthtimeNs = 0n;
+  else trueBirths.add(stats.birthtimeNs);
   return stats;
 }
 

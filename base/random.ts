@@ -8,12 +8,16 @@ export interface Random {
   uint64(): bigint;
 }
 
+/** One call into the generator costs as much for 256 numbers as for one. */
+const pool = { words: new BigUint64Array(256), left: 0 };
+
 /** The machine's randomness. */
 export const systemRandom: Random = {
   next: () => Math.random(),
   uint64: () => {
-    const words = webcrypto.getRandomValues(new BigUint64Array(1));
-    return words[0] as bigint;
+    if (pool.left === 0) pool.left = webcrypto.getRandomValues(pool.words).length;
+    pool.left -= 1;
+    return pool.words[pool.left] as bigint;
   },
 };
 
