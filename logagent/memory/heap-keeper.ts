@@ -34,9 +34,11 @@ export async function keepHeap(
   let wasRoomy = false;
   for (;;) {
     const beforeMs = cpuMs();
-    await sleepUnlessAborted(clock, HEAP_LOOK_MS, { signal });
+    // The tasks wake on the same grid, so an idle agent wakes once for both.
+    const sleepMs = Math.ceil(HEAP_LOOK_MS - (clock.monotonicMs() % HEAP_LOOK_MS));
+    await sleepUnlessAborted(clock, sleepMs, { signal });
     if (signal.aborted) return;
-    const coreShare = (cpuMs() - beforeMs) / HEAP_LOOK_MS;
+    const coreShare = (cpuMs() - beforeMs) / sleepMs;
     const isRoomy = coreShare > BUSY_CORE_SHARE && heapBytes() > LARGE_HEAP_BYTES;
     if (isRoomy !== wasRoomy) setRoomy?.(isRoomy);
     wasRoomy = isRoomy;
