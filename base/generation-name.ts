@@ -1,7 +1,11 @@
 /** What programs put behind the name of a file that they have compressed. */
 const COMPRESSED = /(?:\.tar)?\.(?:gz|zst|xz|bz2|lz4|lzma|zip|br|Z|tar|tgz)$/;
+const MONTHS = /(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)(?![a-z])/g;
 /** A number, a date, a time, and several of them in a row; or `old`. Caddy writes the reason of the rotation behind the time. */
-const MARKS = /\d(?:[\d._:T,+-]*\d)?(?:(?<=\.\d{3})-(?:size|time))?|(?<=[._-])old(?=\.|$)/g;
+const MARKS = new RegExp(
+  `\\d(?:(?:[\\d._:T,+-]|${MONTHS.source})*(?:\\d|${MONTHS.source}))?(?:(?<=\\.\\d{3})-(?:size|time))?|(?<=[._-])old(?=\\.|$)`,
+  "g",
+);
 /** What may stand behind the mark: `.log`, `.log.json`. */
 const EXTENSIONS = /^(?:\.[A-Za-z][A-Za-z\d]*)*$/;
 const SEPARATORS = "._-";
@@ -10,6 +14,8 @@ const WHOLE_NAME = /^.+\.[A-Za-z]+(?=[._-].)/;
 /** `2026-11-21`, `20261121`: within a name, a smaller number may be that of another program's file. */
 const DATE = /^(?:19|20)\d\d[._:-]?[01]\d/;
 const DATE_IN_NAME = /(?<!\d)(?:19|20)\d\d[._:-]?[01]\d(?:[\d._:T-]*\d)?/;
+/** A date in the names of folders: `2026-12-19`, `2026/12/9`, `2026-12`. */
+export const FOLDER_DATE = /(?<![a-z\d])(?:19|20)\d\d(?:[/._-]?\d\d?){1,3}(?=\/|$)/i;
 const LAST_NUMBER = /\d+(?=\D*$)/;
 /** `220261121`, `2-20261121`: the number of a program's instance, and a date. A time in seconds since 1970 is none. */
 const NUMBER_AND_DATE = /^(?!1[6-9]\d{8}$)\d{1,5}?(?=[._-]?20\d\d[._-]?[01]\d[._-]?[0-3]\d(?!\d))/;
@@ -174,7 +180,10 @@ function frontMark(name: string, mark: string): readonly GenerationName[] {
 
 /** The text with `@` in place of each number that is long enough for a date, and `#` in place of the others. */
 export function formOf(mark: string): string {
-  return mark.replace(/\d{8,}/g, "@").replace(/\d+(?:-(?:size|time)$)?/g, "#");
+  return mark
+    .replace(MONTHS, "#")
+    .replace(/\d{8,}/g, "@")
+    .replace(/\d+(?:-(?:size|time)$)?/g, "#");
 }
 
 /** Guesses what rotation changes in any name: all numbers from its date on, or else its last number. `form` is the same for all. */

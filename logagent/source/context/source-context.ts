@@ -51,6 +51,11 @@ export class SourceContext {
     return { allow, own, mounts: scans.mounts };
   }
 
+  /** Does the config give this path to this entry? */
+  matches(path: string): boolean {
+    return this.deps.claims.ownerOf(path) === this.entry.path;
+  }
+
   /** Does the config give this path to another entry, or leave it out? The agent's own files are left out too. */
   isForeign(path: string): boolean {
     return this.ownPaths.has(path) || (this.deps.claims.ownerOf(path) ?? this.entry.path) !== this.entry.path;

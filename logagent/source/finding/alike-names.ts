@@ -37,14 +37,15 @@ export class AlikeNames {
     );
     for (const [example = ""] of examples.values()) {
       const unknown = await this.#newFilesLike(example, lane);
-      const isOwn = ({ path }: NamedFile) => hasStem(path, lane) || !hasStem(example, lane);
+      const { mark } = changingPartOf(lane);
+      const keepsMark = mark !== "" && changingPartOf(example).mark === mark;
+      const isOwn = ({ path }: NamedFile) => hasStem(path, lane) || !(keepsMark || hasStem(example, lane));
       const own = unknown.filter(isOwn).map((file) => ({ ...file, ...named(file.path, lane) }));
       if (own.length > 0)
         await this.#relatives.explain(facts, isInGap, { known: [named(example, lane)], unknown: own });
-      // The file was only moved. So the others may have had their present names in the log's folder.
-      if (basename(uncompressedPath(example)) !== basename(lane)) continue;
-      for (const file of unknown.filter((one) => !isOwn(one)))
-        await addIfWasLive(file, join(dirname(lane), basename(uncompressedPath(file.path))), this.#relatives);
+      // `gc.log.1.current` went to `gc.log.1`. So `gc.log.2` may have been `gc.log.2.current`.
+      for (const file of keepsMark ? unknown.filter((one) => !isOwn(one)) : [])
+        await addIfWasLive(file, withMark(lane, changingPartOf(file.path).mark), this.#relatives);
     }
   }
 
@@ -87,6 +88,12 @@ export class AlikeNames {
     }
     return files.filter(({ path, stats }) => !this.#relatives.isKnown({ path, identity: stats }));
   }
+}
+
+function withMark(path: string, mark: string): string {
+  const old = changingPartOf(path).mark;
+  const at = path.lastIndexOf(old);
+  return path.slice(0, at) + mark + path.slice(at + old.length);
 }
 
 /** A number counts as a mark only behind the log's own name. `2.bak` may be any program's file, and gets a note. */

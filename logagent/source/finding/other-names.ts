@@ -52,10 +52,11 @@ const WAS_LIVE: Verdict = {
   why: "the entry matches the name that it had before it was moved or compressed",
 };
 
-/** Adds a new file as the only generation of `lane`, if the entry matches that path and knows no file of it. */
+/** Adds a new file as a generation of `lane`, if the entry matches that path and no file is there. */
 export async function addIfWasLive(file: NamedFile, lane: string, relatives: Relatives): Promise<void> {
   const { origins, parts } = relatives;
-  if (!mayHaveBeenLive(lane, relatives) || parts.context.isForeign(file.path)) return;
+  const isFree = parts.context.matches(lane) && parts.paths.get(lane)?.live === undefined;
+  if (!isFree || relatives.isGenerationName(lane) || parts.context.isForeign(file.path)) return;
   const origin = isCompressedName(file.path)
     ? await origins.of({ ...file, lane, mayBeNew: true, isDoubtful: false })
     : NEW;
@@ -102,9 +103,5 @@ function isOfOtherLog(path: string, { origins }: Relatives): boolean {
 function mayHaveBeenLive(foundPath: string, relatives: Relatives): boolean {
   const { paths, context } = relatives.parts;
   const path = uncompressedPath(foundPath);
-  return (
-    context.deps.claims.ownerOf(path) === context.entry.path &&
-    !paths.has(path) &&
-    !relatives.isGenerationName(path)
-  );
+  return context.matches(path) && !paths.has(path) && !relatives.isGenerationName(path);
 }

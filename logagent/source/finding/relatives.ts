@@ -1,5 +1,5 @@
 import { dirname, join } from "node:path";
-import { isCompressedName, namesBefore } from "../../../base/generation-name.ts";
+import { isCompressedName, namesBefore, uncompressedPath } from "../../../base/generation-name.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { hasEndedInPlace, isDone, isParted, isUnjudged, lastingKeyOf } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
@@ -15,7 +15,7 @@ import { holdsKnown } from "../identity/file-hash.ts";
 import { isWrittenAgain } from "../identity/may-have-copy.ts";
 import { byAge, wasRotatedBefore } from "../lanes/age.ts";
 import type { Verdict } from "../lanes/evidence.ts";
-import { isBornSince, lastAtPathMs } from "../lanes/gap.ts";
+import { isBornSince, lastAtPathMs, wasAtPath } from "../lanes/gap.ts";
 import type { NamedFile, Sighting } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
 import type { Findings, PathFacts, Relative } from "./findings.ts";
@@ -94,7 +94,7 @@ export class Relatives {
         found.push({ ...file, origin });
       else this.add({ ...file, lane, origin, verdict: undefined });
     }
-    const verdicts = judgeFound(found, { ...facts, known, beside, countsOn }, this.parts.findings);
+    const verdicts = judgeFound(found, { ...facts, known, beside, countsOn }, this.parts);
     for (const [at, file] of found.entries()) this.add({ ...file, lane, verdict: verdicts[at] });
     if (known.length === 0 && found.length === unknown.length) this.#noteOverrun(facts, verdicts);
     // `copytruncate` may have taken its second step since the check above.
@@ -127,6 +127,7 @@ export class Relatives {
     const own = new Set(
       records.flatMap((record) => [isParted(record) ? undefined : lastingKeyOf(record), record.packedAs]),
     );
+    const hasMovedOn = this.#hasMovedOn(path);
     const known: Named[] = [];
     const unknown: Found[] = [];
     for (const namesake of await view.namesakes(facts)) {
@@ -138,6 +139,8 @@ export class Relatives {
         match.lane !== namesake.path &&
         (match.lane === path || this.parts.context.deps.scans.mounts.linkTarget(match.lane) !== undefined)
       )
+        continue;
+      if (hasMovedOn && name.mark !== "" && this.parts.context.matches(uncompressedPath(namesake.path)))
         continue;
       if (isCompressedName(namesake.path)) findings.packedLanes.add(path);
       if (name.mark !== "" && own.has(lastingKeyOf(identity))) known.push(namesake);
@@ -224,7 +227,19 @@ export class Relatives {
   }
 
   isGenerationName(path: string): boolean {
-    return namesBefore(path).some(({ before }) => this.parts.paths.has(join(dirname(path), before)));
+    const logs = namesBefore(path).map(({ before }) => join(dirname(path), before));
+    return logs.some((log) => this.parts.paths.has(log) && !this.#hasMovedOn(log));
+  }
+
+  /** Has the writer left a path for good, and begun `PATH.1`? Then the further numbers are live files too. */
+  #hasMovedOn(path: string): boolean {
+    const [{ live, records = [] } = {}, next] = [
+      this.parts.paths.get(path),
+      this.parts.paths.get(`${path}.1`),
+    ];
+    const isLater = ({ birthtimeNs }: CheckpointRecord) =>
+      records.every((own) => own.birthtimeNs < birthtimeNs);
+    return live === undefined && next?.records.filter(wasAtPath).some(isLater) === true;
   }
 
   /** `cp app.log app.log.1` writes into the file of the last copy. */

@@ -1,8 +1,13 @@
 import { basename, dirname } from "node:path";
 import { isCompressedName } from "../../../base/generation-name.ts";
+import type { CheckpointRecord } from "../../checkpoint/record.ts";
+import type { SourceContext } from "../context/source-context.ts";
 import type { Origin } from "../copies/origins.ts";
+import { peek } from "../disk/open-file.ts";
+import { holdsBefore } from "../identity/file-hash.ts";
 import type { PlacedName, Verdict } from "../lanes/evidence.ts";
 import { judgeSuspects, mayBeStrangers } from "../lanes/evidence.ts";
+import { isBornSince, lastAtPathMs } from "../lanes/gap.ts";
 import type { NamedFile } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
 import type { Findings, PathFacts } from "./findings.ts";
@@ -22,7 +27,7 @@ interface Log extends PathFacts {
 export function judgeFound(
   found: readonly (Found & { readonly origin: Origin })[],
   { path: lane, live, known, beside, countsOn }: Log,
-  { sightings }: Findings,
+  { findings: { sightings }, context }: { readonly findings: Findings; readonly context: SourceContext },
 ): readonly Verdict[] {
   const suspects = found.map((file) => ({
     ...file,
@@ -30,6 +35,7 @@ export function judgeFound(
     isMatched: sightings.get(fileKeyOf(file.stats))?.isMatched === true,
     isCompressed: isCompressedName(file.path),
     beginsAlike: file.origin.kind === "new" && file.origin.beginsAlike === true,
+    isBesideLive: live?.record !== undefined && isBesideLive(file, live.record, context),
   }));
   return judgeSuspects(suspects, {
     knownNames: known.map((file) => placedName(file, lane)),
@@ -46,6 +52,13 @@ export function isDoubtful(file: Named, { path: lane, known }: Pick<Log, "path" 
     { name: placedName(file, lane), isCompressed: isCompressedName(file.path) },
     known.map((other) => placedName(other, lane)),
   );
+}
+
+function isBesideLive(file: NamedFile, record: CheckpointRecord, { openLimits }: SourceContext): boolean {
+  const { fingerprint, leftAtMs } = record;
+  if (leftAtMs !== undefined || isCompressedName(file.path) || !isBornSince(file, lastAtPathMs(record)))
+    return false;
+  return peek(file.path, openLimits, ({ fd }) => holdsBefore(fd, fingerprint, fingerprint.length)) === false;
 }
 
 function placedName({ path, name }: Named, lane: string): PlacedName {

@@ -1,11 +1,10 @@
 import { basename, dirname } from "node:path";
+import { FOLDER_DATE } from "../../../base/generation-name.ts";
 
 /** A date, with the time or the counter behind it. */
 const DATE = /(?:19|20)\d\d[._:-]?[01]\d[._:-]?[0-3]\d(?:[\d._:T-]*\d)?/;
 /** A date with the year at its end. The name does not say whether the day or the month comes first. */
 const YEAR_LAST = /(?<!\d)[0-3]?\d[._-][0-3]?\d[._-](?:19|20)\d\d(?!\d)/;
-/** A date in the names of folders: `2026-12-19`, `2026/12/9`, `2026-12`. */
-const FOLDER_DATE = /(?<![a-z\d])(?:19|20)\d\d(?:[/._-]?\d\d?){1,3}(?=\/|$)/i;
 /** As `%a` or `%A` of strftime gives it, at the end of the name: `ceph-mon.1.log` has none. */
 const WEEKDAY = /(?<![a-z])(?:mon|tue|wed|thu|fri|sat|sun)(?:[a-z]{0,3}day)?(?=(?:\.[a-z]+)?$)/i;
 /** The last number of a name, with what separates it. */

@@ -25,6 +25,8 @@ export interface Suspect {
   readonly isMatched: boolean;
   /** It begins like a content that has lost its file. But they may share only a header. */
   readonly beginsAlike?: boolean;
+  /** It was born after the agent last saw the live file, which has only grown since. And it does not begin like that file. */
+  readonly isBesideLive?: boolean;
 }
 
 /** The known facts about the log. */
@@ -104,6 +106,8 @@ function judge(
   if (suspect.beginsAlike === true && !isMatched && !isCompressed)
     return { kind: "unclear", why: "it begins like the log, but they may share only a header" };
   if (isYounger && !mayBeCopy) return { kind: "other", why: "it is younger than the live file" };
+  if (suspect.isBesideLive === true && !isMatched && !wasRenamed(stats))
+    return { kind: "unclear", why: "the live file was not rotated, and this is no copy of it" };
   if (isMatched && liveBornNs === undefined && !isCompressed && !wasRenamed(stats) && !signs.isFormKnown)
     return { kind: "other", why: "it was written under the name that it has" };
   if (name.mark === "" && !name.isAppended) {

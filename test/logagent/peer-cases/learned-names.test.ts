@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { rmSync, symlinkSync } from "node:fs";
+import { dirname } from "node:path";
 import { suite, test } from "node:test";
 import { Story } from "./story.ts";
 
@@ -9,6 +11,8 @@ const NAMES: readonly (readonly [string, (n: number) => string])[] = [
   ["u.log", (n) => `u.00${n}`],
   ["u.log", (n) => `2026-12-2${n}/u.log`],
   ["u.log", (n) => `u-2026-12-25T1${n}Z.txt`],
+  ["app.log", (n) => `app.${["30-Nov", "01-Dec", "02-Dec"][n - 1]}.log.gz`],
+  ["app.log", (n) => `app.log.${["30Nov", "01Dec", "02Dec"][n - 1]}2026`],
   ["app2.log", (n) => `app22026122${n}.log`],
 ];
 
@@ -31,7 +35,8 @@ suite("generations that are named like the known one are shipped after a stop", 
 });
 
 for (const [own, other, notes] of [
-  ["1.bak", "2.bak", 1],
+  ["7.bak", "8.bak", 1],
+  ["1.bak", "2.bak", 0],
   ["old/worker-1.log", "old/worker-2.log", 0],
 ] as const) {
   test(`${other} is not shipped because worker-1.log went to ${own}`, async () => {
@@ -56,6 +61,8 @@ const DAYS: readonly (readonly [string, (day: number) => string, (live: string) 
   ["**/*.log", (day) => `2026/12/${day}/e.log`, (live) => live],
   ["*.log", (day) => `e-2026-12-${day + 10}.log`, (live) => `old/${live}.gz`],
   ["*.log", (day) => `e-2026-12-${day + 10}.log`, (live) => `old/${live}`],
+  ["*.current", (day) => `gc.log.${day}.current`, (live) => live.replace(".current", "")],
+  ["gc.log*", (day) => `gc.log.${day}.current`, (live) => live.replace(".current", "")],
   ["*.log", (day) => `e-${day + 10}-12-2026.log`, (live) => `${live}.gz`],
   ["*.log", (day) => `e-12-${day}-2026.log`, (live) => `${live}.gz`],
 ];
@@ -76,4 +83,48 @@ suite("the days of a stop are shipped in order", () => {
       await story.assertShipped();
     });
   }
+});
+
+suite("a link that is switched from day to day during a stop loses no day", () => {
+  for (const [link, pattern, fileOf] of [
+    ["latest", "latest/dag.log", (day: number) => `2026-12-${day}/dag.log`],
+    ["latest", "latest/*.log", (day: number) => `2026-12-${day}/dag.log`],
+    ["access.log", "access.log", (day: number) => `2026/12/${day}/access.log`],
+    ["access.log", "access.log", (day: number) => `2026/12/${day}/access-202612${day}.log`],
+  ] as const) {
+    test(`${pattern} to ${fileOf(20)}`, async () => {
+      await using story = await Story.open();
+      const beginDay = async (day: number) => {
+        await story.write(fileOf(day));
+        await story.writeForeign(`${dirname(fileOf(day))}/access2.txt`);
+        rmSync(story.bed.path(link), { force: true });
+        symlinkSync(link === "latest" ? dirname(fileOf(day)) : fileOf(day), story.bed.path(link));
+      };
+      await beginDay(20);
+      await story.start(pattern);
+      await story.whileDown(async () => {
+        for (const day of [21, 22, 23]) await beginDay(day);
+      });
+      await story.assertShipped();
+    });
+  }
+});
+
+test("a writer that counts on behind the extension, and compresses each full file, keeps its order and its names", async () => {
+  await using story = await Story.open();
+  const nameOf = (part: number) => `app-2026-12-20.log${part === 0 ? "" : `.${part}`}`;
+  const begin = async (part: number) => {
+    await story.write(nameOf(part - 1));
+    await story.write(nameOf(part));
+    await story.move(nameOf(part - 1), `${nameOf(part - 1)}.gz`);
+  };
+  await story.write(nameOf(0));
+  await story.start("*.log*");
+  await begin(1);
+  await story.settle();
+  await story.whileDown(async () => {
+    for (const part of [2, 3]) await begin(part);
+  });
+  await story.assertShipped();
+  assert.equal(story.bed.sink.arrived.at(-1)?.path, story.bed.path(nameOf(3)));
 });

@@ -107,3 +107,17 @@ suite("the dated generations of a numbered sibling are not shipped", () => {
     }
   }
 });
+
+for (const stranger of ["app.log.1", "app.log.2026-12-25"]) {
+  test(`a new ${stranger} only gets a note if the live file has just grown`, async () => {
+    await using story = await Story.open();
+    await story.write("app.log");
+    await story.start("app.log");
+    await story.whileDown(async () => {
+      await story.writeForeign(stranger);
+      await story.write("app.log");
+    });
+    await story.assertShipped();
+    assert.equal(story.notes.length, 1);
+  });
+}
