@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { linkSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { OVERLAPS_LOOKED_AT_MAX } from "../../logagent/source/finding/overlaps.ts";
+import { OVERLAPS_LOOKED_AT_MAX } from "../../logagent/source/matching/overlaps.ts";
 import { FileClaims } from "../../logagent/source/shared/file-claims.ts";
 import { SourceBed } from "../support/source-bed.ts";
 

@@ -17,12 +17,12 @@ import { FOLDER_SETTLED_MS, foldersStamp } from "../../logagent/source/disk/fold
 import { KERNEL_TICK_MS } from "../../logagent/source/disk/kernel-tick.ts";
 import { MountTable } from "../../logagent/source/disk/mount-table.ts";
 import { statOf } from "../../logagent/source/disk/stat-of.ts";
-import { PatternFiles } from "../../logagent/source/finding/pattern-files.ts";
 import { CROWD_FILES_MIN } from "../../logagent/source/following/following.ts";
 import { LOOK_IDLE_AFTER_MS, LOOK_IDLE_MS, LOOK_MS } from "../../logagent/source/held/look-times.ts";
 import { IN_FULL_MS, SWEEP_SILENT_MS, WIDE_FILES_MIN } from "../../logagent/source/held/quiet-files.ts";
 import { IDLE_MS } from "../../logagent/source/held/rotation-times.ts";
 import { SeenFile } from "../../logagent/source/held/seen-file.ts";
+import { PatternFiles } from "../../logagent/source/matching/pattern-files.ts";
 import { ScanQueue } from "../../logagent/source/shared/scan-queue.ts";
 import { TailSource } from "../../logagent/source/tail-source.ts";
 import { eventually } from "../support/process.ts";

@@ -8,9 +8,9 @@ import type { HeldFiles } from "../held/held-files.ts";
 import type { Generation } from "../lanes/generation.ts";
 import type { Place, Sighting } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
+import type { Present } from "../matching/pattern-files.ts";
 import type { Findings } from "./findings.ts";
 import type { FolderView } from "./folder-view.ts";
-import type { Present } from "./pattern-files.ts";
 
 /** The sighting of a file that the pattern matches. Its lane follows from its history, and not from the name that matched. */
 export function sightMatch(key: string, { paths, stats }: Present, { lanes, context }: HeldFiles): Sighting {

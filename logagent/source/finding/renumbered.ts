@@ -14,8 +14,8 @@ import type { TailedFile } from "../held/tailed-file.ts";
 import { hashHead, holdsKnown } from "../identity/file-hash.ts";
 import { isSameFile, isWrittenSince } from "../identity/same-file.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
+import type { Present } from "../matching/pattern-files.ts";
 import { FolderView } from "./folder-view.ts";
-import type { Present } from "./pattern-files.ts";
 
 /**
  * Updates the records of an entry with the current identities of their files. overlayfs copies a file at its first write. Some mounts

@@ -40,6 +40,7 @@ const SOURCE_STEPS: readonly (readonly string[])[] = [
   ["losses"],
   ["following"],
   ["copies"],
+  ["matching"],
   ["finding"],
   ["scanning"],
   ["."],
