@@ -37,8 +37,11 @@ export class Pulse {
   readonly #seats = new Map<PulseMember, Seat>();
   #isRunning = false;
   #nap = new AbortController();
-  /** 0: nobody naps, or not for longer than BEAT_MIN_MS. */
+  /** 0: nobody naps. */
   #napEndsMs = 0;
+  /** No beat begins before this time. */
+  #pauseEndsMs = 0;
+  #beating = 0;
 
   constructor(options: { readonly clock: Clock; readonly logger: Logger }) {
     this.hints = new FolderHints(options);
@@ -74,7 +77,7 @@ export class Pulse {
       // Watched before it is looked at, so that nothing falls between.
       this.hints.watchAgain();
       await this.#beatDue();
-      await this.#clock.sleep(BEAT_MIN_MS);
+      this.#pauseEndsMs = this.#clock.monotonicMs() + BEAT_MIN_MS;
       await this.#napUntilDue();
     }
     this.#isRunning = false;
@@ -94,13 +97,19 @@ export class Pulse {
   }
 
   async #napUntilDue(): Promise<void> {
-    const nowMs = this.#clock.monotonicMs();
-    const napMs = Math.min(this.#firstDueMs() - nowMs, NAP_MAX_MS);
-    if (napMs <= 0 || this.#seats.size === 0) return;
+    const latestMs = this.#clock.monotonicMs() + NAP_MAX_MS;
+    while (this.#seats.size > 0) {
+      const endMs = Math.min(Math.max(this.#firstDueMs(), this.#pauseEndsMs), latestMs);
+      if (endMs <= this.#clock.monotonicMs()) return;
+      await this.#napUntil(endMs);
+    }
+  }
+
+  async #napUntil(endMs: number): Promise<void> {
     this.#nap = new AbortController();
-    this.#napEndsMs = nowMs + napMs;
+    this.#napEndsMs = endMs;
     try {
-      await this.#clock.sleep(Math.ceil(napMs), { signal: this.#nap.signal });
+      await this.#clock.sleep(Math.ceil(endMs - this.#clock.monotonicMs()), { signal: this.#nap.signal });
     } catch (error) {
       if (error !== NAP_OVER) throw error;
     } finally {
@@ -110,10 +119,14 @@ export class Pulse {
 
   async #beat(member: PulseMember, seat: Seat): Promise<void> {
     seat.isBeating = true;
+    this.#beating += 1;
     const dueMs = await member.beat();
+    this.#beating -= 1;
     seat.isBeating = false;
     this.#due(seat, seat.isHurried ? 0 : dueMs);
     seat.isHurried = false;
+    // The nap was to end for a nudge, which nobody needs now.
+    if (this.#beating === 0) this.#wakeFor(0);
   }
 
   #due(seat: Seat, dueMs: number): void {
@@ -122,7 +135,7 @@ export class Pulse {
   }
 
   #wakeFor(dueMs: number): void {
-    if (dueMs < this.#napEndsMs) this.#nap.abort(NAP_OVER);
+    if (Math.max(dueMs, this.#pauseEndsMs) < this.#napEndsMs) this.#nap.abort(NAP_OVER);
   }
 
   #firstDueMs(): number {
