@@ -5,7 +5,7 @@ import { IN_FULL_MS } from "../logagent/source/held/quiet-files.ts";
 import { costOver } from "./footprint/cost.ts";
 import { type Load, makeLogs } from "./footprint/logs.ts";
 import { openStage, type Stage } from "./footprint/stage.ts";
-import { agentUnder, BARE_NAME, bareUnder, type Times } from "./footprint/under-load.ts";
+import { agentUnder, BARE_NAME, bareIdle, bareUnder, type Times } from "./footprint/under-load.ts";
 import type { Benchmark, Row } from "./runner/row.ts";
 import { inTurns } from "./runner/turns.ts";
 import { usageOf } from "./runner/usage.ts";
@@ -27,13 +27,38 @@ export const benchmark: Benchmark = async (setting) => {
     setting,
   );
   const steady = "3,000 lines a second in 55 files that rotate";
+  const node = (figure: number) => ({ name: "Node, its modules and stat alone", figure });
   const rows: readonly Omit<Row, "better">[] = [
     { work: "start, until the config runs", unit: "s", ours: ours.startSeconds, goal: { figure: 0.4 } },
-    { work: "idle agent: memory", unit: "MB", ours: ours.idleMb, goal: { figure: 80 } },
-    { work: "idle agent: CPU", unit: CPU, ours: ours.idleCpu, goal: { figure: 0.2 } },
+    {
+      work: "idle agent: memory",
+      unit: "MB",
+      ours: ours.idleMb,
+      goal: { figure: 80 },
+      wall: node(ours.bareIdleMb),
+    },
+    {
+      work: "idle agent: CPU",
+      unit: CPU,
+      ours: ours.idleCpu,
+      goal: { figure: 0.2 },
+      wall: node(ours.bareIdleCpu),
+    },
     { work: "idle agent after a scrape of its metrics: memory", unit: "MB", ours: ours.scrapedMb },
-    { work: "10,000 quiet files: memory", unit: "MB", ours: ours.quietMb, goal: { figure: 150 } },
-    { work: "10,000 quiet files: CPU", unit: CPU, ours: ours.quietCpu, goal: { figure: 1 } },
+    {
+      work: "10,000 quiet files: memory",
+      unit: "MB",
+      ours: ours.quietMb,
+      goal: { figure: 150 },
+      wall: node(ours.bareQuietMb),
+    },
+    {
+      work: "10,000 quiet files: CPU",
+      unit: CPU,
+      ours: ours.quietCpu,
+      goal: { figure: 1 },
+      wall: node(ours.bareQuietCpu),
+    },
     {
       work: `${steady}: CPU`,
       unit: CPU,
@@ -56,11 +81,13 @@ async function round(stage: Stage, times: Times, quietFiles: number) {
     await costOver(pid, { seconds: times.warmSeconds });
     return costOver(pid, times);
   };
-  const [idle, quiet, steady, bareCpu] = await Promise.all([
+  const [idle, quiet, steady, bareCpu, bareOne, bareMany] = await Promise.all([
     whenWarm(one.pid),
     whenWarm(many.pid),
     agentUnder(STEADY, stage, times),
     bareUnder(STEADY, times.seconds),
+    bareIdle(one.logs, times),
+    bareIdle(many.logs, times),
   ]);
   await one.scrape();
   return {
@@ -74,5 +101,9 @@ async function round(stage: Stage, times: Times, quietFiles: number) {
     steadyCpu: steady.corePercent,
     grownMb: steady.grownMb,
     bareCpu,
+    bareIdleMb: bareOne.residentMb,
+    bareIdleCpu: bareOne.corePercent,
+    bareQuietMb: bareMany.residentMb,
+    bareQuietCpu: bareMany.corePercent,
   };
 }

@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
+import { SWEEP_SILENT_MS } from "../../logagent/source/held/quiet-files.ts";
 import { startProcess, temporaryFolder } from "../../test/support/process.ts";
 import { type Cost, costOver } from "./cost.ts";
 import { type Load, makeLogs, writeLogs } from "./logs.ts";
@@ -34,6 +35,18 @@ export async function agentUnder(
     residentMb,
     grownMb: residentMb - first.residentMb,
   };
+}
+
+/** What bare-idler.js takes for the files of a folder. */
+export async function bareIdle(logs: string, { warmSeconds, seconds }: Times): Promise<Cost> {
+  const args = [logs, `${SWEEP_SILENT_MS}`, `${warmSeconds + seconds + OVERTIME_SECONDS}`];
+  await using idler = await startProcess(
+    process.execPath,
+    [join(import.meta.dirname, "bare-idler.js"), ...args],
+    { readyLine: "idling" },
+  );
+  await costOver(idler.pid, { seconds: warmSeconds });
+  return await costOver(idler.pid, { seconds });
 }
 
 /** The per cent of a core that bare-reader.ts takes for the same lines, without rotation. */
