@@ -139,6 +139,11 @@ export function isDate(mark: string): boolean {
   return DATE.test(mark);
 }
 
+/** Is a name a date or a time, and nothing else? */
+export function isOnlyDate(name: string): boolean {
+  return DATE_IN_NAME.exec(name)?.[0] === name;
+}
+
 /** Does a mark have a number before its date? That number may belong to the name of another log. */
 export function isNumberAndDate(mark: string): boolean {
   return !isDate(mark) && NUMBER_AND_DATE.test(mark);
@@ -186,11 +191,13 @@ export function formOf(mark: string): string {
     .replace(/\d+(?:-(?:size|time)$)?/g, "#");
 }
 
-/** Guesses what rotation changes in any name: all numbers from its date on, or else its last number. `form` is the same for all. */
+/** Guesses what rotation changes in any name: its date with the numbers right behind it, or else its last number. `form` is the same for all. */
 export function changingPartOf(path: string): Pick<GenerationName, "mark" | "form"> {
   const name = uncompressedPath(path.slice(path.lastIndexOf("/") + 1));
   const { 0: mark = "", index = 0 } = DATE_IN_NAME.exec(name) ?? LAST_NUMBER.exec(name) ?? {};
-  return { mark, form: name.slice(0, index) + formOf(name.slice(index)) };
+  // A long number behind a date may be a port, and a short one is none.
+  const form = formOf(mark) + (isDate(mark) && /\D\d{4,}$/.test(mark) ? "#" : "");
+  return { mark, form: name.slice(0, index) + form + name.slice(index + mark.length) };
 }
 
 function numbersIn(mark: string): readonly number[] {

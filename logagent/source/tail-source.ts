@@ -197,7 +197,7 @@ export class TailSource {
         this.#context.timing.scanned({ beganAtMs, endedAtMs, isStale: this.#scanner.isStale });
       }
     };
-    this.#following.isScanning = true;
+    this.#following.scanBegins();
     try {
       await scans.run(scan, { signal });
       this.#context.problems.clear("scan");
@@ -207,7 +207,7 @@ export class TailSource {
       this.#context.problems.set("scan", `Cannot look for files: ${errorMessage(error)}`);
     } finally {
       while (this.#lookDuringScan !== undefined) await this.#lookDuringScan;
-      this.#following.isScanning = false;
+      this.#following.scanEnds();
     }
     this.#context.refusedLines.clearIfOver();
     const hasFiles = this.openFiles > 0 || this.closedFiles > 0;

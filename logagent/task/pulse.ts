@@ -7,7 +7,7 @@ import { FolderHints } from "../source/disk/folder-hints.ts";
 export const BEAT_MIN_MS = 20;
 /** A nap ends after so long even when nobody is due. */
 const NAP_MAX_MS = 1_000;
-/** A member whose beat goes on is nudged this often. */
+/** While a beat is still running, its member is nudged this often. */
 export const NUDGE_MS = 250;
 /** Why a nap ends before its time. Made once: there are many naps, and an error costs its stack trace. */
 const NAP_OVER = new Error("the nap is over");

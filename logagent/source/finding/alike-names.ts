@@ -1,13 +1,35 @@
 import { basename, dirname, join, parse } from "node:path";
-import { changingPartOf, isDate, isNamedAfter, uncompressedPath } from "../../../base/generation-name.ts";
-import { presentPath } from "../disk/open-file.ts";
+import {
+  changingPartOf,
+  isCompressedName,
+  isDate,
+  isNamedAfter,
+  isOnlyDate,
+  uncompressedPath,
+} from "../../../base/generation-name.ts";
+import { NEW } from "../copies/origins.ts";
+import { peek, presentPath } from "../disk/open-file.ts";
+import { holdsBefore } from "../identity/file-hash.ts";
 import { byAge } from "../lanes/age.ts";
+import type { Verdict } from "../lanes/evidence.ts";
+import { wasRenamed } from "../lanes/evidence.ts";
 import { isBornSince } from "../lanes/gap.ts";
 import type { NamedFile } from "../lanes/sighting.ts";
-import type { PathFacts } from "./findings.ts";
-import { addIfWasLive } from "./other-names.ts";
+import type { IsInGap, PathFacts } from "./findings.ts";
+import { WAS_LIVE } from "./other-names.ts";
 import type { Relatives } from "./relatives.ts";
 import type { Named } from "./suspects.ts";
+import { learnedName } from "./suspects.ts";
+
+const NOT_MOVED: Verdict = { kind: "unclear", why: "it was written in its folder, and not moved there" };
+
+/** Unknown files of one form that were born since the last search, the oldest first. */
+interface NewFiles {
+  readonly all: readonly NamedFile[];
+  readonly byMark: ReadonlyMap<string, readonly NamedFile[]>;
+  /** The forms of the paths for which they were tried as files of other logs. */
+  readonly triedFor: Set<string>;
+}
 
 /**
  * Learns names from known generations. A log may be rotated to a name that no rule foresees: `latest.log` to `2026-11-21-1.log.gz`, or
@@ -19,7 +41,7 @@ export class AlikeNames {
   /** By lane: the copies that this search has found. */
   readonly #copies: ReadonlyMap<string, readonly { readonly path: string }[]>;
   /** By folder and form. Thousands of logs may ask for the same. */
-  readonly #newFiles = new Map<string, readonly NamedFile[]>();
+  readonly #newFiles = new Map<string, NewFiles>();
 
   /** Make it after the search for copies. */
   constructor(relatives: Relatives, searchedAtMs: number) {
@@ -30,23 +52,53 @@ export class AlikeNames {
     );
   }
 
-  async find(facts: PathFacts, isInGap: (file: NamedFile) => boolean): Promise<void> {
+  async find(facts: PathFacts, isInGap: IsInGap): Promise<void> {
     const { path: lane } = facts;
-    const examples = Map.groupBy(this.#examplesOf(facts), (path) =>
-      join(dirname(path), changingPartOf(path).form),
-    );
-    for (const [example = ""] of examples.values()) {
-      const unknown = await this.#newFilesLike(example, lane);
-      const { mark } = changingPartOf(lane);
-      const keepsMark = mark !== "" && changingPartOf(example).mark === mark;
-      const isOwn = ({ path }: NamedFile) => hasStem(path, lane) || !(keepsMark || hasStem(example, lane));
-      const own = unknown.filter(isOwn).map((file) => ({ ...file, ...named(file.path, lane) }));
+    for (const [example = ""] of Map.groupBy(this.#examplesOf(facts), formOfPath).values()) {
+      const files = await this.#newFilesLike(example, lane);
+      const mark = keptMark(example, lane);
+      const own = (mark === undefined ? files.all : (files.byMark.get(mark) ?? []))
+        .filter((file) => this.#isUnknown(file))
+        .map((file) => ({ ...file, ...named(file.path, lane) }));
       if (own.length > 0)
-        await this.#relatives.explain(facts, isInGap, { known: [named(example, lane)], unknown: own });
-      // `gc.log.1.current` went to `gc.log.1`. So `gc.log.2` may have been `gc.log.2.current`.
-      for (const file of keepsMark ? unknown.filter((one) => !isOwn(one)) : [])
-        await addIfWasLive(file, withMark(lane, changingPartOf(file.path).mark), this.#relatives);
+        await this.#relatives.judgeUnknown(facts, isInGap, { known: [named(example, lane)], unknown: own });
+      if (mark !== undefined) await this.#findOfOtherLanes(files, lane);
     }
+  }
+
+  /** `gc.log.1.current` went to `gc.log.1`. So `gc.log.2` was `gc.log.2.current`, if the entry matches that path and no file is there. */
+  async #findOfOtherLanes({ all, triedFor }: NewFiles, taughtBy: string): Promise<void> {
+    if (triedFor.has(formOfPath(taughtBy))) return;
+    triedFor.add(formOfPath(taughtBy));
+    const relatives = this.#relatives;
+    const { context, paths } = relatives.parts;
+    for (const file of all) {
+      const lane = withMark(taughtBy, changingPartOf(file.path).mark);
+      const isFree =
+        context.matches(lane) && paths.get(lane)?.live === undefined && !relatives.isGenerationName(lane);
+      if (!isFree || !this.#isUnknown(file) || context.isForeign(file.path)) continue;
+      if (isCompressedName(file.path)) {
+        const origin = await relatives.origins.of({ ...file, lane, mayBeNew: true, isDoubtful: false });
+        relatives.add({ ...file, lane, origin, verdict: WAS_LIVE });
+      } else if (this.#isCopy(file, lane)) continue;
+      else if (wasRenamed(file.stats) || dirname(file.path) === dirname(lane))
+        relatives.add({ ...file, lane, origin: NEW, verdict: WAS_LIVE });
+      else relatives.add({ ...file, lane: taughtBy, origin: NEW, verdict: NOT_MOVED });
+    }
+  }
+
+  /** Does a plain file begin like a content that the lane has had? */
+  #isCopy({ path }: NamedFile, lane: string): boolean {
+    const { context, paths } = this.#relatives.parts;
+    return (paths.get(lane)?.records ?? []).some(
+      ({ fingerprint }) =>
+        fingerprint.length > 0 &&
+        peek(path, context.openLimits, ({ fd }) => holdsBefore(fd, fingerprint, fingerprint.length)) === true,
+    );
+  }
+
+  #isUnknown({ path, stats }: NamedFile): boolean {
+    return !this.#relatives.isKnown({ path, identity: stats });
   }
 
   /** The paths of known generations that are not named after the log. */
@@ -67,27 +119,38 @@ export class AlikeNames {
     return examples.length > 0 && context.deps.scans.mounts.linkTarget(lane) !== undefined ? [] : examples;
   }
 
-  /** The unknown files that were born since the last search, the oldest first. One dated folder stands for all of them. */
-  async #newFilesLike(example: string, lane: string): Promise<readonly NamedFile[]> {
+  /** One dated folder stands for all of them. */
+  async #newFilesLike(example: string, lane: string): Promise<NewFiles> {
+    const known = this.#newFiles.get(formOfPath(example));
+    if (known !== undefined) return known;
     const { view } = this.#relatives.parts;
+    const isDated = (folder: string) => folder !== dirname(lane) && isOnlyDate(basename(folder));
+    const folders = isDated(dirname(example))
+      ? [...(await view.foldersFor(lane, []))].filter(isDated)
+      : [dirname(example)];
     const { form } = changingPartOf(example);
-    const key = join(dirname(example), form);
-    let files = this.#newFiles.get(key);
-    if (files === undefined) {
-      const isDated = (folder: string) => folder !== dirname(lane) && isDate(basename(folder));
-      const folders = isDated(dirname(example))
-        ? [...(await view.foldersFor(lane, []))].filter(isDated)
-        : [dirname(example)];
-      const alike = await Promise.all(folders.map((folder) => view.withForm(folder, form)));
-      files = alike
-        .flat()
-        .flatMap((one) => (this.#relatives.isKnown(one) ? [] : (view.stat(one) ?? [])))
-        .filter((file) => isBornSince(file, this.#searchedAtMs))
-        .sort(byAge);
-      this.#newFiles.set(key, files);
-    }
-    return files.filter(({ path, stats }) => !this.#relatives.isKnown({ path, identity: stats }));
+    const all = (await Promise.all(folders.map((folder) => view.withForm(folder, form))))
+      .flat()
+      .flatMap((one) => (this.#relatives.isKnown(one) ? [] : (view.stat(one) ?? [])))
+      .filter((file) => isBornSince(file, this.#searchedAtMs))
+      .sort(byAge);
+    const byMark = Map.groupBy(all, ({ path }) => changingPartOf(path).mark);
+    const files = { all, byMark, triedFor: new Set<string>() };
+    this.#newFiles.set(formOfPath(example), files);
+    return files;
   }
+}
+
+function formOfPath(path: string): string {
+  return join(dirname(path), changingPartOf(path).form);
+}
+
+/** The mark of a generation's name, if that is the date or number of the log's own name. Another mark then means another log. */
+function keptMark(example: string, lane: string): string | undefined {
+  const { mark } = changingPartOf(example);
+  const isKept =
+    mark !== "" && mark === changingPartOf(lane).mark && !hasStem(withMark(example, `${mark}0`), lane);
+  return isKept ? mark : undefined;
 }
 
 function withMark(path: string, mark: string): string {
@@ -101,7 +164,7 @@ function named(path: string, lane: string): Named {
   const { mark: inName, form } = changingPartOf(path);
   const inFolder = dirname(path) === dirname(lane) ? "" : basename(dirname(path));
   const mark = [inName, inFolder].find(isDate) ?? (hasStem(path, lane) ? inName : "");
-  return { path, name: { before: basename(lane), mark, gap: form, form, isAppended: false } };
+  return { path, name: learnedName(lane, { mark, form }) };
 }
 
 /** Is the log's name without its extension a whole word of the file's name? */

@@ -32,4 +32,5 @@ export interface PathFacts {
 }
 
 /** Says which files were born late enough to be generations that no look has seen. Undefined: the path has no gap. */
-export type GapRule = (path: PathFacts) => ((file: NamedFile) => boolean) | undefined;
+export type GapRule = (path: PathFacts) => IsInGap | undefined;
+export type IsInGap = (file: NamedFile) => boolean;

@@ -1,13 +1,11 @@
 import { dirname } from "node:path";
-import { clearPathsBefore, isCompressedName, uncompressedPath } from "../../../base/generation-name.ts";
+import { clearPathsBefore, uncompressedPath } from "../../../base/generation-name.ts";
 import { namesChangedAt } from "../../checkpoint/inodes-in.ts";
-import { NEW } from "../copies/origins.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { statOf } from "../disk/stat-of.ts";
 import { byAge } from "../lanes/age.ts";
 import type { Verdict } from "../lanes/evidence.ts";
 import { isBornSince } from "../lanes/gap.ts";
-import type { NamedFile } from "../lanes/sighting.ts";
 import type { Relatives } from "./relatives.ts";
 
 /**
@@ -47,21 +45,10 @@ export async function findOtherNames(
   }
 }
 
-const WAS_LIVE: Verdict = {
+export const WAS_LIVE: Verdict = {
   kind: "generation",
   why: "the entry matches the name that it had before it was moved or compressed",
 };
-
-/** Adds a new file as a generation of `lane`, if the entry matches that path and no file is there. */
-export async function addIfWasLive(file: NamedFile, lane: string, relatives: Relatives): Promise<void> {
-  const { origins, parts } = relatives;
-  const isFree = parts.context.matches(lane) && parts.paths.get(lane)?.live === undefined;
-  if (!isFree || relatives.isGenerationName(lane) || parts.context.isForeign(file.path)) return;
-  const origin = isCompressedName(file.path)
-    ? await origins.of({ ...file, lane, mayBeNew: true, isDoubtful: false })
-    : NEW;
-  relatives.add({ ...file, lane, origin, verdict: WAS_LIVE });
-}
 
 /** False: one of them was renamed meanwhile, or is still being written. */
 async function findCompressedIn(

@@ -18,7 +18,7 @@ import type { Verdict } from "../lanes/evidence.ts";
 import { isBornSince, lastAtPathMs, wasAtPath } from "../lanes/gap.ts";
 import type { NamedFile, Sighting } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
-import type { Findings, PathFacts, Relative } from "./findings.ts";
+import type { Findings, IsInGap, PathFacts, Relative } from "./findings.ts";
 import type { FolderView, Namesake } from "./folder-view.ts";
 import { mayReuseInode } from "./known-files.ts";
 import type { Found, Named } from "./suspects.ts";
@@ -65,16 +65,12 @@ export class Relatives {
   }
 
   /** Finds and judges the files that are named like generations of a path. */
-  async findNamedAfter(facts: PathFacts, isInGap: (file: NamedFile) => boolean): Promise<void> {
-    await this.explain(facts, isInGap, await this.#namesakesOf(facts));
+  async findNamedAfter(facts: PathFacts, isInGap: IsInGap): Promise<void> {
+    await this.judgeUnknown(facts, isInGap, await this.#namesakesOf(facts));
   }
 
   /** Finds the origin of each unknown file, and judges the new ones. */
-  async explain(
-    facts: PathFacts,
-    isInGap: (file: NamedFile) => boolean,
-    namesakes: Namesakes,
-  ): Promise<void> {
+  async judgeUnknown(facts: PathFacts, isInGap: IsInGap, namesakes: Namesakes): Promise<void> {
     const { path: lane, live } = facts;
     const { known, unknown } = namesakes;
     const countsOn = this.#countsOn(facts);
@@ -184,7 +180,7 @@ export class Relatives {
     return mayWait && repeatsLiveFile(file, live.place, context) ? BEING_MADE : origin;
   }
 
-  #mayBeNew(file: NamedFile, lane: string, isInGap: (file: NamedFile) => boolean): boolean {
+  #mayBeNew(file: NamedFile, lane: string, isInGap: IsInGap): boolean {
     const { context } = this.parts;
     if (context.isForeign(file.path)) return false;
     return (

@@ -4,7 +4,7 @@ import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { isUnjudged } from "../../checkpoint/record.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { AlikeNames } from "./alike-names.ts";
-import { findDatedTargets } from "./dated-targets.ts";
+import { DatedTargets } from "./dated-targets.ts";
 import type { Findings, GapRule, PathFacts } from "./findings.ts";
 import { FolderView } from "./folder-view.ts";
 import { locateRecords } from "./known-files.ts";
@@ -53,11 +53,12 @@ export async function search(findings: Findings, held: HeldFiles, options: Searc
   const searched = wanted.map(({ facts }) => facts.path);
   await findOtherNames(relatives, searched, options);
   const alikeNames = new AlikeNames(relatives, options.searchedAtMs);
+  const datedTargets = new DatedTargets(relatives, options);
   for (const { facts, isInGap } of wanted) {
     if (slice.isOver) await slice.giveTurn(options);
     if (isInGap === undefined) continue;
     await alikeNames.find(facts, isInGap);
-    await findDatedTargets(relatives, { facts, isInGap }, options);
+    await datedTargets.find(facts, isInGap);
   }
 }
 

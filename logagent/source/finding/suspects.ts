@@ -1,4 +1,5 @@
 import { basename, dirname } from "node:path";
+import type { GenerationName } from "../../../base/generation-name.ts";
 import { isCompressedName } from "../../../base/generation-name.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
@@ -6,7 +7,7 @@ import type { Origin } from "../copies/origins.ts";
 import { peek } from "../disk/open-file.ts";
 import { holdsBefore } from "../identity/file-hash.ts";
 import type { PlacedName, Verdict } from "../lanes/evidence.ts";
-import { judgeSuspects, mayBeStrangers } from "../lanes/evidence.ts";
+import { judgeSuspects, mayBeStranger } from "../lanes/evidence.ts";
 import { isBornSince, lastAtPathMs } from "../lanes/gap.ts";
 import type { NamedFile } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
@@ -23,7 +24,7 @@ interface Log extends PathFacts {
   readonly countsOn: boolean;
 }
 
-/** Puts what a search has found before the pure rules of evidence.ts. Returns a verdict for each file. */
+/** Collects the facts that evidence.ts needs, and returns its verdict for each file. */
 export function judgeFound(
   found: readonly (Found & { readonly origin: Origin })[],
   { path: lane, live, known, beside, countsOn }: Log,
@@ -35,7 +36,7 @@ export function judgeFound(
     isMatched: sightings.get(fileKeyOf(file.stats))?.isMatched === true,
     isCompressed: isCompressedName(file.path),
     beginsAlike: file.origin.kind === "new" && file.origin.beginsAlike === true,
-    isBesideLive: live?.record !== undefined && isBesideLive(file, live.record, context),
+    isNoCopyOfLive: live?.record !== undefined && isNoCopyOfLive(file, live.record, context),
   }));
   return judgeSuspects(suspects, {
     knownNames: known.map((file) => placedName(file, lane)),
@@ -48,17 +49,25 @@ export function judgeFound(
 
 /** Do name and place leave open whether a file belongs to the log? */
 export function isDoubtful(file: Named, { path: lane, known }: Pick<Log, "path" | "known">): boolean {
-  return mayBeStrangers(
+  return mayBeStranger(
     { name: placedName(file, lane), isCompressed: isCompressedName(file.path) },
     known.map((other) => placedName(other, lane)),
   );
 }
 
-function isBesideLive(file: NamedFile, record: CheckpointRecord, { openLimits }: SourceContext): boolean {
+function isNoCopyOfLive(file: NamedFile, record: CheckpointRecord, { openLimits }: SourceContext): boolean {
   const { fingerprint, leftAtMs } = record;
   if (leftAtMs !== undefined || isCompressedName(file.path) || !isBornSince(file, lastAtPathMs(record)))
     return false;
   return peek(file.path, openLimits, ({ fd }) => holdsBefore(fd, fingerprint, fingerprint.length)) === false;
+}
+
+/** A name that no rule foresees, but that a known generation of the log at `lane` has taught. */
+export function learnedName(
+  lane: string,
+  { mark, form }: Pick<GenerationName, "mark" | "form">,
+): GenerationName {
+  return { before: basename(lane), mark, gap: form, form, isAppended: false };
 }
 
 function placedName({ path, name }: Named, lane: string): PlacedName {

@@ -27,8 +27,8 @@ export class Following {
   lookedAtMs = 0;
   /** Until this time an early look at one file gains little, and costs an extra batch. */
   crowdedUntilMs = 0;
-  /** A scan compares open files, and adds to the lanes. Meanwhile no file is closed, and only those are read whose order is settled. */
-  isScanning = false;
+  /** While a scan runs: the files that were looked at meanwhile. */
+  #lookedDuringScan: Set<TailedFile> | undefined;
   readonly #context: SourceContext;
   readonly #held: HeldFiles;
   readonly #shipping: Shipping;
@@ -46,6 +46,22 @@ export class Following {
     this.#shipping = shipping;
     this.#signal = signal;
     this.#seriesSlice = new Slice(held.context.deps.clock);
+  }
+
+  get isScanning(): boolean {
+    return this.#lookedDuringScan !== undefined;
+  }
+
+  /** A scan compares open files, and adds to the lanes. Until it ends no file is closed, and only those are read whose order is settled. */
+  scanBegins(): void {
+    this.#lookedDuringScan = new Set();
+  }
+
+  /** The scan may have found a file larger than a look during it did. So that file is due again. */
+  scanEnds(): void {
+    const nowMs = this.#context.deps.clock.monotonicMs();
+    for (const file of this.#lookedDuringScan ?? []) file.lookAt(nowMs);
+    this.#lookedDuringScan = undefined;
   }
 
   /** Looks at the files that are due, and touches no others: a task may hold thousands. */
@@ -99,7 +115,7 @@ export class Following {
       if (this.isScanning && !this.#held.isInOrder(file)) return;
       const isReadable = this.#lookAt(file, nowMs);
       if (file.shipment !== undefined) this.#interrupt(file, file.shipment);
-      else if (this.#stepsAside(file)) return;
+      else if (mustStepAside(file) && (this.isScanning || stepAside(file, this.#held))) return;
       else if (isReadable) this.#moveOn(file, nowMs);
       else if (isOverdue(file, nowMs)) this.#drain(file, nowMs);
       if (file.hasUnread || file.shipment !== undefined) return;
@@ -113,8 +129,8 @@ export class Following {
     this.#held.quiet.delete(file);
     try {
       const look = file.look(nowMs);
-      // The scan may still find the file larger, so the look after it is needed too.
-      file.lookAt(this.isScanning ? nowMs : nextLookMs(file, nowMs));
+      file.lookAt(nextLookMs(file, nowMs));
+      this.#lookedDuringScan?.add(file);
       // A write may tell that the file before it has ended.
       if (file.size !== look.sizeBefore) this.#held.quiet.wake(this.#held.series.before(file));
       context.deps.deletedFiles.note(file);
@@ -137,10 +153,6 @@ export class Following {
     if (file.givesWaySinceMs === undefined) return;
     if (deps.sink.topic(topicOfFile(entry, file.record.path)).kind === "waiting")
       abort.abort(new Error("another file waits to be opened"));
-  }
-
-  #stepsAside(file: TailedFile): boolean {
-    return mustStepAside(file) && (this.isScanning || stepAside(file, this.#held));
   }
 
   #moveOn(file: TailedFile, nowMs: number): void {

@@ -8,7 +8,7 @@ const YEAR_LAST = /(?<!\d)[0-3]?\d[._-][0-3]?\d[._-](?:19|20)\d\d(?!\d)/;
 /** As `%a` or `%A` of strftime gives it, at the end of the name: `ceph-mon.1.log` has none. */
 const WEEKDAY = /(?<![a-z])(?:mon|tue|wed|thu|fri|sat|sun)(?:[a-z]{0,3}day)?(?=(?:\.[a-z]+)?$)/i;
 /** The last number of a name, with what separates it. */
-const LAST_NUMBER = /[._-]?(\d+)(?=\D*$)/;
+const COUNTER = /[._-]?(\d+)(?=\D*$)/;
 /** A counter behind the extension. */
 export const APPENDED_NUMBER = /\.\d+$/;
 
@@ -28,14 +28,14 @@ export function readSeriesName(path: string): SeriesName {
   const sortable = DATE.exec(name)?.[0];
   const inName = sortable ?? YEAR_LAST.exec(name)?.[0];
   const hasWeekday = WEEKDAY.test(name);
-  const undated = name.replace(hasWeekday ? WEEKDAY : LAST_NUMBER, hasWeekday ? "*" : "");
+  const undated = name.replace(hasWeekday ? WEEKDAY : COUNTER, hasWeekday ? "*" : "");
   const stem = inName === undefined ? undated : name.replace(inName, "*").replace(APPENDED_NUMBER, "");
   // Numbered files are a series within their folder, because the next folder may begin with the same numbers.
   const inFolder = inName !== undefined || stem === name ? FOLDER_DATE.exec(folder)?.[0] : undefined;
   return {
     series: `${inFolder === undefined ? folder : folder.replace(FOLDER_DATE, "*")}/${stem}`,
     date: (inName ?? inFolder) && `${inFolder ?? ""} ${sortable ?? ""}`,
-    number: Number(LAST_NUMBER.exec(name)?.[1] ?? 0),
+    number: Number(COUNTER.exec(name)?.[1] ?? 0),
     hasWeekday,
   };
 }

@@ -1,5 +1,12 @@
 import type { GenerationName } from "../../../base/generation-name.ts";
-import { compareMarks, formOf, isDate, isNumberAndDate, namesBefore } from "../../../base/generation-name.ts";
+import {
+  compareMarks,
+  formOf,
+  isDate,
+  isNumberAndDate,
+  isOnlyDate,
+  namesBefore,
+} from "../../../base/generation-name.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 
 /** Two events this close may belong to one rotation: a service may open its next log late. */
@@ -26,7 +33,7 @@ export interface Suspect {
   /** It begins like a content that has lost its file. But they may share only a header. */
   readonly beginsAlike?: boolean;
   /** It was born after the agent last saw the live file, which has only grown since. And it does not begin like that file. */
-  readonly isBesideLive?: boolean;
+  readonly isNoCopyOfLive?: boolean;
 }
 
 /** The known facts about the log. */
@@ -77,7 +84,7 @@ export function isClearlyOf(path: string, { lane }: { readonly lane: string }): 
 }
 
 /** Could another program's file have this name and place? Then a header that it shares with the log does not make it a copy. */
-export function mayBeStrangers(
+export function mayBeStranger(
   { name, isCompressed }: Pick<Suspect, "name" | "isCompressed">,
   knownNames: readonly PlacedName[],
 ): boolean {
@@ -106,7 +113,7 @@ function judge(
   if (suspect.beginsAlike === true && !isMatched && !isCompressed)
     return { kind: "unclear", why: "it begins like the log, but they may share only a header" };
   if (isYounger && !mayBeCopy) return { kind: "other", why: "it is younger than the live file" };
-  if (suspect.isBesideLive === true && !isMatched && !wasRenamed(stats))
+  if (suspect.isNoCopyOfLive === true && !isMatched && !wasRenamed(stats))
     return { kind: "unclear", why: "the live file was not rotated, and this is no copy of it" };
   if (isMatched && liveBornNs === undefined && !isCompressed && !wasRenamed(stats) && !signs.isFormKnown)
     return { kind: "other", why: "it was written under the name that it has" };
@@ -159,7 +166,7 @@ function isMisplaced({ name, isCompressed }: Suspect, { knownNames, besideNames 
 }
 
 function isInStrangeFolder({ below }: PlacedName, knownNames: readonly PlacedName[]): boolean {
-  if (below === undefined || ARCHIVE.test(below) || isDate(below)) return false;
+  if (below === undefined || ARCHIVE.test(below) || isOnlyDate(below)) return false;
   return !knownNames.some((known) => known.below !== undefined && formOf(known.below) === formOf(below));
 }
 
@@ -169,7 +176,7 @@ function showsRotation({ name, stats, isCompressed }: Suspect): boolean {
 }
 
 /** A rename sets the change time, and leaves the time of the last write. */
-function wasRenamed({ mtimeNs, ctimeNs }: FileStamp): boolean {
+export function wasRenamed({ mtimeNs, ctimeNs }: FileStamp): boolean {
   return ctimeNs > mtimeNs;
 }
 

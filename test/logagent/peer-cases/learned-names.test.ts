@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
-import { rmSync, symlinkSync } from "node:fs";
+import { copyFileSync, rmSync, symlinkSync } from "node:fs";
 import { dirname } from "node:path";
 import { suite, test } from "node:test";
 import { Story } from "./story.ts";
+
+const LONG_LINE = "a first line, long enough to tell this log from all the others around it";
 
 /** The live name, and the name of its nth generation. */
 const NAMES: readonly (readonly [string, (n: number) => string])[] = [
@@ -20,7 +22,7 @@ suite("generations that are named like the known one are shipped after a stop", 
   for (const [live, nameOf] of NAMES) {
     test(`${live} as ${nameOf(1)}`, async () => {
       await using story = await Story.open();
-      await story.write(live, "a first line, long enough to tell this log from all the others around it");
+      await story.write(live, LONG_LINE);
       await story.start(live);
       await story.whileDown(async () => {
         for (const n of [1, 2, 3]) {
@@ -96,7 +98,12 @@ suite("a link that is switched from day to day during a stop loses no day", () =
       await using story = await Story.open();
       const beginDay = async (day: number) => {
         await story.write(fileOf(day));
-        await story.writeForeign(`${dirname(fileOf(day))}/access2.txt`);
+        if (link !== "latest")
+          for (const other of [
+            fileOf(day).replace(".log", "-admin.log"),
+            `${dirname(fileOf(day))}/access-8080.log`,
+          ])
+            await story.writeForeign(other);
         rmSync(story.bed.path(link), { force: true });
         symlinkSync(link === "latest" ? dirname(fileOf(day)) : fileOf(day), story.bed.path(link));
       };
@@ -127,4 +134,40 @@ test("a writer that counts on behind the extension, and compresses each full fil
   });
   await story.assertShipped();
   assert.equal(story.bed.sink.arrived.at(-1)?.path, story.bed.path(nameOf(3)));
+});
+
+suite("a learned name makes no stranger a generation", () => {
+  for (const [pattern, live, own, stranger] of [
+    ["app.log", "app.log", "2026-12-21/app.log", "2026-12-22-loadtest/app.log"],
+    ["latest.log", "latest.log", "2026-12-25-1.log.gz", "2026-12-25-8080.log"],
+    ["worker1.log", "worker1.log", "old/2026-12-25-w1.log", "old/2026-12-25-w2.log"],
+    ["*.log", "job-1.log", "done/job-1.log", "done/job-77.log"],
+  ] as const) {
+    test(`${stranger} beside ${own}`, async () => {
+      await using story = await Story.open();
+      await story.write(live, LONG_LINE);
+      await story.start(pattern);
+      await story.whileDown(async () => {
+        await story.writeForeign(stranger);
+        await story.move(live, own);
+        await story.write(live);
+      });
+      await story.assertShipped();
+    });
+  }
+});
+
+test("a shipped day that is copied beside the moved ones does not come again", async () => {
+  await using story = await Story.open();
+  for (const day of [18, 19]) await story.write(`e-2026-12-${day}.log`);
+  await story.start("*.log");
+  await story.whileDown(async () => {
+    await story.move("e-2026-12-18.log", "old/e-2026-12-18.log");
+    copyFileSync(story.bed.path("e-2026-12-19.log"), story.bed.path("old/copy"));
+    await story.move("old/copy", "old/e-2026-12-19.log");
+    rmSync(story.bed.path("e-2026-12-19.log"));
+    await story.write("e-2026-12-20.log");
+  });
+  // The file was deleted while no agent ran, and a copy does not prove that it had no more.
+  await story.assertShipped({ lossRecords: 1 });
 });
