@@ -10,8 +10,10 @@ import type { SourceContext } from "../context/source-context.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
 import { msOf } from "../disk/kernel-tick.ts";
+import type { MountTable } from "../disk/mount-table.ts";
 import { statOf } from "../disk/stat-of.ts";
 import { lastAtPathMs } from "../lanes/gap.ts";
+import type { NamedFile } from "../lanes/sighting.ts";
 
 /** A copy is made right before its file is truncated. A large one takes this long at most. */
 export const COPY_TAKES_MS = 600_000;
@@ -23,24 +25,47 @@ const FOLDER_BYTES_MAX = 8n * 1024n;
 export function mayHaveCopy(record: CheckpointRecord, { deps }: SourceContext): boolean {
   // `rotatelogs -n` has come round to its first name. The files beside it are separate logs.
   if (hasEndedInPlace(record) && isKnownLog(`${record.path}.1`, deps.checkpoints)) return false;
-  const logs = [record.path, deps.scans.mounts.linkTarget(record.path) ?? []].flat();
-  const isCandidate = (path: string) => {
+  const isCandidate = ({ path, stats }: NamedFile) =>
+    mayBeCopyByTime(stats, record) &&
+    (isCompressedName(path) ||
+      deps.checkpoints.find(stats).every((known) => known !== record && isWrittenAgain(known, stats)));
+  return hasNamesake(record, isCandidate, deps.scans.mounts) !== false;
+}
+
+/** Was a file with the name of a generation made since the record's file had this stamp? Undefined: its folder is too large to tell. */
+export function isCopiedSince(
+  record: CheckpointRecord,
+  { mtimeNs }: FileStamp,
+  { deps }: SourceContext,
+): boolean | undefined {
+  const isFresh = ({ stats }: NamedFile) => stats.ino !== record.ino && copiedAtMs(stats) >= msOf(mtimeNs);
+  return hasNamesake(record, isFresh, deps.scans.mounts);
+}
+
+/** Tests the files that are named like generations of the record's path. Undefined: a folder is too large to be read here. */
+function hasNamesake(
+  record: CheckpointRecord,
+  test: (file: NamedFile) => boolean,
+  mounts: MountTable,
+): boolean | undefined {
+  const logs = [record.path, mounts.linkTarget(record.path) ?? []].flat();
+  let isComplete = true;
+  const passes = (path: string) => {
     const stats = logs.some((log) => isNamedAfter(path, { log })) ? statOf(path) : undefined;
-    if (stats === undefined || !mayBeCopyByTime(stats, record)) return false;
-    return (
-      isCompressedName(path) ||
-      deps.checkpoints.find(stats).every((known) => known !== record && isWrittenAgain(known, stats))
-    );
+    return stats !== undefined && test({ path, stats });
   };
-  const hasCandidate = (folder: string, depth: number): boolean => {
-    if (deps.scans.mounts.refusalBehind(folder) !== undefined) return false;
-    if ((statOf(folder)?.size ?? 0n) > FOLDER_BYTES_MAX) return true;
+  const isIn = (folder: string, depth: number): boolean => {
+    if (mounts.refusalBehind(folder) !== undefined) return false;
+    if ((statOf(folder)?.size ?? 0n) > FOLDER_BYTES_MAX) {
+      isComplete = false;
+      return false;
+    }
     const entries = unlessSystemError(() => readdirSync(folder, { withFileTypes: true })) ?? [];
-    if (entries.some((entry) => entry.isFile() && isCandidate(join(folder, entry.name)))) return true;
+    if (entries.some((entry) => entry.isFile() && passes(join(folder, entry.name)))) return true;
     const below = depth === 0 ? [] : entries.filter((entry) => entry.isDirectory()).slice(0, SUBFOLDERS_MAX);
-    return below.some(({ name }) => hasCandidate(join(folder, name), depth - 1));
+    return below.some(({ name }) => isIn(join(folder, name), depth - 1));
   };
-  return foldersOf(record).some((folder) => hasCandidate(folder, 1));
+  return foldersOf(record).some((folder) => isIn(folder, 1)) || (isComplete ? false : undefined);
 }
 
 /** An older copy belongs to an earlier content, even if it has the same bytes. */

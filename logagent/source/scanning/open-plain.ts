@@ -8,6 +8,7 @@ import { isCompressed } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { OpenedFile } from "../disk/open-file.ts";
 import type { HeldFiles } from "../held/held-files.ts";
+import { isCopiedSince } from "../identity/may-have-copy.ts";
 import { type Recognition, recognize, resume } from "../identity/record-of-file.ts";
 import { writtenSize } from "../identity/written-end.ts";
 import { isClearlyOf } from "../lanes/evidence.ts";
@@ -72,7 +73,12 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
   const { checkpoints } = context.deps;
   const { generation, file, isUnsure } = opening;
   const before = checkpoints.find(stats);
-  const lane = laneOfNewContent(opening, before.at(-1));
+  const last = before.at(-1);
+  const lane = laneOfNewContent(opening, last);
+  // Without a known byte, no hash shows whether a live file was copied and truncated since the scan.
+  const isBlank = before.every(({ fingerprint }) => fingerprint.length === 0);
+  const isUnchecked = generation.isLive && isBlank && stats.mtimeNs !== file.stats.mtimeNs;
+  const lastSeenMs = last?.leftAtMs ?? last?.seenAtMs;
   const { record, isKnown, isCompared } = recognize(
     { fd, stats, path: file.path, lane, startsAtEnd: generation.startsAtEnd },
     context,
@@ -87,13 +93,16 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
     return wasCut || !generation.isLive ? "changed" : "closed";
   }
   checkpoints.foundIn(record, dirname(realPath));
-  if (before.length === 0 && (isUnsure || !generation.isLive))
-    checkpoints.note(record, { kind: "gap opened", sinceMs: neverAtPathMs(record) });
+  const isCopied = isUnchecked && isCompared && isCopiedSince(record, file.stats, context);
+  const mayBeCopied = isCopied !== false;
+  if (mayBeCopied || (last === undefined && (isUnsure || !generation.isLive)))
+    checkpoints.note(record, { kind: "gap opened", sinceMs: lastSeenMs ?? neverAtPathMs(record) });
   const isInWrongLane = !isKnown && lane !== generation.lane;
   if (isInWrongLane) held.lanes.remove(generation);
   return holdOrWait(
-    { fd, stats, record, isKnown, isCompared, hasLaneChanged: wasCut || isInWrongLane },
-    opening,
+    { fd, stats, record, isKnown, isCompared, hasLaneChanged: wasCut || isInWrongLane || mayBeCopied },
+    // The bytes that the scan saw are in the copy, and are not lost.
+    isCopied === true ? { ...opening, file: { ...file, stats } } : opening,
     held,
   );
 }

@@ -12,6 +12,7 @@ import {
 import { test } from "node:test";
 import { SEARCH_MS } from "../../../logagent/source/context/scan-timing.ts";
 import { Origins } from "../../../logagent/source/copies/origins.ts";
+import { Relatives } from "../../../logagent/source/finding/relatives.ts";
 import type { Running, SourceBed } from "../../support/source-bed.ts";
 import {
   compress,
@@ -128,6 +129,39 @@ test("a copy is no new generation if the truncation comes in the middle of the s
   assert.deepEqual(await finish(bed, running), ["one", "two", "three"]);
   assert.deepEqual(losses(bed), []);
 });
+
+for (const [moment, call, next] of [
+  ["before", 0, "three"],
+  ["after", 1, "three"],
+  ["after", 1, "three, which is longer than two"],
+] as const) {
+  test(`a closed file that was empty loses nothing to a copytruncate ${moment} the search, and then has ${next.length} bytes`, async ({
+    mock,
+  }) => {
+    await using bed = await openCase();
+    let running = await start(bed, "one");
+    copyTruncate(bed.path("app.log"), bed.path("app.log-20260101"));
+    await bed.run(running, SETTLED_MS);
+    running = await whileDown(bed, running, () => write(bed, "two, a long line"));
+    const { findNamedAfter } = Relatives.prototype;
+    const rotate = async (now: number) => {
+      if (now !== call) return;
+      await kernelTick();
+      copyTruncate(bed.path("app.log"), bed.path("app.log-20260102"));
+      await write(bed, next);
+    };
+    mock.method(Relatives.prototype, "findNamedAfter").mock.mockImplementationOnce(async function (
+      this: Relatives,
+      ...args
+    ) {
+      await rotate(0);
+      await findNamedAfter.apply(this, args);
+      await rotate(1);
+    });
+    assert.deepEqual(await finish(bed, running), ["one", "two, a long line", next]);
+    assert.deepEqual(losses(bed), []);
+  });
+}
 
 async function start(bed: SourceBed, line: string, pattern = "app.log"): Promise<Running> {
   await write(bed, line);
