@@ -23,6 +23,8 @@ const { values, positionals } = parseArgs({
 const root = path.resolve(import.meta.dirname, "..");
 const cache = path.join(root, ".cache");
 const CORES = Math.max(2, os.availableParallelism());
+/** Quick tests of rotation wait for the kernel's clock half of their time. So more of them run than there are cores. */
+const QUICK_PROCESSES = values.quick ? 2 * CORES : CORES;
 /** For one test. */
 const TIMEOUT_MS = 300_000;
 const read = (file: string) => readFileSync(path.join(root, file), "utf8");
@@ -41,7 +43,7 @@ if (long.length + quick.length === 0) {
     files: [...long.map((file) => path.join(root, file)), ...bundles(quick)],
     cwd: root,
     // The long ones wait much: for a broker to start, for a leader to be elected.
-    concurrency: values.quick ? CORES : CORES + 1,
+    concurrency: values.quick ? QUICK_PROCESSES : CORES + 1,
     timeout: TIMEOUT_MS,
     execArgv: [
       "--disable-warning=TimeoutNegativeWarning",
@@ -66,11 +68,11 @@ function namedFiles(): string[] {
     .filter((file) => wanted.length === 0 || wanted.some((name) => `${file}/`.startsWith(`${name}/`)));
 }
 
-/** A file for each core, that imports its share of the tests: to start a process takes longer than most of them. */
+/** A file for each process, that imports its share of the tests: to start a process takes longer than most of them. */
 function bundles(tests: readonly string[]): string[] {
   mkdirSync(cache, { recursive: true });
-  const shares = Array.from({ length: CORES }, (_, core) =>
-    tests.filter((_file, index) => index % CORES === core),
+  const shares = Array.from({ length: QUICK_PROCESSES }, (_, share) =>
+    tests.filter((_file, index) => index % QUICK_PROCESSES === share),
   );
   return shares
     .filter((share) => share.length > 0)
