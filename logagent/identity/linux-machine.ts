@@ -4,7 +4,7 @@ import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { endianness } from "node:os";
-import { errorCode } from "../../base/errors.ts";
+import { unlessSystemError } from "../../base/errors.ts";
 import { splitHostPort } from "../../base/host-port.ts";
 import { interfaces } from "../../base/network-interfaces.ts";
 import { parseEndpoint } from "../../store/client/endpoint.ts";
@@ -60,7 +60,7 @@ function defaultGateway(): string | undefined {
 }
 
 function cardMarks(): readonly string[] {
-  const cards = (unlessRefused(() => readdirSync(CARDS)) ?? [])
+  const cards = (unlessSystemError(() => readdirSync(CARDS)) ?? [])
     .map((name) => `${CARDS}/${name}`)
     .filter((card) => existsSync(`${card}/device`));
   // Type 0 is the card's permanent address. A bond overwrites that, and shows it in another place.
@@ -76,14 +76,5 @@ function markIn(path: string): string | undefined {
 }
 
 function textIn(path: string): string {
-  return unlessRefused(() => readFileSync(path, "latin1").trim()) ?? "";
-}
-
-function unlessRefused<T>(ask: () => T): T | undefined {
-  try {
-    return ask();
-  } catch (error) {
-    if (errorCode(error) === undefined) throw error;
-    return undefined;
-  }
+  return unlessSystemError(() => readFileSync(path, "latin1").trim()) ?? "";
 }

@@ -8,8 +8,7 @@ import {
   uncompressedPath,
 } from "../../../base/generation-name.ts";
 import { NEW } from "../copies/origins.ts";
-import { peek, presentPath } from "../disk/open-file.ts";
-import { holdsBefore } from "../identity/file-hash.ts";
+import { presentPath } from "../disk/open-file.ts";
 import { byAge } from "../lanes/age.ts";
 import type { Verdict } from "../lanes/evidence.ts";
 import { wasRenamed } from "../lanes/evidence.ts";
@@ -19,7 +18,7 @@ import type { IsInGap, PathFacts } from "./findings.ts";
 import { WAS_LIVE } from "./other-names.ts";
 import type { Relatives } from "./relatives.ts";
 import type { Named } from "./suspects.ts";
-import { learnedName } from "./suspects.ts";
+import { beginsLike, learnedName } from "./suspects.ts";
 
 const NOT_MOVED: Verdict = { kind: "unclear", why: "it was written in its folder, and not moved there" };
 
@@ -88,12 +87,10 @@ export class AlikeNames {
   }
 
   /** Does a plain file begin like a content that the lane has had? */
-  #isCopy({ path }: NamedFile, lane: string): boolean {
+  #isCopy(file: NamedFile, lane: string): boolean {
     const { context, paths } = this.#relatives.parts;
     return (paths.get(lane)?.records ?? []).some(
-      ({ fingerprint }) =>
-        fingerprint.length > 0 &&
-        peek(path, context.openLimits, ({ fd }) => holdsBefore(fd, fingerprint, fingerprint.length)) === true,
+      (record) => record.fingerprint.length > 0 && beginsLike(file, record, context.openLimits) === true,
     );
   }
 

@@ -4,6 +4,7 @@ import { isCompressedName } from "../../../base/generation-name.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Origin } from "../copies/origins.ts";
+import type { OpenLimits } from "../disk/open-file.ts";
 import { peek } from "../disk/open-file.ts";
 import { holdsBefore } from "../identity/file-hash.ts";
 import type { PlacedName, Verdict } from "../lanes/evidence.ts";
@@ -56,10 +57,19 @@ export function isDoubtful(file: Named, { path: lane, known }: Pick<Log, "path" 
 }
 
 function isNoCopyOfLive(file: NamedFile, record: CheckpointRecord, { openLimits }: SourceContext): boolean {
-  const { fingerprint, leftAtMs } = record;
+  const { leftAtMs } = record;
   if (leftAtMs !== undefined || isCompressedName(file.path) || !isBornSince(file, lastAtPathMs(record)))
     return false;
-  return peek(file.path, openLimits, ({ fd }) => holdsBefore(fd, fingerprint, fingerprint.length)) === false;
+  return beginsLike(file, record, openLimits) === false;
+}
+
+/** Does a plain file have the first bytes of a record? Undefined: it can't be read. */
+export function beginsLike(
+  { path }: NamedFile,
+  { fingerprint }: CheckpointRecord,
+  limits: OpenLimits,
+): boolean | undefined {
+  return peek(path, limits, ({ fd }) => holdsBefore(fd, fingerprint, fingerprint.length));
 }
 
 /** A name that no rule foresees, but that a known generation of the log at `lane` has taught. */

@@ -5,6 +5,7 @@ import { Slice } from "../../../base/slice.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../conf/excluded-paths.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { fileAt } from "../disk/file-at.ts";
+import type { FoundFiles } from "../disk/find-files.ts";
 import { findFiles } from "../disk/find-files.ts";
 import { literalNameProblem } from "../disk/literal-name.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
@@ -24,8 +25,8 @@ export interface FoundByPattern {
   readonly present: ReadonlyMap<string, Present>;
   /** The folders that would show a new file. */
   readonly folders: readonly string[];
-  /** The folders in which a wildcard of the pattern could match further names. */
-  readonly patternFolders: Iterable<string>;
+  /** The folders in which a wildcard of the pattern could match further names. Only a search needs them. */
+  readonly patternFolders: () => Iterable<string>;
   /** False: a folder could not be read, or a limit was reached. */
   readonly isComplete: boolean;
   /** The files have names only in `folders`, and no link leads to them. */
@@ -69,18 +70,19 @@ export class PatternFiles {
     const sentences = [...found.problems, ...found.refusals, ...slips];
     this.#context.problems.replace("folder: ", new Map(sentences.map((sentence) => [sentence, sentence])));
     const hasNoLinks = found.isListed && present.values().every(({ stats }) => stats.nlink === 1n);
-    // The walk lists no folder in which the pattern names one file.
-    const named = this.#hasWildFolders ? found.paths.map(dirname) : [];
-    const patternFolders = this.#globs.every(({ isLiteral }) => isLiteral)
-      ? []
-      : new Set([...found.folders, ...named]);
     return {
       present,
       hasNoLinks,
-      patternFolders,
+      patternFolders: () => this.#patternFolders(found),
       folders: found.folders,
       isComplete: found.problems.length === 0,
     };
+  }
+
+  #patternFolders({ folders, paths }: FoundFiles): Iterable<string> {
+    if (this.#globs.every(({ isLiteral }) => isLiteral)) return [];
+    // The walk lists no folder in which the pattern names one file.
+    return new Set([...folders, ...(this.#hasWildFolders ? paths.map(dirname) : [])]);
   }
 
   /** Returns the files at these paths, except those that other entries ship. */

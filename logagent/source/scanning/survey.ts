@@ -87,7 +87,7 @@ export class Survey {
     if (hasSearched)
       await this.#search(findings, {
         atMs,
-        patternFolders,
+        patternFolders: patternFolders(),
         gapOf: (facts) => this.#gapOf(facts),
         ...options,
       });
