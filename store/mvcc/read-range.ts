@@ -9,9 +9,9 @@ import { type KeyRange, keyRange } from "./key-range.ts";
 import { readRecord } from "./read-record.ts";
 import type { TreeIndex } from "./tree-index.ts";
 
-/** Keys visited, records read, and their bytes, between two yields: a few milliseconds each. */
-const KEYS_A_STEP = 5000;
-const RECORDS_A_STEP = 500;
+/** Keys visited, records read, and their bytes, between two yields: about a millisecond each. */
+const KEYS_A_STEP = 2000;
+const RECORDS_A_STEP = 250;
 const BYTES_A_STEP = 1024 * 1024;
 
 const SORT_TARGET = RangeRequest_SortTarget;

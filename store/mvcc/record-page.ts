@@ -1,8 +1,8 @@
 import type { Backend, BackendPair } from "../backend/port.ts";
 import { keyBehind } from "./revision.ts";
 
-/** Records read between two yields, and their bytes, after which no more are: a few milliseconds. */
-const RECORDS_A_STEP = 500;
+/** Records read between two yields, and their bytes, after which no more are: about a millisecond. */
+const RECORDS_A_STEP = 125;
 const BYTES_A_STEP = 1024 * 1024;
 
 /** Records in the order of revisions; `rest`: where to read on, undefined when there is nothing behind them. */
