@@ -45,8 +45,7 @@ export const benchmark: Benchmark = async (setting) => {
   const agent = { command: await setting.command("logagent"), endpoint: store.endpoint };
   const race = (way: Way, log: LogFile, others: Readonly<Record<string, Shipper>> = {}) => {
     const turn = (shipper: Shipper, secondsMax: number) => () => {
-      // Beside a codec the read counts for little.
-      if (way.compression === "none") warm(log);
+      warm(log);
       return measure(shipper, { kafka, kafkaFolder, log, secondsMax });
     };
     const peers = Object.entries({ kcat: kcat(way.compression), ...others }).map(([name, peer]) => [

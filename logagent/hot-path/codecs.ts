@@ -21,7 +21,7 @@ const ZSTD_PARAMS = {
   // A whole batch fits into the window.
   [constants.ZSTD_c_windowLog]: 20,
   // The table fits into the processor's first cache. A line mostly resembles those just before it.
-  [constants.ZSTD_c_hashLog]: 12,
+  [constants.ZSTD_c_hashLog]: 11,
 };
 
 export const CODECS: Readonly<Record<"gzip" | "zstd", Codec>> = {
