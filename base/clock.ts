@@ -28,6 +28,14 @@ export async function sleepUnlessAborted(
   }
 }
 
+/** A timer may fire a little before its time. */
+const EARLY_MS_MAX = 10;
+
+/** The time until the next multiple of `everyMs`. Loops that sleep so long share their wake-ups, and a wake-up costs more than a look. */
+export function untilGridMs(clock: Pick<Clock, "monotonicMs">, everyMs: number): number {
+  return Math.ceil(everyMs + EARLY_MS_MAX - ((clock.monotonicMs() + EARLY_MS_MAX) % everyMs));
+}
+
 function sleepFor(ms: number, signal: AbortSignal | undefined): Promise<void> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted) return reject(signal.reason);

@@ -1,5 +1,6 @@
-import { RE2JS, RE2JSException, RE2JSSyntaxException } from "re2js";
+import type { RE2JS, RE2JSException, RE2JSSyntaxException } from "re2js";
 import { CodedError } from "./errors.ts";
+import { re2 } from "./re2.ts";
 
 /** Characters of a pattern. */
 export const PATTERN_CHARACTERS_MAX = 1024;
@@ -85,9 +86,9 @@ function keep(text: string, pattern: LinearPattern | PatternError): void {
 function compile(text: string): LinearPattern | PatternError {
   let engine: RE2JS;
   try {
-    engine = RE2JS.compile(text);
+    engine = re2().RE2JS.compile(text);
   } catch (error) {
-    if (!(error instanceof RE2JSException)) throw error;
+    if (!(error instanceof re2().RE2JSException)) throw error;
     return new PatternError(problemOf(text, error), error);
   }
   const steps = engine.programSize();
@@ -97,7 +98,7 @@ function compile(text: string): LinearPattern | PatternError {
 }
 
 function problemOf(text: string, error: RE2JSException): string {
-  if (!(error instanceof RE2JSSyntaxException)) return error.message;
+  if (!(error instanceof re2().RE2JSSyntaxException)) return error.message;
   const description = error.getDescription();
   const isOpen = description === "missing closing )" || description === "missing closing ]";
   const at = isOpen ? openBracket(text) : startOf(text, error);
@@ -171,10 +172,10 @@ function classEnd(text: string, open: number): number {
 
 function failureOf(text: string): RE2JSSyntaxException | undefined {
   try {
-    RE2JS.compile(text);
+    re2().RE2JS.compile(text);
     return undefined;
   } catch (error) {
-    if (error instanceof RE2JSSyntaxException) return error;
+    if (error instanceof re2().RE2JSSyntaxException) return error;
     throw error;
   }
 }

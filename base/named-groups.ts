@@ -1,5 +1,5 @@
-import { RE2JS } from "re2js";
 import { compilePattern } from "./linear-pattern.ts";
+import { re2 } from "./re2.ts";
 
 /** A pattern whose named groups are asked for. */
 export interface GroupPattern {
@@ -12,7 +12,7 @@ export interface GroupPattern {
 /** `(?P<name>…)` or `(?<name>…)` in RE2's syntax, with the limits of every pattern. Throws PatternError. */
 export function compileGroups(text: string): GroupPattern {
   compilePattern(text);
-  const engine = RE2JS.compile(text);
+  const engine = re2().RE2JS.compile(text);
   const names = Object.keys(engine.namedGroups());
   return {
     names,

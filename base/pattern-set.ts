@@ -1,4 +1,5 @@
-import { RE2Set } from "re2js";
+import type { RE2Set } from "re2js";
+import { re2 } from "./re2.ts";
 
 /** Patterns in RE2's syntax that are all looked for at once: it costs about as much as one of them. */
 export class PatternSet {
@@ -19,7 +20,8 @@ export class PatternSet {
 }
 
 function compile(patterns: readonly string[]): RE2Set {
-  const engine = new RE2Set(RE2Set.ANCHOR_START);
+  const { RE2Set: Engine } = re2();
+  const engine = new Engine(Engine.ANCHOR_START);
   for (const pattern of patterns) engine.add(pattern);
   engine.compile();
   return engine;

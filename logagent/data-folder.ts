@@ -1,5 +1,5 @@
 import { statSync } from "node:fs";
-import { systemClock as clock, sleepUnlessAborted } from "../base/clock.ts";
+import { systemClock as clock, sleepUnlessAborted, untilGridMs } from "../base/clock.ts";
 import { CodedError, errorMessage, ignoreDiskFull } from "../base/errors.ts";
 import type { FolderLock } from "../base/folder-lock.ts";
 import { lockFolder } from "../base/folder-lock.ts";
@@ -43,7 +43,7 @@ export class DataFolder implements AsyncDisposable {
   /** Resolves when the signal is aborted. Rejects with CodedError "ELOCKED" if another agent has taken a new folder first. */
   async guard(signal: AbortSignal): Promise<void> {
     for (let checks = 1; ; checks += 1) {
-      await sleepUnlessAborted(clock, CHECK_MS, { signal });
+      await sleepUnlessAborted(clock, untilGridMs(clock, CHECK_MS), { signal });
       if (signal.aborted) return;
       try {
         const mayImprove = this.#held?.lock.weakness !== undefined && checks % WEAK_CHECKS_MAX === 0;

@@ -1,13 +1,14 @@
 import { Command, CommanderError } from "commander";
 import { errorMessage } from "../base/errors.ts";
 import { packageVersion } from "../base/version.ts";
-import { keepHeapSmall } from "./memory/heap.ts";
+import { allowCompilers, keepHeapSmall } from "./memory/heap.ts";
 
 /** Only the command that is asked for is loaded. */
 const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   run: async () => {
     // Loading alone would make the heap grow.
     keepHeapSmall();
+    allowCompilers(false);
     return (await import("./commands/run.ts")).runCommand();
   },
   check: async () => (await import("./commands/check.ts")).checkCommand(),

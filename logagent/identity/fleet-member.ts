@@ -1,3 +1,4 @@
+import { untilGridMs } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
 import { Wakeable } from "../../base/wakeable.ts";
@@ -100,7 +101,7 @@ export class FleetMember {
       else {
         await this.#save();
         this.#logConditions();
-        await this.#loop.pause(MACHINE_LOOK_MS, signal);
+        await this.#loop.pause(untilGridMs(this.#deps.clock, MACHINE_LOOK_MS), signal);
       }
     }
   }

@@ -47,7 +47,7 @@ async function mainAddress(): Promise<string | undefined> {
   const routed = host === undefined ? [] : await sourceFor({ host, port: ANY_PORT }).catch(() => []);
   const others = interfaces()
     .filter(({ name, internal }) => !internal && !HOST_ONLY.test(name))
-    .sort((a, b) => a.family.localeCompare(b.family));
+    .sort((a, b) => Number(a.family === "IPv6") - Number(b.family === "IPv6"));
   return [routed, others.map(({ address }) => address)].flat().find((address) => !isSharedAddress(address));
 }
 

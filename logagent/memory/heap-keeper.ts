@@ -1,4 +1,4 @@
-import { type Clock, sleepUnlessAborted } from "../../base/clock.ts";
+import { type Clock, sleepUnlessAborted, untilGridMs } from "../../base/clock.ts";
 
 export const HEAP_LOOK_MS = 1_000;
 /** A burst of work is over when the process has taken less than this share of a core, at so many looks in a row. */
@@ -10,6 +10,10 @@ const BUSY_CORE_SHARE = 0.5;
 /** The heap is shrunk again when it has grown by so much. That holds up the event loop, so it has a minimum interval. */
 const GROWTH_BYTES = 12 * 1024 * 1024;
 export const SHRINK_AGAIN_MS = 60_000;
+/** An idle agent takes less than this share of a core. */
+export const IDLE_CORE_SHARE = 0.005;
+/** So much CPU time beyond that share is worth compiled code. A start takes less. */
+export const WORK_MS_MIN = 500;
 
 export interface HeapKeeperDeps {
   readonly clock: Clock;
@@ -19,6 +23,8 @@ export interface HeapKeeperDeps {
   /** Lets the heap grow freely, or keeps it small again. Undefined: the agent has a memory limit. */
   readonly setRoomy: ((isRoomy: boolean) => void) | undefined;
   readonly shrink: () => void;
+  /** It is called once, when the agent has its first real work. */
+  readonly startCompilers: () => void;
 }
 
 /**
@@ -26,19 +32,23 @@ export interface HeapKeeperDeps {
  * room, so a quiet agent would keep that garbage. Ends with the signal.
  */
 export async function keepHeap(
-  { clock, cpuMs, heapBytes, setRoomy, shrink }: HeapKeeperDeps,
+  { clock, cpuMs, heapBytes, setRoomy, shrink, startCompilers }: HeapKeeperDeps,
   signal: AbortSignal,
 ): Promise<void> {
   let shrunk = { bytes: 0, atMs: Number.NEGATIVE_INFINITY };
   let calmLooks = 0;
   let wasRoomy = false;
+  let workMs = 0;
   for (;;) {
     const beforeMs = cpuMs();
-    // The tasks wake on the same grid, so an idle agent wakes once for both.
-    const sleepMs = Math.ceil(HEAP_LOOK_MS - (clock.monotonicMs() % HEAP_LOOK_MS));
+    const sleepMs = untilGridMs(clock, HEAP_LOOK_MS);
     await sleepUnlessAborted(clock, sleepMs, { signal });
     if (signal.aborted) return;
     const coreShare = (cpuMs() - beforeMs) / sleepMs;
+    if (workMs < WORK_MS_MIN) {
+      workMs = Math.max(0, workMs + (coreShare - IDLE_CORE_SHARE) * sleepMs);
+      if (workMs >= WORK_MS_MIN) startCompilers();
+    }
     const isRoomy = coreShare > BUSY_CORE_SHARE && heapBytes() > LARGE_HEAP_BYTES;
     if (isRoomy !== wasRoomy) setRoomy?.(isRoomy);
     wasRoomy = isRoomy;

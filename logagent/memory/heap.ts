@@ -26,6 +26,14 @@ const ROOMY_HEAP_FLAGS = [
   "--parallel-scavenge",
 ];
 
+/** A filter, unlike `--turbofan`, switches on no compiler that the operator has switched off, as with `--jitless`. */
+const COMPILER_FILTERS = ["--sparkplug-filter", "--maglev-filter", "--turbo-filter"];
+
+/** V8's compilers take 10 MB once they have run, and save an idle agent nothing. Without them V8 interprets. */
+export function allowCompilers(isAllowed: boolean): void {
+  for (const filter of COMPILER_FILTERS) setFlagsFromString(`${filter}=${isAllowed ? "*" : "~"}`);
+}
+
 /** From now on the heap grows little beyond what lives in it, at the price of more frequent collections. */
 export function keepHeapSmall(): void {
   for (const flag of SMALL_HEAP_FLAGS) setFlagsFromString(flag);
@@ -46,6 +54,7 @@ export const ownHeap: Omit<HeapKeeperDeps, "clock"> = {
   setRoomy: (isRoomy) => {
     for (const flag of isRoomy ? ROOMY_HEAP_FLAGS : SMALL_HEAP_FLAGS) setFlagsFromString(flag);
   },
+  startCompilers: () => allowCompilers(true),
   // Only this kind of collection moves objects together and returns the free pages to the kernel.
   shrink: () => garbageCollector()({ type: "major", execution: "sync", flavor: "last-resort" }),
 };

@@ -1,4 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
+import { untilGridMs } from "../../base/clock.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { InvariantError } from "../../base/invariant.ts";
 import type { Logger } from "../../base/log.ts";
@@ -154,7 +155,7 @@ export class StatusWriter {
 
   /** A write that took long may end when what it told of has settled already. */
   #untilNextLookMs(): number {
-    return Math.max(0, Math.min(LOOK_MS, this.#untilSettledMs()));
+    return Math.max(0, Math.min(untilGridMs(this.#deps.clock, LOOK_MS), this.#untilSettledMs()));
   }
 
   #untilSettledMs(): number {

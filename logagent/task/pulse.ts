@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { Slice } from "../../base/slice.ts";
@@ -78,6 +79,8 @@ export class Pulse {
       this.hints.watchAgain();
       await this.#beatDue();
       this.#pauseEndsMs = this.#clock.monotonicMs() + BEAT_MIN_MS;
+      // Most beats end within a turn. A nap that begins after them need not be cut short.
+      if (this.#beating > 0) await nextTurn();
       await this.#napUntilDue();
     }
     this.#isRunning = false;

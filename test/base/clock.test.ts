@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sleepUnlessAborted } from "../../base/clock.ts";
+import { sleepUnlessAborted, untilGridMs } from "../../base/clock.ts";
 import { ManualClock } from "../support/manual-clock.ts";
 
 test("sleepUnlessAborted() resolves after the time, and at once when the signal is aborted", async () => {
@@ -19,4 +19,9 @@ test("sleepUnlessAborted() resolves after the time, and at once when the signal 
 test("sleepUnlessAborted() throws what a clock fails with", async () => {
   const broken = { sleep: () => Promise.reject(new Error("no timer")) };
   await assert.rejects(sleepUnlessAborted(broken, 100, new AbortController()), /no timer/);
+});
+
+test("untilGridMs() gives the time to the next step, and a timer that fires early skips to the one after it", () => {
+  const at = (nowMs: number) => untilGridMs({ monotonicMs: () => nowMs }, 1_000);
+  assert.deepEqual([0, 0.5, 1_400, 1_999.5].map(at), [1_000, 1_000, 600, 1_001]);
 });

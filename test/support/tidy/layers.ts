@@ -89,8 +89,11 @@ const PURE = [
   "logagent/sink/kafka/records/record-headers.ts",
 ];
 const PURE_MODULES = ["node:buffer", "node:assert", "node:assert/strict"];
-/** A hash is a function of its input, and node:crypto has the rest of it too: one file may import it. */
-const HASHING = { file: "store/membership/member-id.ts", module: "node:crypto" };
+/** These files use only a pure part of a module: a hash, and the late loading of a pure library. */
+const PURE_USES: Readonly<Record<string, string>> = {
+  "store/membership/member-id.ts": "node:crypto",
+  "base/re2.ts": "node:module",
+};
 const IMPURE_PACKAGES =
   /^(?:node:|pino(?:$|[-/])|lmdb(?:$|\/)|@grpc\/|kafkajs$|@platformatic\/kafka$|p-queue$|tail$)/;
 const IMPURE_CALLS: readonly { readonly what: string; readonly pattern: RegExp }[] = [
@@ -175,7 +178,7 @@ export function hiddenImpurities(source: SourceText, all: ReadonlyMap<string, So
 }
 
 function isImpurePackage(file: string, name: string): boolean {
-  if (file === HASHING.file && name === HASHING.module) return false;
+  if (PURE_USES[file] === name) return false;
   return IMPURE_PACKAGES.test(name) && !PURE_MODULES.includes(name);
 }
 
