@@ -5,8 +5,10 @@ import { join } from "node:path";
 import { ensureNodePackages } from "./writer-parts.js";
 
 const FOLDER = join(import.meta.dirname, "../logagent/hot-path/simd");
-/** 13 pages of 64 KiB hold all areas of lines.as. */
-const FLAGS = "-O3 --runtime stub --enable simd --noAssert --initialMemory 13 --maximumMemory 13".split(" ");
+/** 173 pages of 64 KiB hold all areas of lines.as. */
+const FLAGS = "-O3 --runtime stub --enable simd --noAssert --initialMemory 173 --maximumMemory 173".split(
+  " ",
+);
 
 /** logagent/hot-path/simd/lines.as as WebAssembly, in base64. The compiler is large, so it is fetched only for this. */
 export async function compileSimd(): Promise<string> {

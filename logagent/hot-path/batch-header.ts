@@ -1,4 +1,4 @@
-import { crc32c } from "@node-rs/crc32";
+import { checksum } from "./checksum.ts";
 import type { ProducerStamp } from "./producer-stamp.ts";
 
 /** Bytes of a record batch before its records. */
@@ -41,6 +41,6 @@ export function sealBatchHeader(batch: {
   header.writeInt16BE(stamp.epoch, 51);
   header.writeInt32BE(stamp.baseSequence, 53);
   header.writeInt32BE(count, 57);
-  header.writeUInt32BE(crc32c(records, crc32c(header.subarray(CHECKED_FROM))), 17);
+  header.writeUInt32BE(checksum(records, checksum(header.subarray(CHECKED_FROM), 0)), 17);
   return header;
 }

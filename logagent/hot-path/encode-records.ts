@@ -1,4 +1,4 @@
-import { simdModule } from "./simd/module.ts";
+import { inModule, simdModule } from "./simd/module.ts";
 
 /** Lines in a chunk, as `LineSpans` has them. */
 interface Lines {
@@ -24,7 +24,7 @@ interface Run {
   readonly digits: number;
 }
 
-/** Writes the first records of a run into `target`. It may stop before any line. */
+/** Writes the first records of a run into `target`. It may stop before any line, and may overwrite a few bytes behind the last. */
 export function encodeRecords(
   lines: Lines,
   run: Run,
@@ -44,14 +44,16 @@ export function encodeRecords(
   simd.starts.set(starts.subarray(first, end));
   simd.ends.set(ends.subarray(first, end));
   if (digits > 0) simd.positions.set(positions.subarray(first, end));
-  const length = bytes.copy(simd.input, 0, origin, Math.min(ends[end - 1]!, origin + target.length));
+  const input = inModule(simd, bytes, [origin, Math.min(ends[end - 1]!, origin + target.length)]);
+  const output = simd.holds(target) ? target : simd.output.subarray(0, target.length);
 
-  const room = Math.min(target.length, simd.output.length);
   const written = simd.exports.encode(
+    input.byteOffset,
     origin,
-    length,
+    input.length,
     end - first,
-    room,
+    output.byteOffset,
+    output.length,
     offsetDelta,
     front.length,
     key.length,
@@ -59,5 +61,7 @@ export function encodeRecords(
     digits,
     base,
   );
-  return { lines: written, bytes: simd.output.copy(target, 0, 0, simd.exports.bytesDone.value) };
+  const writtenBytes = simd.exports.bytesDone.value;
+  if (output !== target) output.copy(target, 0, 0, writtenBytes);
+  return { lines: written, bytes: writtenBytes };
 }

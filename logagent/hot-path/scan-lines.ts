@@ -1,4 +1,4 @@
-import { simdModule } from "./simd/module.ts";
+import { inModule, simdModule } from "./simd/module.ts";
 
 /** For less, the copy into the module costs more than it saves. */
 const BYTES_MIN = 4096;
@@ -28,13 +28,10 @@ export function scanLines({ bytes, from, end, lineBytesMax, starts, ends }: Scan
   while (end - to >= BYTES_MIN && room - count >= ROOM_MIN) {
     const simd = simdModule();
     if (simd === undefined) break;
-    const length = bytes.copy(
-      simd.input,
-      0,
-      to,
-      Math.min(end, to + Math.max(WINDOW_BYTES_MIN, (room - count) * LINE_BYTES_USUAL)),
-    );
+    const wantedBytes = Math.max(WINDOW_BYTES_MIN, (room - count) * LINE_BYTES_USUAL);
+    const { byteOffset, length } = inModule(simd, bytes, [to, Math.min(end, to + wantedBytes)]);
     const found = simd.exports.scan(
+      byteOffset,
       to,
       length,
       Math.min(room - count, simd.starts.length),

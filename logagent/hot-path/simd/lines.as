@@ -1,9 +1,11 @@
-// AssemblyScript. Finds lines, and writes them as Kafka records. It keeps nothing from one call to the next.
+// AssemblyScript. Finds lines, writes them as Kafka records, and shortens the work of their checksum. It keeps nothing from one call to the next.
 
 export const INPUT_BYTES: u32 = 256 * 1024;
 export const OUTPUT_BYTES: u32 = 448 * 1024;
 export const TEMPLATE_BYTES: u32 = 16 * 1024;
 export const LINES_MAX: u32 = 4096;
+export const SLOT_BYTES: u32 = 1024 * 1024;
+export const SLOTS: u32 = 10;
 
 // The memory. Loads and stores go by whole blocks, so each area has room to spare behind it.
 const SPARE: u32 = 64;
@@ -13,21 +15,24 @@ export const POSITIONS: u32 = ENDS + 4 * LINES_MAX;
 export const TEMPLATE: u32 = POSITIONS + 4 * LINES_MAX;
 export const INPUT: u32 = TEMPLATE + TEMPLATE_BYTES + SPARE;
 export const OUTPUT: u32 = INPUT + INPUT_BYTES + SPARE;
+/** The slots are lent as chunks and batches. INPUT and OUTPUT are windows for bytes that stand elsewhere. */
+export const FIRST_SLOT: u32 = OUTPUT + OUTPUT_BYTES + SPARE;
+export const SLOT_STEP: u32 = SLOT_BYTES + SPARE;
 
 /** The second result of the last call: how many bytes `scan` has taken, or `encode` has written. */
 export let bytesDone: u32 = 0;
 
 /**
- * Puts the lines of INPUT into STARTS and ENDS, without `\n` or `\r\n`, and returns their number. INPUT has `length` bytes, and
- * stands at `origin` in the caller's chunk. It stops before a line that is too long.
+ * Puts the lines at `input` into STARTS and ENDS, without `\n` or `\r\n`, and returns their number. They have `length` bytes, and
+ * stand at `origin` in the caller's chunk. It stops before a line that is too long.
  */
-export function scan(origin: u32, length: u32, linesMax: u32, lineBytesMax: u32): u32 {
+export function scan(input: u32, origin: u32, length: u32, linesMax: u32, lineBytesMax: u32): u32 {
   let count: u32 = 0;
   let start: u32 = 0;
   for (let block: u32 = 0; block < length; block += 64) {
-    for (let newlines = newlinesIn(INPUT + block); newlines != 0; newlines &= newlines - 1) {
+    for (let newlines = newlinesIn(input + block); newlines != 0; newlines &= newlines - 1) {
       const newline = block + <u32>ctz(newlines);
-      const end = newline > start && load<u8>(INPUT + newline - 1) == 13 ? newline - 1 : newline;
+      const end = newline > start && load<u8>(input + newline - 1) == 13 ? newline - 1 : newline;
       if (newline >= length || count == linesMax || end - start > lineBytesMax) return done(count, start);
       store<u32>(STARTS + 4 * count, origin + start);
       store<u32>(ENDS + 4 * count, origin + end);
@@ -39,22 +44,22 @@ export function scan(origin: u32, length: u32, linesMax: u32, lineBytesMax: u32)
 }
 
 /**
- * Writes a record into OUTPUT for each of `lines`, and returns how many there are. It stops before a line that is not whole in
- * INPUT, that does not fit into `room`, or whose position has another number of digits.
+ * Writes a record to `output` for each of `lines`, and returns how many there are. It stops before a line that is not whole at
+ * `input`, that does not fit into `room`, or whose position has another number of digits.
  *
  *     length · front · offset delta · key · value length · value · headers · digits of `base` + position
  *
  * TEMPLATE holds front, key and headers, one behind the other.
  */
 export function encode(
-  origin: u32, inputBytes: u32, lines: u32, room: u32, firstOffsetDelta: u32,
+  input: u32, origin: u32, inputBytes: u32, lines: u32, output: u32, room: u32, firstOffsetDelta: u32,
   frontBytes: u32, keyBytes: u32, headersBytes: u32, digits: u32, base: f64,
 ): u32 {
   const fixedBytes = frontBytes + keyBytes + headersBytes + digits;
   let positionsEnd: u64 = digits == 0 ? u64.MAX_VALUE : 1;
   for (let digit: u32 = 0; digit < digits; digit += 1) positionsEnd *= 10;
 
-  let out = OUTPUT;
+  let out = output;
   let line: u32 = 0;
   for (; line < lines; line += 1) {
     const start = load<u32>(STARTS + 4 * line);
@@ -63,18 +68,47 @@ export function encode(
     if (start < origin || end - origin > inputBytes || position >= positionsEnd) break;
     const valueBytes = end - start;
     const length = fixedBytes + varintBytes(firstOffsetDelta + line) + varintBytes(valueBytes) + valueBytes;
-    if (out + varintBytes(length) + length > OUTPUT + room) break;
+    if (out + varintBytes(length) + length > output + room) break;
 
     out = writeVarint(out, length);
     out = copy(out, TEMPLATE, frontBytes);
     out = writeVarint(out, firstOffsetDelta + line);
     out = copy(out, TEMPLATE + frontBytes, keyBytes);
     out = writeVarint(out, valueBytes);
-    out = copy(out, INPUT + start - origin, valueBytes);
+    out = copy(out, input + start - origin, valueBytes);
     out = copy(out, TEMPLATE + frontBytes + keyBytes, headersBytes);
     out = writeDigits(out, position, digits);
   }
-  return done(line, out - OUTPUT);
+  return done(line, out - output);
+}
+
+// The polynomial of CRC-32C divides x^5321 + x^3574 + x^2491 + 1, and so it divides that polynomial in x^8. So a byte counts for the
+// checksum like three copies of it that stand so many bytes later.
+const NEAR: u32 = 5321 - 3574;
+const MIDDLE: u32 = 5321 - 2491;
+const FAR: u32 = 5321;
+/** Bytes that have taken up the copies of those before them. Zeros stand before them. */
+const FOLDED: u32 = OUTPUT + FAR + 7;
+
+/**
+ * Writes some 5 KB to INPUT that have the same CRC-32C as the `length` bytes at `input`, and returns their number. Their CRC begins
+ * with an empty register, and that of the input with `register`. `length` is above 8 KiB, and at most INPUT_BYTES.
+ */
+export function fold(input: u32, length: u32, register: u32): u32 {
+  const restAt = (length - FAR) & ~15;
+  memory.fill(OUTPUT, 0, FOLDED - OUTPUT);
+  // The register counts like the first four bytes.
+  store<u32>(FOLDED - FAR, register);
+  for (let at: u32 = 0; at < restAt; at += 16) v128.store(FOLDED + at, withCopies(input, at));
+  // The rest stays where it is, so it passes no copies on.
+  memory.fill(FOLDED + restAt, 0, length - restAt);
+  for (let at = restAt; at < length; at += 16) v128.store(INPUT + at - restAt, withCopies(input, at));
+  return length - restAt;
+}
+
+@inline function withCopies(input: u32, at: u32): v128 {
+  const near = v128.xor(v128.load(at, FOLDED - NEAR, 1), v128.load(at, FOLDED - MIDDLE, 1));
+  return v128.xor(v128.xor(v128.load(input + at), v128.load(at, FOLDED - FAR, 1)), near);
 }
 
 @inline function done(lines: u32, bytes: u32): u32 {

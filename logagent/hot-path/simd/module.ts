@@ -10,16 +10,22 @@ type Constant =
   | "STARTS"
   | "ENDS"
   | "POSITIONS"
-  | "LINES_MAX";
+  | "LINES_MAX"
+  | "SLOTS"
+  | "SLOT_BYTES"
+  | "FIRST_SLOT"
+  | "SLOT_STEP";
 
 /** lines.as describes them. */
 interface Exports extends Record<Constant | "bytesDone", { readonly value: number }> {
   readonly memory: { readonly buffer: ArrayBuffer };
-  scan(origin: number, length: number, linesMax: number, lineBytesMax: number): number;
+  scan(input: number, origin: number, length: number, linesMax: number, lineBytesMax: number): number;
   encode(
+    input: number,
     origin: number,
     inputBytes: number,
     lines: number,
+    output: number,
     room: number,
     firstOffsetDelta: number,
     frontBytes: number,
@@ -28,6 +34,7 @@ interface Exports extends Record<Constant | "bytesDone", { readonly value: numbe
     digits: number,
     base: number,
   ): number;
+  fold(input: number, length: number, register: number): number;
 }
 
 /** The module of lines.as, with a view of each area of its memory. That memory never grows. */
@@ -35,6 +42,9 @@ export interface SimdModule
   extends Record<"input" | "output" | "template", Buffer>,
     Record<"starts" | "ends" | "positions", Uint32Array> {
   readonly exports: Exports;
+  readonly slots: readonly Buffer[];
+  /** Do these bytes stand in its memory? Their `byteOffset` is then their address. */
+  holds(bytes: Uint8Array): boolean;
 }
 
 /** Node's types do not have it. */
@@ -49,6 +59,13 @@ let loaded: { readonly module: SimdModule | undefined } | undefined;
 export function simdModule(): SimdModule | undefined {
   loaded ??= { module: load() };
   return loaded.module;
+}
+
+/** The bytes [from, to) in the module's memory: where they stand, or else a copy of as many as fit into its window. */
+export function inModule(simd: SimdModule, bytes: Buffer, [from, to]: readonly [number, number]): Buffer {
+  return simd.holds(bytes)
+    ? bytes.subarray(from, to)
+    : simd.input.subarray(0, bytes.copy(simd.input, 0, from, to));
 }
 
 function load(): SimdModule | undefined {
@@ -67,6 +84,14 @@ function load(): SimdModule | undefined {
   const numbers = (area: Constant) => new Uint32Array(buffer, exports[area].value, exports.LINES_MAX.value);
   return {
     exports,
+    slots: Array.from({ length: exports.SLOTS.value }, (_, slot) =>
+      Buffer.from(
+        buffer,
+        exports.FIRST_SLOT.value + slot * exports.SLOT_STEP.value,
+        exports.SLOT_BYTES.value,
+      ),
+    ),
+    holds: (some) => some.buffer === buffer,
     input: bytes("INPUT"),
     output: bytes("OUTPUT"),
     template: bytes("TEMPLATE"),

@@ -1,4 +1,5 @@
 import { ByteSemaphore } from "../../../base/byte-semaphore.ts";
+import { returnSlot, takeSlot } from "../../hot-path/slots.ts";
 
 /** The read buffer size for a busy file. */
 export const LARGE_CHUNK_BYTES = 1024 * 1024;
@@ -36,6 +37,7 @@ export class ChunkPool {
    * Sets a new byte limit, and frees the spare chunks. With a limit of 0, no chunk is given out.
    */
   resize(limitBytes: number): void {
+    this.#spares.forEach(drop);
     this.#spares.clear();
     this.#bytes.resize(limitBytes);
   }
@@ -61,10 +63,14 @@ export class ChunkPool {
     const spares = this.#spares.get(capacity) ?? [];
     if (capacity <= LARGE_CHUNK_BYTES) spares.push(chunk);
     const keptMax = Math.min(SPARE_CHUNKS_MAX, Math.floor((this.#bytes.limitBytes * SPARE_SHARE) / capacity));
-    if (this.#bytes.waiting === 0 || this.#bytes.limitBytes === 0) spares.splice(keptMax);
+    if (this.#bytes.waiting === 0 || this.#bytes.limitBytes === 0) drop(spares.splice(keptMax));
     this.#spares.set(capacity, spares);
     this.#bytes.release(capacity);
   }
+}
+
+function drop(chunks: readonly Chunk[]): void {
+  for (const { bytes } of chunks) returnSlot(bytes);
 }
 
 function capacityFor(bytes: number): number {
@@ -75,7 +81,7 @@ function capacityFor(bytes: number): number {
 function newChunk(capacity: number): Chunk {
   const lines = capacity <= SMALL_CHUNK_BYTES ? LINES_PER_SMALL_CHUNK : LINES_PER_LARGE_CHUNK;
   return {
-    bytes: Buffer.allocUnsafeSlow(capacity),
+    bytes: takeSlot(capacity) ?? Buffer.allocUnsafeSlow(capacity),
     starts: new Uint32Array(lines),
     ends: new Uint32Array(lines),
   };

@@ -2,7 +2,9 @@ import { createHash } from "node:crypto";
 import { seededRandom } from "../../../base/random.ts";
 import { findLines } from "../../../logagent/framing/find-lines.ts";
 import type { LineSpans } from "../../../logagent/framing/types.ts";
+import { checksum } from "../../../logagent/hot-path/checksum.ts";
 import { simdModule } from "../../../logagent/hot-path/simd/module.ts";
+import { returnSlot, SLOT_BYTES, takeSlot } from "../../../logagent/hot-path/slots.ts";
 import { HeaderTemplate } from "../../../logagent/sink/kafka/records/header-template.ts";
 import { RecordBatchEncoder } from "../../../logagent/sink/kafka/records/record-batch.ts";
 import { RecordBuffers } from "../../../logagent/sink/kafka/records/record-buffers.ts";
@@ -17,7 +19,10 @@ export function digestOfSeed(seed: number): string {
 
   const noise = Uint8Array.from({ length: 997 }, () => below(256)).map((byte) => (byte === 10 ? 13 : byte));
   const spread = pick(3, 70, 300, 9000);
-  const bytes = Buffer.alloc(below(Math.min(700_000, spread * 5000)) + 100, noise);
+  const length = below(Math.min(700_000, spread * 5000)) + 100;
+  const slot = pick(true, false) ? takeSlot(SLOT_BYTES) : undefined;
+  // At the very end of a slot, the module's loads reach into what stands behind it.
+  const bytes = (slot?.subarray(-length) ?? Buffer.alloc(length)).fill(noise);
   for (
     let at = 1;
     at < bytes.length;
@@ -68,12 +73,14 @@ export function digestOfSeed(seed: number): string {
   for (const readAtMs of [1e12, 1e12 + pick(-5, 0, 1e6)]) {
     for (let first = 0; first < spans.count; ) {
       first = encoder.append({ topic: "t", file, spans, readAtMs, headers: true }, template, first);
-      hash.update(encoder.records).update(`${encoder.count}`);
+      hash.update(encoder.records).update(`${encoder.count} ${checksum(encoder.records, seed)}`);
       if (first === spans.count) break;
       encoder.release();
       encoder = new RecordBatchEncoder(options);
     }
   }
+  encoder.release();
+  if (slot !== undefined) returnSlot(slot);
   return `${seed} ${hash.digest("hex")}`;
 }
 

@@ -14,11 +14,13 @@ test("compiled.ts is what `npm run simd` makes of lines.as", async () => {
 });
 
 test("a process without WebAssembly finds the same lines and makes the same bytes", async () => {
-  const plain = await run(process.execPath, [
-    "--import",
-    import.meta.resolve("./no-webassembly.ts"),
-    join(import.meta.dirname, "random-batches.ts"),
-  ]);
+  const plain = await run(
+    process.execPath,
+    ["--import", import.meta.resolve("./no-webassembly.ts"), join(import.meta.dirname, "random-batches.ts")],
+    // With the first file in the cache, Node would make its instance too late.
+    { env: { NODE_DISABLE_COMPILE_CACHE: "1" } },
+  );
+  assert.equal(plain.code, 0, plain.stderr);
   assert.notEqual(simdModule(), undefined);
   assert.deepEqual(plain.stdout.trim().split("\n"), [
     "plain",

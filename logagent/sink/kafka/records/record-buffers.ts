@@ -1,4 +1,5 @@
 import { invariant } from "../../../../base/invariant.ts";
+import { returnSlot, takeSlot } from "../../../hot-path/slots.ts";
 
 const SMALLEST_BYTES = 1024;
 const STEP_BYTES = 1024 * 1024;
@@ -14,6 +15,8 @@ export class RecordBuffers {
   /** A buffer of at least `bytes`; its content is arbitrary. */
   acquire(bytes: number): Buffer {
     const capacity = capacityFor(bytes);
+    const slot = takeSlot(capacity);
+    if (slot !== undefined) return slot;
     const spare = this.#spares.get(capacity)?.pop();
     if (spare === undefined) return Buffer.allocUnsafeSlow(capacity);
     this.#spareBytes -= capacity;
@@ -31,7 +34,8 @@ export class RecordBuffers {
   release(buffer: Buffer): void {
     const capacity = buffer.length;
     invariant(capacity === capacityFor(capacity), `a buffer of ${capacity} bytes was acquired here`);
-    if (capacity > STEP_BYTES || this.#spareBytes + capacity > this.#spareBytesMax) return;
+    if (returnSlot(buffer) || capacity > STEP_BYTES || this.#spareBytes + capacity > this.#spareBytesMax)
+      return;
     const spares = this.#spares.get(capacity) ?? [];
     spares.push(buffer);
     this.#spares.set(capacity, spares);
