@@ -11,17 +11,20 @@ const KEY = "key";
 const RANGE = ["range", KEY, "--consistency=l"];
 const EMPTY = "a server that does nothing";
 
-/** etcd's own `benchmark`. It shares the cores with the store, so its own cost bounds each rate. Each load has a warm-up. */
+/**
+ * etcd's own `benchmark`. It shares the cores with the store, so its own cost bounds each rate. Each load has a warm-up
+ * of its own size, because V8 needs some seconds to compile a server that then runs for months.
+ */
 export const benchmark: Benchmark = async (setting) => {
-  const scale = setting.isQuick ? 0.25 : 1;
+  const scale = setting.isQuick ? 0.1 : 1;
   const warm = async (cluster: Cluster, args: readonly string[], total: number) => {
-    await runEtcdTool(cluster, args, (total * scale) / 2);
+    await runEtcdTool(cluster, args, total * scale);
     return runEtcdTool(cluster, args, total * scale);
   };
   const crowd = async (cluster: Cluster) => {
     using client = await LeanClient.connect((await cluster.leader()).port);
     await client.call("KV/Put", putOf(KEY, Buffer.alloc(256, "v")));
-    const put = await warm(cluster, [...CROWD, ...PUT], 60_000);
+    const put = await warm(cluster, [...CROWD, ...PUT], 100_000);
     const range = await warm(cluster, [...CROWD, ...RANGE], 30_000);
     const renew = await warm(cluster, [...CROWD, "lease-keepalive"], 30_000);
     return {
@@ -65,7 +68,7 @@ export const benchmark: Benchmark = async (setting) => {
       ...rate,
       ...beside(one, "rate"),
       goal: { ratio: 1.3 },
-      wall: { name: "a server that only syncs a sector", figure: one.empty.rate },
+      wall: { name: "a server that only syncs a sector in the thread pool", figure: one.empty.rate },
     },
     { work: "`put`, 1,000 clients, three members", ...rate, ...beside(three, "rate"), goal: { ratio: 1.5 } },
     {

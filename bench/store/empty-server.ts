@@ -1,10 +1,11 @@
-import { fdatasyncSync, openSync, writeSync } from "node:fs";
+import { fdatasync, openSync, writeSync } from "node:fs";
 import { createServer } from "node:net";
 import { parseArgs } from "node:util";
 
 /**
  * The wall of the benchmarks: it takes a store's flags, keeps nothing, and gives each gRPC message the same answer.
- * With `--sync` it first writes one sector and calls `fdatasync`.
+ * With `--sync` it first writes one sector, and calls `fdatasync` in the thread pool. So does the store: a disk that hangs must not
+ * hold up reads and leases.
  */
 const { values } = parseArgs({ strict: false });
 
@@ -40,17 +41,21 @@ createServer({ noDelay: true }, (socket) => {
       at += FRAME_HEADER_BYTES + length;
     }
     [unread, at] = [unread.subarray(at), Math.max(0, at - unread.length)];
-    if (answers.length > 0) socket.write(Buffer.concat(answers));
+    if (answers.length > 0) afterSync(() => socket.write(Buffer.concat(answers)));
   });
 }).listen(Number(new URL(String(values["listen-client-urls"])).port), "127.0.0.1", () =>
   console.log("ready to serve client requests"),
 );
 
-function answer(streamId: number): Buffer {
-  if (file !== undefined) {
+function afterSync(send: () => void): void {
+  if (file === undefined) send();
+  else {
     writeSync(file, SECTOR, 0, SECTOR.length, 0);
-    fdatasyncSync(file);
+    fdatasync(file, send);
   }
+}
+
+function answer(streamId: number): Buffer {
   const frames = Buffer.from(ANSWER);
   for (let at = 0; at < frames.length; at += FRAME_HEADER_BYTES + frames.readUIntBE(at, 3))
     frames.writeUInt32BE(streamId, at + 5);
