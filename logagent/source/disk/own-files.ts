@@ -1,5 +1,4 @@
 import type { FileIdentity } from "../../checkpoint/record.ts";
-import { realPathOf } from "./stat-of.ts";
 
 /** Tells the files that the agent writes itself. */
 export interface OwnFiles {
@@ -9,11 +8,11 @@ export interface OwnFiles {
   whatIs(path: string, file: FileIdentity): string | undefined;
 }
 
-/** The problem of an entry that matches a file of the agent. Undefined: it is no such file. */
+/** The problem of an entry that matches a file of the agent. `real` is the path with its links resolved. Undefined: it is no such file. */
 export function ownFileProblem(
-  { path, stats, real }: { readonly path: string; readonly stats: FileIdentity; readonly real?: string },
+  { path, stats, real }: { readonly path: string; readonly stats: FileIdentity; readonly real: string },
   own: OwnFiles | undefined,
 ): string | undefined {
-  const what = own?.whatIs(real ?? realPathOf(path) ?? path, stats);
+  const what = own?.whatIs(real, stats);
   return what && `Not shipped: ${path} is ${what}, so its lines would go round in a loop`;
 }

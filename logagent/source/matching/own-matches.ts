@@ -1,7 +1,9 @@
+import { basename, dirname, join } from "node:path";
 import { Slice } from "../../../base/slice.ts";
 import type { FileIdentity } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { ownFileProblem } from "../disk/own-files.ts";
+import { realPathOf } from "../disk/stat-of.ts";
 
 /** Removes the agent's own files from the matches of a pattern. A file is checked when it first matches, not at each scan. */
 export class OwnMatches {
@@ -14,10 +16,10 @@ export class OwnMatches {
     this.#context = context;
   }
 
-  /** Rejects with the signal's reason. */
+  /** `isListed`: no path is a symbolic link. Rejects with the signal's reason. */
   async removeFrom(
     present: Map<string, { readonly paths: readonly string[]; readonly stats: FileIdentity }>,
-    options: { readonly signal: AbortSignal },
+    options: { readonly signal: AbortSignal; readonly isListed: boolean },
   ): Promise<void> {
     const { own, clock } = this.#context.deps;
     if (own === undefined) return;
@@ -25,10 +27,13 @@ export class OwnMatches {
     this.#version = own.version;
     const sentences = new Map<string, string>();
     const slice = new Slice(clock);
+    const realOf = options.isListed ? byRealFolders() : realPathOf;
     for (const [key, { paths, stats }] of present) {
       if (this.#readable.has(key)) continue;
       if (slice.isOver) await slice.giveTurn(options);
-      const [problem] = paths.flatMap((path) => ownFileProblem({ path, stats }, own) ?? []);
+      const [problem] = paths.flatMap(
+        (path) => ownFileProblem({ path, stats, real: realOf(path) ?? path }, own) ?? [],
+      );
       if (problem === undefined) this.#readable.add(key);
       else {
         present.delete(key);
@@ -40,4 +45,15 @@ export class OwnMatches {
     this.#context.ownPaths = new Set(sentences.keys());
     this.#context.problems.replace("own ", sentences);
   }
+}
+
+/** Resolves paths that are no links themselves. It asks the kernel once for each folder, and not for each part of each path. */
+function byRealFolders(): typeof realPathOf {
+  const folders = new Map<string, string>();
+  return (path) => {
+    const folder = dirname(path);
+    const real = folders.get(folder) ?? realPathOf(folder) ?? folder;
+    folders.set(folder, real);
+    return join(real, basename(path));
+  };
 }

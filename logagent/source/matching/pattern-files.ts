@@ -64,7 +64,7 @@ export class PatternFiles {
     const { mounts } = deps.scans;
     const found = await findFiles(this.#globs, { ...options, mounts, excluded: this.#excluded });
     const present = await this.#lookAt(found.paths, options);
-    await this.#own.removeFrom(present, options);
+    await this.#own.removeFrom(present, { ...options, isListed: found.isListed });
     const misspelled = found.paths.length === 0 ? literalNameProblem(entry.path, mounts) : undefined;
     const slips = misspelled === undefined ? [] : [`Cannot find a file: ${misspelled}`];
     const sentences = [...found.problems, ...found.refusals, ...slips];
