@@ -1,6 +1,5 @@
 // Agents with many files at work: the first lines of more files than may be open, and a thousand files that all grow.
-import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { bareOpening } from "./footprint/bare-opener.ts";
 import { type Load, makeLogs } from "./footprint/logs.ts";
 import { openStage, type Stage } from "./footprint/stage.ts";
 import { agentUnder, BARE_NAME, bareUnder } from "./footprint/under-load.ts";
@@ -27,7 +26,7 @@ export const benchmark: Benchmark = async (setting) => {
       unit: "s",
       ours: ours.seconds,
       goal: { figure: 10 },
-      wall: { name: "open, stat, read and close alone", figure: ours.bareSeconds },
+      wall: { name: "the agent's system calls alone", figure: ours.bareSeconds },
     },
     { work: `${first}: CPU`, unit: "s", ours: ours.cpuSeconds },
     { work: `${first}: peak memory`, unit: "MB", ours: ours.peakMb },
@@ -46,7 +45,5 @@ async function firstLines(stage: Stage, files: number) {
   await using agent = await stage.startAgent((logs) => makeLogs(logs, files));
   const seconds = await agent.shipped(files);
   const { cpuSeconds, peakMb } = usageOf(agent.pid);
-  const beganAtMs = performance.now();
-  for (const name of readdirSync(agent.logs)) readFileSync(join(agent.logs, name));
-  return { seconds, cpuSeconds, peakMb, bareSeconds: (performance.now() - beganAtMs) / 1000 };
+  return { seconds, cpuSeconds, peakMb, bareSeconds: bareOpening(agent.logs) };
 }

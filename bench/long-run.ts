@@ -12,6 +12,7 @@ import { eventually, temporaryFolder } from "../test/support/process.ts";
 import { startLogstore } from "../test/support/scene.ts";
 import type { Row } from "./runner/row.ts";
 import { tableOf } from "./runner/table.ts";
+import { linesIn } from "./runner/topic-lines.ts";
 import { median } from "./runner/turns.ts";
 import { usageOf } from "./runner/usage.ts";
 import { EndlessLog } from "./shipping/endless-log.ts";
@@ -58,9 +59,7 @@ log.stayAheadOf(0);
 const shipper = ourAgent({ command, endpoint: store.endpoint }, { compression });
 await using agent = await shipper({ log, broker: kafka.brokers.join(), topic, folder });
 
-const mediansMb = await withAdmin(kafka.brokers, (admin) =>
-  ship(async () => (await admin.fetchTopicOffsets(topic)).reduce((sum, { high }) => sum + Number(high), 0)),
-);
+const mediansMb = await withAdmin(kafka.brokers, (admin) => ship(() => linesIn(admin, topic)));
 const { peakMb, cpuSeconds } = usageOf(agent.pid);
 const grownMb =
   median(mediansMb.slice(-STRETCHES / 4)) - median(mediansMb.slice(STRETCHES / 4, STRETCHES / 2));

@@ -1,15 +1,19 @@
 // The calls into the kernel and into Node's native code that the agent's promises need, with next to no JavaScript between them. At the
-// agent's pace it asks each file for its size, reads what is new with the bytes before it, hashes both ends, compresses, and sends.
-// It syncs the offsets once a second. It finds no lines, makes no records and looks for no files.
+// agent's pace it asks each file for its size, checks that its first and last known bytes are unchanged, reads what is new, compresses,
+// and sends. Once a second it lists the files and replaces its offsets on disk. It finds no lines and makes no records.
 // Arguments: the folder, a port of 127.0.0.1 that answers, and seconds to run.
 import { hash } from "node:crypto";
-import { fdatasyncSync, fstatSync, openSync, readdirSync, readSync, writeSync } from "node:fs";
+import { fstatSync, mkdirSync, openSync, readdirSync, readSync, statSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
+import { nodeDisk } from "../../base/node-disk.ts";
 import { CHECKPOINT_INTERVAL_MS } from "../../logagent/checkpoint/checkpoint-pace.ts";
+import { writeNewest } from "../../logagent/checkpoint/write-newest.ts";
+import { SCAN_MS } from "../../logagent/source/context/scan-timing.ts";
 import { LOOK_MS } from "../../logagent/source/held/look-times.ts";
-import { TAIL_BYTES } from "../../logagent/source/identity/file-hash.ts";
+import { FINGERPRINT_BYTES, TAIL_BYTES } from "../../logagent/source/identity/file-hash.ts";
 
 const ROUND_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -17,30 +21,42 @@ const [folder = "", port, seconds] = process.argv.slice(2);
 const files = readdirSync(folder).map((name) => ({
   fd: openSync(join(folder, name), "r"),
   offset: 0,
+  head: "",
   tail: "",
 }));
-const checkpoints = openSync(join(folder, "checkpoints"), "w");
+const checkpoints = join(folder, "checkpoints");
+mkdirSync(checkpoints);
 const socket = connect(Number(port), "127.0.0.1").resume();
 const chunk = Buffer.allocUnsafe(ROUND_BYTES_MAX);
 const batch = Buffer.allocUnsafe(ROUND_BYTES_MAX);
+const read = (fd: number, position: number, length: number) =>
+  chunk.subarray(0, readSync(fd, chunk, 0, Math.min(length, ROUND_BYTES_MAX), position));
 
 setInterval(() => {
   let end = 0;
   for (const file of files) {
+    const { size } = fstatSync(file.fd);
     const known = Math.min(file.offset, TAIL_BYTES);
-    const wanted = Math.min(known + fstatSync(file.fd).size - file.offset, ROUND_BYTES_MAX);
-    const bytes = chunk.subarray(0, readSync(file.fd, chunk, 0, wanted, file.offset - known));
+    // A zero at the end would show a preallocated file.
+    read(file.fd, size - 1, 1);
+    file.head = hash("sha256", read(file.fd, 0, FINGERPRINT_BYTES));
+    const bytes = read(file.fd, file.offset - known, known + size - file.offset);
     if (known > 0 && hash("sha256", bytes.subarray(0, known)) !== file.tail)
       throw new Error("A file was rewritten");
     file.tail = hash("sha256", bytes.subarray(-TAIL_BYTES));
-    file.offset += bytes.byteLength - known;
     end += bytes.copy(batch, end, known);
+    // A truncation during the read would show in its first bytes.
+    read(file.fd, file.offset - known, TAIL_BYTES);
+    file.offset += bytes.byteLength - known;
   }
   socket.write(gzipSync(batch.subarray(0, end), { level: 1 }));
 }, LOOK_MS);
 setInterval(() => {
-  writeSync(checkpoints, JSON.stringify(files), 0);
-  fdatasyncSync(checkpoints);
-}, CHECKPOINT_INTERVAL_MS);
+  for (const name of readdirSync(folder)) statSync(join(folder, name), { bigint: true });
+}, SCAN_MS);
 setTimeout(() => process.exit(), Number(seconds) * 1000);
 console.log("reading");
+for (;;) {
+  await sleep(CHECKPOINT_INTERVAL_MS);
+  await writeNewest(nodeDisk, checkpoints, [Buffer.from(JSON.stringify(files))]);
+}

@@ -5,6 +5,7 @@ import { startKafka, uniqueTopic, withAdmin } from "../../test/support/kafka.ts"
 import { eventually, freePort, startProcess, temporaryFolder } from "../../test/support/process.ts";
 import { openClient, startLogstore } from "../../test/support/scene.ts";
 import type { Setting } from "../runner/row.ts";
+import { linesIn } from "../runner/topic-lines.ts";
 
 const WAIT_MAX_MS = 180_000;
 const PARTITIONS = 4;
@@ -76,15 +77,9 @@ export async function openStage(setting: Setting): Promise<Stage> {
 
 function untilTopicHas(brokers: readonly string[], topic: string, lines: number): Promise<void> {
   return withAdmin(brokers, (admin) =>
-    eventually(
-      async () => {
-        const offsets = await admin.fetchTopicOffsets(topic);
-        assert.equal(
-          offsets.reduce((sum, { high }) => sum + Number(high), 0),
-          lines,
-        );
-      },
-      { timeoutMs: WAIT_MAX_MS, intervalMs: 200 },
-    ),
+    eventually(async () => assert.equal(await linesIn(admin, topic), lines), {
+      timeoutMs: WAIT_MAX_MS,
+      intervalMs: 200,
+    }),
   );
 }

@@ -5,6 +5,7 @@ import type { KafkaServer } from "../../test/support/kafka.ts";
 import { uniqueTopic, withAdmin } from "../../test/support/kafka.ts";
 import type { RunningProcess } from "../../test/support/process.ts";
 import { temporaryFolder } from "../../test/support/process.ts";
+import { linesIn } from "../runner/topic-lines.ts";
 import type { Usage } from "../runner/usage.ts";
 import { usageOf } from "../runner/usage.ts";
 import type { LogFile } from "./log-text.ts";
@@ -49,8 +50,7 @@ export async function measure(shipper: Shipper, track: Track): Promise<Cost> {
   const topic = uniqueTopic("bench");
   await kafka.createTopic(topic, { partitions: 4 });
   return await withAdmin(kafka.brokers, async (admin) => {
-    const count = async () =>
-      (await admin.fetchTopicOffsets(topic)).reduce((sum, { high }) => sum + Number(high), 0);
+    const count = () => linesIn(admin, topic);
     const running = await shipper({
       log,
       broker: kafka.brokers.join(),

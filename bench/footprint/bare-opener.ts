@@ -1,0 +1,28 @@
+import { closeSync, fstatSync, openSync, readdirSync, readlinkSync, readSync, statSync } from "node:fs";
+import { join } from "node:path";
+
+/**
+ * The agent's calls for each of 50,000 new files, as `strace -c` counts them. Each guards against a rotation, a truncation or a link that
+ * comes between two others. A file that has to wait for a descriptor is opened twice.
+ */
+const CALLS_A_FILE = { open: 1.67, stat: 3, fstat: 7, readlink: 2.3, read: 15 };
+
+/** The seconds that these calls alone take from Node, for the files of a folder. */
+export function bareOpening(folder: string): number {
+  const bytes = Buffer.allocUnsafe(4096);
+  const beganAtMs = performance.now();
+  for (const [file, name] of readdirSync(folder).entries()) {
+    const repeat = (each: number, call: () => unknown) => {
+      for (let left = Math.floor((file + 1) * each) - Math.floor(file * each); left > 0; left -= 1) call();
+    };
+    const path = join(folder, name);
+    repeat(CALLS_A_FILE.stat, () => statSync(path, { bigint: true }));
+    repeat(CALLS_A_FILE.open - 1, () => closeSync(openSync(path, "r")));
+    const fd = openSync(path, "r");
+    repeat(CALLS_A_FILE.readlink, () => readlinkSync(`/proc/self/fd/${fd}`));
+    repeat(CALLS_A_FILE.fstat, () => fstatSync(fd));
+    repeat(CALLS_A_FILE.read, () => readSync(fd, bytes, 0, bytes.length, 0));
+    closeSync(fd);
+  }
+  return (performance.now() - beganAtMs) / 1000;
+}
