@@ -227,7 +227,7 @@ export class Connection implements FrameHandler {
     if (stream === undefined) return;
     this.#sender.close(stream);
     // Only a rapid reset counts (CVE-2023-44487). A proxy may end any number of older watches at once.
-    if (stream.id > this.#lastOldId) this.#watchdog.wasted();
+    if (stream.id > this.#lastOldId) this.#watchdog.wasted(HTTP2_LIMITS.wastedFramesPerReset);
     if (this.isOver) this.#host.wake();
   }
 

@@ -11,8 +11,11 @@ export const HTTP2_LIMITS = {
   headerFrames: 64,
   /** What a client may send on a stream before its handler reads. */
   streamWindowBytes: 256 * KIB,
-  /** What may be on its way to us. It is given back on arrival, so a stream that stands still stops no other. */
-  connectionWindowBytes: 16 * MIB,
+  /**
+   * What may be on its way to us. It is given back on arrival, so a stream that stands still stops no other. It is small, because the
+   * renewal of a lease waits behind all of it. The rest of a burst stays at the client, where the streams take turns.
+   */
+  connectionWindowBytes: 256 * KIB,
   /** The unsent bytes at which the writer of a stream has to wait. */
   streamUnsentBytes: 32 * KIB,
   /** A connection stalls if it has more unsent bytes than this and takes none. */
@@ -28,6 +31,8 @@ export const HTTP2_LIMITS = {
   /** The budget for frames that lead to no answer. */
   wastedFrames: 10_000,
   wastedFramesPerSecond: 1_000,
+  /** A rapid reset counts as this share of such a frame. After a pause of ours, a client may give up all of its open calls at once. */
+  wastedFramesPerReset: 1 / 8,
   /** gRPC clients measure the bandwidth with a PING after DATA, and may then send SETTINGS. */
   wastedFramesPerDataFrame: 2,
   /** After a read with more frames than this, other connections have their turn. */

@@ -94,7 +94,7 @@ test("Connection keeps the header fields of a refused stream", async () => {
 
 test("Connection stops a client whose handler does not read, and resets one that goes on", async () => {
   const { send, handled } = connectionBed();
-  assert.deepEqual(await send(open(1, DEAF), fill(1, FRAMES_PER_WINDOW)), []);
+  assert.ok((await send(open(1, DEAF), fill(1, FRAMES_PER_WINDOW))).every(({ id }) => id === 0));
   assert.deepEqual(resetsOf(await send(fill(1, 1))), [[1, ERROR.flowControl]]);
   assert.deepEqual(handled, [GRPC_CODE.canceled]);
 });
@@ -102,7 +102,7 @@ test("Connection stops a client whose handler does not read, and resets one that
 test("Connection gives a stream's window back only when the client takes its answers", async () => {
   const { send } = connectionBed();
   const held = await send(windows(0), open(1, ECHOES), fill(1, FRAMES_PER_WINDOW));
-  assert.ok(held.every(({ type }) => type !== FRAME.windowUpdate));
+  assert.ok(held.every(({ type, id }) => type !== FRAME.windowUpdate || id === 0));
   const frames = await send(grow(0, 1e6), grow(1, 1e6));
   assert.deepEqual(
     frames.find(({ type }) => type === FRAME.windowUpdate)?.payload,
@@ -194,6 +194,24 @@ test("Connection takes a ping for each answer, and the end of many old streams, 
   for (let sent = count; sent < 2 * count; sent += 1_000)
     await send(repeated(1_000, (id) => Buffer.concat([request(2 * sent + id, ECHO), PING])));
   assert.equal(handled.length, 2 * count);
+});
+
+test("Connection stays open when a client gives up as many new calls as it may have open", async () => {
+  const { send } = connectionBed();
+  await send(repeated(LIMITS.streams, (id) => Buffer.concat([open(id, DEAF), cancel(id)])));
+  const id = 2 * LIMITS.streams + 1;
+  assert.deepEqual(bodyOf(await send(request(id, ECHO, TEXT)), id), message(TEXT));
+});
+
+test("Connection lets a burst of requests put no more before a later call than one stream may send", async () => {
+  const { connection, send } = connectionBed();
+  connection.greet();
+  const frames = await send();
+  const grown = frames.filter(({ type, id }) => type === FRAME.windowUpdate && id === 0);
+  assert.deepEqual(
+    grown.map(({ payload }) => payload.readUInt32BE() + 65_535),
+    [LIMITS.streamWindowBytes],
+  );
 });
 
 test("Connection pings a silent client, and ends only if it stays silent", async () => {

@@ -24,8 +24,9 @@ import { DEAF, HANDLERS } from "../../http2/connection-bed.ts";
 import { MIB, unary, withAdapterOf } from "../adapter-bed.ts";
 
 const COUNT = 2 * HTTP2_LIMITS.wastedFrames;
+const RESETS_MAX = HTTP2_LIMITS.wastedFrames / HTTP2_LIMITS.wastedFramesPerReset;
 const FLOODS: Readonly<Record<string, () => Buffer[]>> = {
-  "rapid resets": () => [repeated(COUNT, (id) => Buffer.concat([open(id, DEAF), cancel(id)]))],
+  "rapid resets": () => [repeated(RESETS_MAX + COUNT, (id) => Buffer.concat([open(id, DEAF), cancel(id)]))],
   "provoked resets": () => [repeated(COUNT, (id) => Buffer.concat([open(id, DEAF), grow(id, 0)]))],
   PING: () => [repeated(COUNT, () => PING)],
   SETTINGS: () => [repeated(COUNT, (id) => setting(SETTING.initialWindowSize, id))],
@@ -49,7 +50,7 @@ for (const [name, flood] of Object.entries(FLOODS)) {
       socket.write(Buffer.concat([HELLO, ...flood()]));
       const last = framesOf(Buffer.concat(await socket.toArray())).at(-1);
       assert.deepEqual([last?.type, last?.payload.readUInt32BE(4)], [FRAME.goAway, ERROR.enhanceYourCalm]);
-      assert.ok(handled.length <= HTTP2_LIMITS.wastedFrames);
+      assert.ok(handled.length <= (name === "rapid resets" ? RESETS_MAX : HTTP2_LIMITS.wastedFrames));
       assert.deepEqual(
         logs.map((line) => JSON.parse(line).msg),
         ["closed a client connection at a limit"],
