@@ -74,6 +74,11 @@ export const benchmark: Benchmark = async (setting) => {
       })),
     );
     rows.push({ ...size(`peak memory, ${name}`, costs, "peakMb"), goal: { figure: 120 } });
+    for (const peer of Object.keys(others).filter((one) => one in SHIPPERS))
+      rows.push({
+        ...size(`peak memory, ${name}`, costs, "peakMb"),
+        peer: { name: peer, figure: costs[peer]?.peakMb ?? Number.NaN },
+      });
     if (way.headers) rows.push(size(`at the broker, ${name}`, costs, "storedBytesPerLine"));
   }
   const { BENCH_TEXT } = process.env;

@@ -10,6 +10,7 @@ import { builtPackage } from "../test/installed/built-package.ts";
 import { startKafka, uniqueTopic, withAdmin } from "../test/support/kafka.ts";
 import { eventually, temporaryFolder } from "../test/support/process.ts";
 import { startLogstore } from "../test/support/scene.ts";
+import { cleanUpOnSignals } from "./runner/clean-up.ts";
 import type { Row } from "./runner/row.ts";
 import { tableOf } from "./runner/table.ts";
 import { linesIn } from "./runner/topic-lines.ts";
@@ -36,6 +37,7 @@ if (!(minutes > 0) || compression === undefined) {
   process.exit(2);
 }
 
+cleanUpOnSignals();
 const folder = temporaryFolder("long-run");
 const topic = uniqueTopic("long-run");
 const command = [process.execPath, join(await builtPackage(), "logagent/bin.js")] as const;

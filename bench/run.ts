@@ -1,42 +1,22 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { basename, join } from "node:path";
-import { parseArgs } from "node:util";
 import { builtPackage } from "../test/installed/built-package.ts";
-
+import { cleanUpOnSignals } from "./runner/clean-up.ts";
+import { readOptions } from "./runner/options.ts";
 import type { Benchmark, Setting } from "./runner/row.ts";
 import { tableOf } from "./runner/table.ts";
-
-/**
- *   npm run bench                      all benchmarks; writes their tables into docs/performance.md
- *   npm run bench -- agent             those whose names begin like this
- *   npm run bench -- --quick           one short round, which writes nothing
- */
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: { rounds: { type: "string", default: "3" }, quick: { type: "boolean", default: false } },
-});
 
 const PAGE = join(import.meta.dirname, "../docs/performance.md");
 const ENDING = ".bench.ts";
 
 let built: Promise<string> | undefined;
 
-const all = readdirSync(import.meta.dirname).flatMap((file) =>
-  file.endsWith(ENDING) ? basename(file, ENDING) : [],
+const { names, ...options } = readOptions(
+  readdirSync(import.meta.dirname).flatMap((file) => (file.endsWith(ENDING) ? basename(file, ENDING) : [])),
 );
-const names = all.filter(
-  (name) => positionals.length === 0 || positionals.some((begin) => name.startsWith(begin)),
-);
-const setting: Setting = {
-  rounds: values.quick ? 1 : Number(values.rounds),
-  isQuick: values.quick,
-  command: builtCommand,
-};
-if (names.length === 0 || !(setting.rounds >= 1)) {
-  console.error(`Expected --rounds of 1 or more, and names out of: ${all.join(", ")}`);
-  process.exit(2);
-}
+const setting: Setting = { ...options, command: builtCommand };
+cleanUpOnSignals();
 
 for (const name of names) {
   console.error(name);

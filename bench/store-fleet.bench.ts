@@ -33,6 +33,7 @@ export const benchmark: Benchmark = async (setting) => {
         ...beside(figures, figure),
         ...cells,
       });
+    row("resident memory before the first one connects", "beforeMb", { unit: "MB" });
     row("growth of resident memory for each", "kilobytes", { unit: "KB", goal: { figure: 20 } });
     row("a put of its own key to the agent, p99", "ownMs", { unit: "ms", goal: { figure: 10 } });
     row("a put of a shared key to the last agent", "sharedMs", {
@@ -78,6 +79,7 @@ async function measure(cluster: Cluster, size: number) {
   const startMs = performance.now();
   await Promise.all(agents.map((agent) => agent.comeBack(member.port)));
   return {
+    beforeMb,
     kilobytes,
     ownMs: own.sort((a, b) => a - b)[Math.ceil(OWN_PUTS * 0.99) - 1]!,
     sharedMs: median(shared),

@@ -1,4 +1,4 @@
-import { globSync, writeFileSync } from "node:fs";
+import { accessSync, constants, globSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { ensureDebianPrograms } from "../../deploy/writer-parts.js";
 import type { Compression } from "../../logagent/hot-path/batch-header.ts";
@@ -73,15 +73,13 @@ export const SHIPPERS: Readonly<Record<string, Shipper>> = {
   ...byPath(),
 };
 
-/**
- * Other shippers have no package here. `BENCH_SHIPPERS` names scripts, with colons between them. Each gets the file, the broker,
- * the topic and a folder, and ends in `exec` of its shipper.
- */
+/** Other shippers have no package here, so `BENCH_SHIPPERS` names a script for each. Throws if one can't be run. */
 function byPath(): Record<string, Shipper> {
   const scripts = process.env.BENCH_SHIPPERS?.split(":") ?? [];
+  for (const script of scripts) accessSync(script, constants.X_OK);
   return Object.fromEntries(
     scripts.map((script) => [
-      `${basename(script)} (by path)`,
+      `${basename(script, ".sh")} (by path)`,
       ({ log, broker, topic, folder }: Job) => startProcess(script, [log.path, broker, topic, folder]),
     ]),
   );
