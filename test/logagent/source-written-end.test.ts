@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { closeSync, ftruncateSync, mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
+import fs, { closeSync, ftruncateSync, mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { suite, test } from "node:test";
@@ -117,3 +118,23 @@ suite("WrittenEnd.look()", () => {
     assert.equal(end.look(file.fd, GIB, { touched: true, nowMs: 0 }), 4);
   });
 });
+
+for (const [name, text, zeros] of [
+  ["UTF-16LE text", Buffer.from("a line\r\n".repeat(100_000), "utf16le"), 0],
+  ["text with one zero behind it", Buffer.alloc(1_000_000, "a line\n"), 1],
+  ["text with a few zeros behind it", Buffer.alloc(1_000_000, "a line\n"), 100],
+] as const)
+  test(`writtenSize() reads the zeros at the end of ${name} once, and not once for each byte of text`, ({
+    mock,
+  }) => {
+    using file = new Sparse(text.length + zeros, { 0: text });
+    const reads = mock.method(fs, "readSync");
+    syncBuiltinESMExports();
+    try {
+      assert.equal(writtenSize(file.fd, file.size), text.length);
+      assert.ok(reads.mock.callCount() > 0 && reads.mock.callCount() < 30, `${reads.mock.callCount()} reads`);
+    } finally {
+      reads.mock.restore();
+      syncBuiltinESMExports();
+    }
+  });

@@ -69,7 +69,10 @@ export class WrittenEnd {
 
   /** A crashed program leaves its zeros in the file, and the next one writes after them. Each look searches a part of the zeros. */
   #lookThroughZeros(fd: number, size: number): void {
-    for (let left = Math.min(this.#zerosLeft, ZEROS_PER_LOOK_BYTES); left > 0 && this.#textTo < size; ) {
+    for (let left = ZEROS_PER_LOOK_BYTES; left > 0; ) {
+      // Bytes that have turned out to be text are no zeros to search. A single zero would be read once for each of them.
+      this.#zerosLeft = Math.min(this.#zerosLeft, size - this.#textTo);
+      if (this.#zerosLeft <= 0) return;
       const isBehind = this.#nextZero > this.#textTo && this.#nextZero < size;
       const from = isBehind ? this.#nextZero : this.#textTo;
       const to = Math.min(from + scratch.byteLength, size);
