@@ -11,7 +11,7 @@ import { CheckpointStore } from "./checkpoint/checkpoint-store.ts";
 import { listRules } from "./config/entry-checks.ts";
 import { lastGoodFile } from "./config/last-good.ts";
 import { DataFolder } from "./data-folder.ts";
-import { stopLendingSlots } from "./hot-path/slots.ts";
+import { fitSlotsTo } from "./hot-path/slots.ts";
 import { FleetMember } from "./identity/fleet-member.ts";
 import { linuxMachine } from "./identity/linux-machine.ts";
 import { garbageCollector, ownHeap } from "./memory/heap.ts";
@@ -196,7 +196,7 @@ function limitMemory(
   const constrainedBytes = process.constrainedMemory();
   const limitBytes = memoryLimitBytes({ configuredBytes, constrainedBytes, machineBytes: totalmem() });
   if (limitBytes === undefined) return undefined;
-  stopLendingSlots();
+  fitSlotsTo(limitBytes);
   const rssBytes = () => process.memoryUsage.rss();
   const fullBytes = fullReadingBytes({ limitBytes, rssBytes: rssBytes(), maxInFlightBytes });
   logger.info({ limitBytes, readingBytes: fullBytes }, "memory is limited");

@@ -1,4 +1,4 @@
-import { inModule, simdModule } from "./simd/module.ts";
+import { placeInModule, simdModule } from "./simd/module.ts";
 
 /** Lines in a chunk, as `LineSpans` has them. */
 interface Lines {
@@ -44,7 +44,7 @@ export function encodeRecords(
   simd.starts.set(starts.subarray(first, end));
   simd.ends.set(ends.subarray(first, end));
   if (digits > 0) simd.positions.set(positions.subarray(first, end));
-  const input = inModule(simd, bytes, [origin, Math.min(ends[end - 1]!, origin + target.length)]);
+  const input = placeInModule(simd, bytes, [origin, Math.min(ends[end - 1]!, origin + target.length)]);
   const output = simd.holds(target) ? target : simd.output.subarray(0, target.length);
 
   const written = simd.exports.encode(

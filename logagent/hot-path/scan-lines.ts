@@ -1,4 +1,4 @@
-import { inModule, simdModule } from "./simd/module.ts";
+import { placeInModule, simdModule } from "./simd/module.ts";
 
 /** For less, the copy into the module costs more than it saves. */
 const BYTES_MIN = 4096;
@@ -29,7 +29,7 @@ export function scanLines({ bytes, from, end, lineBytesMax, starts, ends }: Scan
     const simd = simdModule();
     if (simd === undefined) break;
     const wantedBytes = Math.max(WINDOW_BYTES_MIN, (room - count) * LINE_BYTES_USUAL);
-    const { byteOffset, length } = inModule(simd, bytes, [to, Math.min(end, to + wantedBytes)]);
+    const { byteOffset, length } = placeInModule(simd, bytes, [to, Math.min(end, to + wantedBytes)]);
     const found = simd.exports.scan(
       byteOffset,
       to,

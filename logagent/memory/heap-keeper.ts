@@ -29,7 +29,7 @@ export interface HeapKeeperDeps {
 
 /**
  * Gives a large heap room during a burst of work, and returns the garbage to the kernel afterwards. V8 collects only when it needs
- * room, so a quiet agent would keep that garbage. Ends with the signal.
+ * room, so a quiet agent would keep that garbage. It also starts the compilers, which an idle agent does without. Ends with the signal.
  */
 export async function keepHeap(
   { clock, cpuMs, heapBytes, setRoomy, shrink, startCompilers }: HeapKeeperDeps,

@@ -97,7 +97,7 @@ export class PartitionQueue {
     this.wake();
   }
 
-  /** Gives the memory of all batches back; they stay unacknowledged. The signal has been aborted. */
+  /** Gives the memory of all batches back; they stay unacknowledged. The signal has been aborted, and no task reads any more. */
   discard(): void {
     this.#open?.release();
     this.#open = undefined;

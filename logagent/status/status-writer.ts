@@ -1,5 +1,4 @@
-import type { Clock } from "../../base/clock.ts";
-import { untilGridMs } from "../../base/clock.ts";
+import { type Clock, untilGridMs } from "../../base/clock.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { InvariantError } from "../../base/invariant.ts";
 import type { Logger } from "../../base/log.ts";

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { fitSlotsTo } from "../../logagent/hot-path/slots.ts";
 import { ChunkPool, LARGE_CHUNK_BYTES, SMALL_CHUNK_BYTES } from "../../logagent/source/shared/chunk-pool.ts";
 
 const signal = new AbortController().signal;
@@ -40,7 +41,10 @@ suite("ChunkPool", () => {
     assert.equal(pool.heldBytes, 0);
   });
 
-  test("resize() gives nobody a chunk at 0, whoever has one keeps it, and those that wait go on when there is room", async () => {
+  test("resize() gives nobody a chunk at 0, whoever has one keeps it, and those that wait go on when there is room", async (t) => {
+    // Slots are never given back to the kernel, so a small limit uses none.
+    fitSlotsTo(0);
+    t.after(() => fitSlotsTo(Number.POSITIVE_INFINITY));
     const pool = new ChunkPool(2 * LARGE_CHUNK_BYTES);
     const held = await pool.acquire(LARGE_CHUNK_BYTES, { signal });
     pool.resize(0);

@@ -87,7 +87,7 @@ export function encode(
 const NEAR: u32 = 5321 - 3574;
 const MIDDLE: u32 = 5321 - 2491;
 const FAR: u32 = 5321;
-/** Bytes that have taken up the copies of those before them. Zeros stand before them. */
+/** Bytes that have taken up the copies of those before them. Zeros stand before them. A fold needs no window, so it works in these. */
 const FOLDED: u32 = OUTPUT + FAR + 7;
 
 /**

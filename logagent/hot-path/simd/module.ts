@@ -62,7 +62,11 @@ export function simdModule(): SimdModule | undefined {
 }
 
 /** The bytes [from, to) in the module's memory: where they stand, or else a copy of as many as fit into its window. */
-export function inModule(simd: SimdModule, bytes: Buffer, [from, to]: readonly [number, number]): Buffer {
+export function placeInModule(
+  simd: SimdModule,
+  bytes: Buffer,
+  [from, to]: readonly [number, number],
+): Buffer {
   return simd.holds(bytes)
     ? bytes.subarray(from, to)
     : simd.input.subarray(0, bytes.copy(simd.input, 0, from, to));

@@ -37,7 +37,6 @@ export class ChunkPool {
    * Sets a new byte limit, and frees the spare chunks. With a limit of 0, no chunk is given out.
    */
   resize(limitBytes: number): void {
-    this.#spares.forEach(drop);
     this.#spares.clear();
     this.#bytes.resize(limitBytes);
   }
@@ -55,22 +54,21 @@ export class ChunkPool {
   async acquire(bytes: number, options: { readonly signal: AbortSignal }): Promise<Chunk> {
     const capacity = capacityFor(bytes);
     await this.#bytes.acquire(capacity, options);
-    return this.#spares.get(capacity)?.pop() ?? newChunk(capacity);
+    const slot = takeSlot("chunk", capacity);
+    if (slot !== undefined) return chunkOfSlot(slot);
+    return this.#spares.get(capacity)?.pop() ?? chunkOf(Buffer.allocUnsafeSlow(capacity));
   }
 
   release(chunk: Chunk): void {
     const capacity = chunk.bytes.byteLength;
     const spares = this.#spares.get(capacity) ?? [];
-    if (capacity <= LARGE_CHUNK_BYTES) spares.push(chunk);
+    const wasSlot = returnSlot(chunk.bytes);
+    if (!wasSlot && capacity <= LARGE_CHUNK_BYTES) spares.push(chunk);
     const keptMax = Math.min(SPARE_CHUNKS_MAX, Math.floor((this.#bytes.limitBytes * SPARE_SHARE) / capacity));
-    if (this.#bytes.waiting === 0 || this.#bytes.limitBytes === 0) drop(spares.splice(keptMax));
+    if (this.#bytes.waiting === 0 || this.#bytes.limitBytes === 0) spares.splice(keptMax);
     this.#spares.set(capacity, spares);
     this.#bytes.release(capacity);
   }
-}
-
-function drop(chunks: readonly Chunk[]): void {
-  for (const { bytes } of chunks) returnSlot(bytes);
 }
 
 function capacityFor(bytes: number): number {
@@ -78,11 +76,16 @@ function capacityFor(bytes: number): number {
   return Math.ceil(bytes / LARGE_CHUNK_BYTES) * LARGE_CHUNK_BYTES;
 }
 
-function newChunk(capacity: number): Chunk {
-  const lines = capacity <= SMALL_CHUNK_BYTES ? LINES_PER_SMALL_CHUNK : LINES_PER_LARGE_CHUNK;
-  return {
-    bytes: takeSlot(capacity) ?? Buffer.allocUnsafeSlow(capacity),
-    starts: new Uint32Array(lines),
-    ends: new Uint32Array(lines),
-  };
+/** A slot keeps its arrays from one use to the next. */
+const slotChunks = new Map<Buffer, Chunk>();
+
+function chunkOfSlot(slot: Buffer): Chunk {
+  const chunk = slotChunks.get(slot) ?? chunkOf(slot);
+  slotChunks.set(slot, chunk);
+  return chunk;
+}
+
+function chunkOf(bytes: Buffer): Chunk {
+  const lines = bytes.byteLength <= SMALL_CHUNK_BYTES ? LINES_PER_SMALL_CHUNK : LINES_PER_LARGE_CHUNK;
+  return { bytes, starts: new Uint32Array(lines), ends: new Uint32Array(lines) };
 }

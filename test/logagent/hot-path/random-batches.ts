@@ -20,7 +20,7 @@ export function digestOfSeed(seed: number): string {
   const noise = Uint8Array.from({ length: 997 }, () => below(256)).map((byte) => (byte === 10 ? 13 : byte));
   const spread = pick(3, 70, 300, 9000);
   const length = below(Math.min(700_000, spread * 5000)) + 100;
-  const slot = pick(true, false) ? takeSlot(SLOT_BYTES) : undefined;
+  const slot = pick(true, false) ? takeSlot("chunk", SLOT_BYTES) : undefined;
   // At the very end of a slot, the module's loads reach into what stands behind it.
   const bytes = (slot?.subarray(-length) ?? Buffer.alloc(length)).fill(noise);
   for (

@@ -3,16 +3,23 @@ import { test } from "node:test";
 import { crc32c } from "@node-rs/crc32";
 import { seededRandom } from "../../../base/random.ts";
 import { checksum } from "../../../logagent/hot-path/checksum.ts";
-import { returnSlot, SLOT_BYTES, stopLendingSlots, takeSlot } from "../../../logagent/hot-path/slots.ts";
+import { simdModule } from "../../../logagent/hot-path/simd/module.ts";
+import {
+  CHUNK_SLOTS,
+  fitSlotsTo,
+  returnSlot,
+  SLOT_BYTES,
+  takeSlot,
+} from "../../../logagent/hot-path/slots.ts";
 import { RecordBuffers } from "../../../logagent/sink/kafka/records/record-buffers.ts";
 import { ChunkPool } from "../../../logagent/source/shared/chunk-pool.ts";
 
-const SLOTS = 10;
+const simd = simdModule() ?? assert.fail("no module");
 
 test("checksum() of a slot's bytes is their CRC-32C at each length around a fold's limits, and leaves them as they are", () => {
   const random = seededRandom(1);
   const below = (limit: number) => Math.floor(random.next() * limit);
-  const slot = takeSlot(SLOT_BYTES) ?? assert.fail("no slot");
+  const slot = takeSlot("batch", SLOT_BYTES) ?? assert.fail("no slot");
   const bytes = Buffer.from(Uint8Array.from(slot, () => below(256)));
   bytes.copy(slot);
   for (const limit of [32, 256, 288, 1000].map((kib) => kib * 1024))
@@ -27,23 +34,39 @@ test("checksum() of a slot's bytes is their CRC-32C at each length around a fold
   returnSlot(slot);
 });
 
-test("chunks and batches never share a slot, and give all of them back", async () => {
-  const [chunks, batches] = [new ChunkPool(), new RecordBuffers()];
-  const { signal } = new AbortController();
-  const taken = await Promise.all([1, 2, 3].map(() => chunks.acquire(SLOT_BYTES, { signal })));
-  const buffers = Array.from({ length: SLOTS }, () => batches.acquire(SLOT_BYTES));
-  assert.equal(takeSlot(SLOT_BYTES), undefined);
-  const all = [...taken.map(({ bytes }) => bytes), ...buffers].map((buffer, mark) => buffer.fill(mark));
-  assert.ok(all.every((buffer, mark) => buffer.equals(Buffer.alloc(SLOT_BYTES, mark))));
-
-  for (const chunk of taken) chunks.release(chunk);
-  for (const buffer of buffers) batches.release(buffer);
-  chunks.resize(0);
-  const slots = Array.from({ length: SLOTS }, () => takeSlot(SLOT_BYTES) ?? assert.fail("a slot is missing"));
-  assert.ok(slots.every(returnSlot));
+test("the slots have their size, and room behind them for the module's whole blocks", () => {
+  for (const [at, { byteOffset, length }] of simd.slots.entries()) {
+    const next = simd.slots[at + 1]?.byteOffset ?? simd.exports.memory.buffer.byteLength;
+    assert.deepEqual([length, next - byteOffset - length >= 64], [SLOT_BYTES, true]);
+  }
 });
 
-test("takeSlot() gives none after stopLendingSlots()", () => {
-  stopLendingSlots();
-  assert.equal(takeSlot(SLOT_BYTES), undefined);
+test("many chunks leave the batches their slots, share none with them, and all come back", async () => {
+  const [chunks, batches] = [new ChunkPool(), new RecordBuffers()];
+  const { signal } = new AbortController();
+  const inSlots: number[] = [];
+  for (let round = 0; round < 2; round += 1) {
+    const taken = await Promise.all(Array.from({ length: 12 }, () => chunks.acquire(SLOT_BYTES, { signal })));
+    const buffers = Array.from({ length: 12 }, () => batches.acquire(SLOT_BYTES));
+    const kinds = [taken.map(({ bytes }) => bytes), buffers];
+    const all = kinds.flat().map((buffer, mark) => buffer.fill(mark));
+    assert.ok(all.every((buffer, mark) => buffer.equals(Buffer.alloc(SLOT_BYTES, mark))));
+    inSlots.push(...kinds.map((kind) => kind.filter(simd.holds).length));
+    for (const chunk of taken) chunks.release(chunk);
+    for (const buffer of buffers) batches.release(buffer);
+  }
+  const each = [CHUNK_SLOTS, simd.slots.length - CHUNK_SLOTS];
+  assert.deepEqual(inSlots, [...each, ...each]);
+});
+
+test("returnSlot() trips when a slot comes back twice", () => {
+  const slot = takeSlot("chunk", SLOT_BYTES) ?? assert.fail("no slot");
+  returnSlot(slot);
+  assert.throws(() => returnSlot(slot), /comes back once/);
+});
+
+test("takeSlot() gives none under a small memory limit", (t) => {
+  t.after(() => fitSlotsTo(Number.POSITIVE_INFINITY));
+  fitSlotsTo(200 * 1024 * 1024);
+  assert.equal(takeSlot("chunk", SLOT_BYTES), undefined);
 });

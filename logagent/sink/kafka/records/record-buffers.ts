@@ -12,10 +12,10 @@ export class RecordBuffers {
   #spareBytes = 0;
   #spareBytesMax = SPARE_BYTES_MAX;
 
-  /** A buffer of at least `bytes`; its content is arbitrary. */
+  /** A buffer of at least `bytes`; its content is arbitrary. It may be a slot, so it must be released. */
   acquire(bytes: number): Buffer {
     const capacity = capacityFor(bytes);
-    const slot = takeSlot(capacity);
+    const slot = takeSlot("batch", capacity);
     if (slot !== undefined) return slot;
     const spare = this.#spares.get(capacity)?.pop();
     if (spare === undefined) return Buffer.allocUnsafeSlow(capacity);
@@ -34,8 +34,8 @@ export class RecordBuffers {
   release(buffer: Buffer): void {
     const capacity = buffer.length;
     invariant(capacity === capacityFor(capacity), `a buffer of ${capacity} bytes was acquired here`);
-    if (returnSlot(buffer) || capacity > STEP_BYTES || this.#spareBytes + capacity > this.#spareBytesMax)
-      return;
+    if (returnSlot(buffer)) return;
+    if (capacity > STEP_BYTES || this.#spareBytes + capacity > this.#spareBytesMax) return;
     const spares = this.#spares.get(capacity) ?? [];
     spares.push(buffer);
     this.#spares.set(capacity, spares);
