@@ -7,7 +7,9 @@ import { readPage } from "./record-page.ts";
 import { decodeRevisionKey, encodeMainRevision, encodeRevisionKey } from "./revision.ts";
 import type { TreeIndex } from "./tree-index.ts";
 
+/** About a millisecond each. All members compact at once, and a put waits for a step at each of its hops. */
 const KEYS_A_STEP = 1000;
+const RECORDS_A_STEP = 125;
 /** Hashes of finished compactions that are kept, the newest ones (etcd mvcc/hash.go). */
 const HASHES_MAX = 10;
 
@@ -110,7 +112,7 @@ export class Compaction {
 
   #deleteRecords({ target, cursor, hasher }: RecordsPhase): Phase | undefined {
     const end = encodeMainRevision(target + 1);
-    const { pairs, rest } = readPage(this.#backend, cursor, end);
+    const { pairs, rest } = readPage(this.#backend, cursor, end, RECORDS_A_STEP);
     for (const pair of pairs) {
       const at = decodeRevisionKey(pair.key);
       const isKept = this.#index.get(latin1FromBytes(KeyValue.decode(pair.value).key))?.has(at) ?? false;
