@@ -20,8 +20,8 @@ const ZSTD_PARAMS = {
   [constants.ZSTD_c_compressionLevel]: LEVEL,
   // A whole batch fits into the window.
   [constants.ZSTD_c_windowLog]: 20,
-  // The table fits into the processor's first cache. A line mostly resembles those just before it.
-  [constants.ZSTD_c_hashLog]: 11,
+  // The table fits into the processor's first cache. Half of it would save a tenth of the time, and make a fifth more bytes of real text.
+  [constants.ZSTD_c_hashLog]: 12,
 };
 
 export const CODECS: Readonly<Record<"gzip" | "zstd", Codec>> = {
