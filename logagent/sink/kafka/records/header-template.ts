@@ -6,7 +6,6 @@ import { varintBytes, writeVarint } from "../protocol/varint.ts";
 
 /** Digits of the largest safe integer. */
 const DIGITS_MAX = 16;
-const LONGEST_OFFSET = "9".repeat(DIGITS_MAX);
 /** Of the header `part`, at most: its name, its value, and both their lengths. */
 export const PART_HEADER_BYTES_MAX = 1 + 4 + 1 + 2 * DIGITS_MAX + 1;
 
@@ -35,9 +34,7 @@ export class HeaderTemplate {
 
   constructor(file: ShippedFile) {
     this.#file = file;
-    const { ip, path, id } = file;
-    const fields = ["ip", ip, "path", path, "pos", `${id}:${LONGEST_OFFSET}`];
-    this.bytesMax = fields.reduce((bytes, text) => bytes + fieldBytes(text), varintBytes(fields.length / 2));
+    this.bytesMax = this.prefix(DIGITS_MAX).length + DIGITS_MAX;
   }
 
   /** Everything before an offset of `digits` digits: the count of headers, `ip`, `path`, and `pos` up to its colon. */
@@ -123,11 +120,6 @@ export function onlyPartHeader(mark: PartMark): Buffer {
 export function field(text: string): Buffer {
   const bytes = Buffer.from(text);
   return Buffer.concat([varint(bytes.length), bytes]);
-}
-
-function fieldBytes(text: string): number {
-  const bytes = Buffer.byteLength(text);
-  return varintBytes(bytes) + bytes;
 }
 
 function varint(value: number): Buffer {
