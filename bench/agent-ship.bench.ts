@@ -75,10 +75,7 @@ export const benchmark: Benchmark = async (setting) => {
     );
     rows.push({ ...size(`peak memory, ${name}`, costs, "peakMb"), goal: { figure: 120 } });
     for (const peer of Object.keys(others).filter((one) => one in SHIPPERS))
-      rows.push({
-        ...size(`peak memory, ${name}`, costs, "peakMb"),
-        peer: { name: peer, figure: costs[peer]?.peakMb ?? Number.NaN },
-      });
+      rows.push(size(`peak memory, ${name}`, costs, "peakMb", peer));
     if (way.headers) rows.push(size(`at the broker, ${name}`, costs, "storedBytesPerLine"));
   }
   const { BENCH_TEXT } = process.env;
@@ -109,12 +106,12 @@ function speed(work: string, costs: Costs, peer: string): Row {
   };
 }
 
-function size(work: string, { ours, kcat: peer }: Costs, figure: "peakMb" | "storedBytesPerLine"): Row {
+function size(work: string, costs: Costs, figure: "peakMb" | "storedBytesPerLine", peer = "kcat"): Row {
   return {
     work,
     unit: figure === "peakMb" ? "MB" : "bytes a line",
     better: "less",
-    ours: ours[figure],
-    peer: { name: "kcat", figure: peer[figure] },
+    ours: costs.ours[figure],
+    peer: { name: peer, figure: costs[peer]?.[figure] ?? Number.NaN },
   };
 }
