@@ -107,17 +107,18 @@ suite("leases", () => {
     await putUnder(first, "kept", 1n);
     let renewals = 0;
     const stop = new AbortController();
-    const renewing = (async () => {
+    // Each member has its own client. A renewal at a parted member waits for longer than the TTL.
+    const renewing = bed.members.map(async (member) => {
       while (!stop.signal.aborted) {
-        for (const member of bed.members) {
-          const ttl = await renew(member, 1n);
-          // None: this member has lost its leader, and says so.
-          if (ttl !== undefined) assert.equal(ttl, 2);
+        const ttl = await renew(member, 1n);
+        // None: this member has lost its leader, and says so.
+        if (ttl !== undefined) {
+          assert.equal(ttl, 2);
           renewals += 1;
         }
         await sleep(100);
       }
-    })();
+    });
     for (let change = 0; change < 3; change += 1) {
       const leader = await bed.leader();
       await grant(leader, BigInt(100 + change), 1);
@@ -130,7 +131,7 @@ suite("leases", () => {
       bed.heal();
     }
     stop.abort();
-    await renewing;
+    await Promise.all(renewing);
     assert.ok(renewals > 0);
     const leader = await bed.leader();
     assert.equal(await leader.get("kept"), "");
