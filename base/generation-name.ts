@@ -16,6 +16,7 @@ const DATE = /^(?:19|20)\d\d[._:-]?[01]\d/;
 const DATE_IN_NAME = /(?<!\d)(?:19|20)\d\d[._:-]?[01]\d(?:[\d._:T-]*\d)?/;
 /** A date in the names of folders: `2026-12-19`, `2026/12/9`, `2026-12`. */
 export const FOLDER_DATE = /(?<![a-z\d])(?:19|20)\d\d(?:[/._-]?\d\d?){1,3}(?=\/|$)/i;
+const ONE_NUMBER = /^\d+$/;
 const LAST_NUMBER = /\d+(?=\D*$)/;
 /** `220261121`, `2-20261121`: the number of a program's instance, and a date. A time in seconds since 1970 is none. */
 const NUMBER_AND_DATE = /^(?!1[6-9]\d{8}$)\d{1,5}?(?=[._-]?20\d\d[._-]?[01]\d[._-]?[0-3]\d(?!\d))/;
@@ -201,5 +202,6 @@ export function changingPartOf(path: string): Pick<GenerationName, "mark" | "for
 }
 
 function numbersIn(mark: string): readonly number[] {
-  return (mark.match(/\d+/g) ?? []).map(Number);
+  // A sort asks many times, and most marks are one number.
+  return ONE_NUMBER.test(mark) ? [Number(mark)] : (mark.match(/\d+/g) ?? []).map(Number);
 }

@@ -67,13 +67,17 @@ function compilePlain(pattern: string, plain: string, dot: boolean): Glob {
   const literal = firstWild === -1 ? segments : segments.slice(0, firstWild);
   const literalPrefix = `/${literal.map((segment) => (segment.kind === "literal" ? segment.name : "")).join("/")}`;
   const isLiteral = firstWild === -1;
+  const wild = segments.slice(literal.length);
+  const folder = literal.length === 0 ? "/" : `${literalPrefix}/`;
   return {
     pattern,
     literalPrefix,
     isLiteral,
     segments,
     matches: (path) =>
-      path.startsWith(literalPrefix) && (isLiteral ? path === literalPrefix : matchPath(segments, path, dot)),
+      path === literalPrefix
+        ? matchPath(wild, "", dot)
+        : !isLiteral && path.startsWith(folder) && matchPath(wild, path.slice(folder.length), dot),
   };
 }
 
@@ -97,7 +101,7 @@ export function matcherIn(folder: string, globs: readonly Glob[]): ((name: strin
 
 /** The classic star loop, with `**` as the star and names as the letters. */
 function matchPath(segments: readonly Segment[], path: string, dot: boolean): boolean {
-  const names = path.split("/").filter((name) => name !== "");
+  const names = path === "" || path.includes("/") ? path.split("/").filter((name) => name !== "") : [path];
   let at = 0;
   let next = 0;
   let starSegment = -1;
@@ -163,10 +167,16 @@ function compileSegment(pattern: string, part: string, dot: boolean): Segment {
   }
   if (!wild) return { kind: "literal", name: literal };
   const showsDot = dot || part.startsWith(".") || part.startsWith("\\.");
-  return {
-    kind: "wild",
-    matches: (name) => (showsDot || !name.startsWith(".")) && matchTokens(tokens, [...name]),
-  };
+  const matches = aroundOneStar(part) ?? ((name: string) => matchTokens(tokens, [...name]));
+  return { kind: "wild", matches: (name) => (showsDot || !name.startsWith(".")) && matches(name) };
+}
+
+/** Nearly all patterns are like `*.log` or `app-*`, and need no letter tests. Undefined: this one is not. */
+function aroundOneStar(part: string): ((name: string) => boolean) | undefined {
+  const [, before, after] = /^([^*?[\\]*)\*([^*?[\\]*)$/.exec(part) ?? [];
+  if (before === undefined || after === undefined) return undefined;
+  return (name) =>
+    name.length >= before.length + after.length && name.startsWith(before) && name.endsWith(after);
 }
 
 function compileClass(chars: readonly string[]): (char: string) => boolean {

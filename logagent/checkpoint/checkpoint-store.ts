@@ -13,7 +13,7 @@ import { CheckpointWriter } from "./checkpoint-writer.ts";
 import { mintFileId } from "./file-id.ts";
 import { FreshRecords } from "./fresh-records.ts";
 import type { Folders } from "./inodes-in.ts";
-import { LongGone, lossesOfGone } from "./long-gone.ts";
+import { LongGone } from "./long-gone.ts";
 import type { Loss, LossRecord } from "./loss.ts";
 import { LossJournal } from "./loss-journal.ts";
 import { CURRENT_FILE, readNewest } from "./read-newest.ts";
@@ -46,7 +46,6 @@ export class CheckpointStore implements AsyncDisposable {
   readonly #applied: AppliedEntries;
   readonly #removed: RemovedSums;
   readonly #losses: LossJournal;
-  readonly #longGone: LongGone;
   readonly #fresh = new FreshRecords();
   readonly #writer: CheckpointWriter;
 
@@ -59,7 +58,7 @@ export class CheckpointStore implements AsyncDisposable {
     this.#removed = { ...content.removed };
     this.lostEverything = isLost;
     this.#applied = new AppliedEntries(content.entries);
-    this.#longGone = new LongGone(options);
+    const longGone = new LongGone(options);
     for (const record of content.records) {
       if (!content.isClosed) record.isUnsure = true;
       this.#records.add(record);
@@ -68,7 +67,8 @@ export class CheckpointStore implements AsyncDisposable {
       path: join(options.folder, CURRENT_FILE),
       clock: options.clock,
       logger: options.logger,
-      prepare: () => this.#prune(),
+      records: () => this.#records.size,
+      prepare: () => longGone.removeFrom(this),
       write: (how) => this.#write(how),
       ended: (version) => this.#fresh.written(version),
     });
@@ -258,9 +258,9 @@ export class CheckpointStore implements AsyncDisposable {
     this.#writer.touch();
   }
 
-  /** Resolves when everything changed so far is durable, or could not be written (see `failure`). Never rejects. */
-  persisted(): Promise<void> {
-    return this.#writer.persisted();
+  /** Resolves when a record, or everything changed so far, is durable or could not be written (see `failure`). Never rejects. */
+  persisted(record?: CheckpointRecord): Promise<void> {
+    return this.#writer.persisted(record && this.#fresh.versionOf(record));
   }
 
   /** Writes the pending changes. Idempotent. */
@@ -286,15 +286,5 @@ export class CheckpointStore implements AsyncDisposable {
     if (how.isRepeated) await disk.makeFolder(folder);
     await this.#losses.flush();
     return await writeNewest(disk, folder, parts);
-  }
-
-  async #prune(): Promise<void> {
-    const { logger } = this.#options;
-    for (const record of await this.#longGone.among(this.#records.all())) {
-      for (const loss of lossesOfGone(record))
-        logger.error({ loss: this.lost(record, loss) }, "bytes are lost");
-      logger.info({ file: record.id, path: record.path }, "checkpoint of a file long gone is removed");
-      this.remove(record);
-    }
   }
 }

@@ -8,6 +8,8 @@ export interface CheckpointWriterOptions {
   readonly path: string;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** The present number of records. */
+  readonly records: () => number;
   /** Before each write; what it changes is written. */
   readonly prepare: () => Promise<void>;
   /**
@@ -29,14 +31,18 @@ export class CheckpointWriter {
   readonly #closing = new AbortController();
   #version = 0;
   #durableVersion = 0;
+  /** Of the write that is running; 0: none is. */
+  #writingVersion = 0;
   #running: Promise<void> = Promise.resolve();
   #queued: Promise<void> | undefined;
   #scheduled = false;
+  /** Of the last write, in monotonic milliseconds. */
+  #beganAtMs = 0;
   #failure: string | undefined;
 
   constructor(options: CheckpointWriterOptions) {
     this.#options = options;
-    this.#pace = new CheckpointPace(options.clock);
+    this.#pace = new CheckpointPace(options.clock, options.records);
   }
 
   /** Goes up with every change. */
@@ -52,7 +58,7 @@ export class CheckpointWriter {
   /** Something has changed: it is on disk within a second, or more where there is much to write. */
   touch(): void {
     this.#version += 1;
-    void this.#schedule(this.#failure === undefined ? this.#pace.intervalMs : CHECKPOINT_RETRY_MS);
+    if (!this.#scheduled) void this.#schedule();
   }
 
   /** Starts a write now, if that is cheap. A scan of thousands of new files would else keep the writer busy, so it asks at its end. */
@@ -60,9 +66,10 @@ export class CheckpointWriter {
     if (this.#pace.isSmall) void this.persisted();
   }
 
-  /** Resolves when everything changed so far is durable, or could not be written (see `failure`). Never rejects. */
-  persisted(): Promise<void> {
-    if (this.#durableVersion === this.#version) return Promise.resolve();
+  /** Resolves when a version is durable, or could not be written (see `failure`). Never rejects. */
+  persisted(version = this.#version): Promise<void> {
+    if (this.#durableVersion >= version) return Promise.resolve();
+    if (this.#writingVersion >= version) return this.#running;
     this.#queued ??= this.#writeNext();
     return this.#queued;
   }
@@ -75,10 +82,18 @@ export class CheckpointWriter {
     await this.persisted();
   }
 
-  async #schedule(afterMs: number): Promise<void> {
-    if (this.#scheduled || this.#closing.signal.aborted) return;
+  get #intervalMs(): number {
+    return this.#failure === undefined ? this.#pace.intervalMs : CHECKPOINT_RETRY_MS;
+  }
+
+  async #schedule(): Promise<void> {
     this.#scheduled = true;
-    await sleepUnlessAborted(this.#options.clock, afterMs, this.#closing);
+    const { clock } = this.#options;
+    const touchedAtMs = clock.monotonicMs();
+    // The interval grows while a scan adds records. It begins anew with a write for new ids.
+    const restMs = () => Math.max(touchedAtMs, this.#beganAtMs) + this.#intervalMs - clock.monotonicMs();
+    while (restMs() > 0 && !this.#closing.signal.aborted)
+      await sleepUnlessAborted(clock, Math.ceil(restMs()), this.#closing);
     this.#scheduled = false;
     // close() writes by itself.
     if (!this.#closing.signal.aborted) await this.persisted();
@@ -96,9 +111,13 @@ export class CheckpointWriter {
     const { path, logger, prepare, write, ended } = this.#options;
     await prepare();
     const version = this.#version;
+    this.#writingVersion = version;
+    this.#beganAtMs = this.#options.clock.monotonicMs();
     const isRepeated = this.#failure !== undefined;
     try {
-      this.#pace.wrote(await write({ isLast: this.#closing.signal.aborted, isRepeated }));
+      const records = this.#options.records();
+      const bytes = await write({ isLast: this.#closing.signal.aborted, isRepeated });
+      this.#pace.wrote({ bytes, records });
       this.#durableVersion = version;
       if (isRepeated) logger.info({ path }, "checkpoints are written again");
       this.#failure = undefined;
@@ -108,8 +127,9 @@ export class CheckpointWriter {
         logger.error({ path, err: error }, "checkpoints cannot be written; a restart would send lines again");
       }
       this.#failure = failure;
-      void this.#schedule(CHECKPOINT_RETRY_MS);
+      if (!this.#scheduled) void this.#schedule();
     }
+    this.#writingVersion = 0;
     // Also when it failed: shipping goes on, at the price of other ids after a crash.
     ended(version);
   }

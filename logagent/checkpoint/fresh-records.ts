@@ -13,6 +13,11 @@ export class FreshRecords {
     return this.#versions.has(record);
   }
 
+  /** The version of the checkpoints that makes it durable. 0: it is durable. */
+  versionOf(record: CheckpointRecord): number {
+    return this.#versions.get(record) ?? 0;
+  }
+
   /** Also when it was there: what is new of it now is not in a write that has begun. */
   add(record: CheckpointRecord, version: number): void {
     this.#versions.set(record, version);

@@ -8,6 +8,10 @@ export class RecordIndex {
   readonly #byInode = new Map<bigint, readonly CheckpointRecord[]>();
   readonly #byEntry = new Map<string, Set<CheckpointRecord>>();
 
+  get size(): number {
+    return this.#byId.size;
+  }
+
   /** Returns the records in the order in which they were added. */
   all(): Iterable<CheckpointRecord> {
     return this.#byId.values();
@@ -19,9 +23,11 @@ export class RecordIndex {
 
   /** Returns the records with this inode and birth time. Those of the same device come first. */
   find(identity: FileIdentity): readonly CheckpointRecord[] {
-    const found = (this.#byInode.get(identity.ino) ?? []).filter(
-      (record) => record.birthtimeNs === identity.birthtimeNs && !isParted(record),
-    );
+    const fits = (record: CheckpointRecord) =>
+      record.birthtimeNs === identity.birthtimeNs && !isParted(record);
+    const all = this.#byInode.get(identity.ino) ?? [];
+    if (all.length <= 1 && all.every(fits)) return all;
+    const found = all.filter(fits);
     return found.sort((a, b) => Number(b.dev === identity.dev) - Number(a.dev === identity.dev));
   }
 
@@ -60,6 +66,7 @@ export class RecordIndex {
   }
 
   assign(record: CheckpointRecord, entryPath: string): void {
+    if (record.entry === entryPath) return;
     removeFrom(this.#byEntry, record.entry, record);
     record.entry = entryPath;
     if (this.#byId.has(record.id)) addTo(this.#byEntry, record.entry, record);

@@ -49,6 +49,8 @@ export function lineCoding(encoding: string): LineCoding {
 
 /** In all of them but UTF-16 the byte of `\n` is never a part of another character. */
 const byteNewline = (bytes: Buffer, from: number, end: number): number => {
+  // A search does not stop at `end`, and the rest of a chunk may be a megabyte of zeros.
+  if (from >= end) return -1;
   const found = bytes.indexOf(LF, from);
   return found < end ? found : -1;
 };

@@ -14,7 +14,7 @@ import type { OutputNote } from "./output-note.ts";
 import { NOTES_FOLDER, notePath, notesIn, readNote, readsAny, writeNote } from "./output-note.ts";
 
 /** Only these count in the data folder, because logs may lie beside them. */
-const DATA_NAMES: ReadonlySet<string> = new Set(Object.values(DATA_FILES));
+const DATA_NAMES: readonly string[] = Object.values(DATA_FILES);
 /** A note with more files is written once for all topics that come within GATHER_MS. */
 const NOTED_AT_ONCE_MAX = 100;
 const GATHER_MS = 1_000;
@@ -103,8 +103,9 @@ export class WrittenFiles implements OwnFiles {
   }
 
   #isData(path: string): boolean {
+    if (!DATA_NAMES.some((name) => path.includes(name))) return false;
     return [path, dirname(path)].some(
-      (one) => DATA_NAMES.has(basename(one, ".tmp")) && isSameFolder(dirname(one), this.#dataDir),
+      (one) => DATA_NAMES.includes(basename(one, ".tmp")) && isSameFolder(dirname(one), this.#dataDir),
     );
   }
 

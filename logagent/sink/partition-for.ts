@@ -1,8 +1,5 @@
 import type { ShippedFile } from "./port.ts";
 
-/** Hash of a file's identity; a file keeps its `ip` and `path` for life. */
-const hashes = new WeakMap<ShippedFile, number>();
-
 /**
  * The partition for lines of a file, 0 to `partitions` - 1: the one that a Java producer would choose for their key. Lines without
  * one go by `ip` and `path`, as if that were their key, so that a path's lines keep their order across rotations.
@@ -17,13 +14,7 @@ export function partitionOf(hash: number, partitions: number): number {
 
 /** The part of that choice that does not depend on the number of partitions. */
 export function partitionHash(file: ShippedFile, key: Uint8Array | undefined): number {
-  if (key !== undefined) return murmur2(key) & 0x7fffffff;
-  let hash = hashes.get(file);
-  if (hash === undefined) {
-    hash = murmur2(Buffer.from((file.partitionBy ?? file.ip) + file.path)) & 0x7fffffff;
-    hashes.set(file, hash);
-  }
-  return hash;
+  return murmur2(key ?? Buffer.from((file.partitionBy ?? file.ip) + file.path)) & 0x7fffffff;
 }
 
 /** MurmurHash2, 32 bits, with the seed of Kafka's default partitioner. */

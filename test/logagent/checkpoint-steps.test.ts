@@ -91,20 +91,20 @@ suite("encodeInSteps()", () => {
 suite("CheckpointPace", () => {
   test("lets small checkpoints be written each second, and large ones within its bytes a second", async () => {
     const clock = new ManualClock();
-    const pace = new CheckpointPace(clock);
-    pace.wrote(1_000);
+    const pace = new CheckpointPace(clock, () => 1);
+    pace.wrote({ bytes: 1_000, records: 1 });
     assert.equal(pace.intervalMs, CHECKPOINT_INTERVAL_MS);
     await pace.rest({ signal: new AbortController().signal });
-    pace.wrote(5 * CHECKPOINT_BYTES_PER_SECOND_MAX);
+    pace.wrote({ bytes: 5 * CHECKPOINT_BYTES_PER_SECOND_MAX, records: 1 });
     assert.equal(pace.intervalMs, 5_000);
-    pace.wrote(1_000 * CHECKPOINT_BYTES_PER_SECOND_MAX);
+    pace.wrote({ bytes: 1_000 * CHECKPOINT_BYTES_PER_SECOND_MAX, records: 1 });
     assert.equal(pace.intervalMs, CHECKPOINT_INTERVAL_MAX_MS);
   });
 
   test("rest() keeps writes for new ids apart, and ends with its signal", async () => {
     const clock = new ManualClock();
-    const pace = new CheckpointPace(clock);
-    pace.wrote(NEW_ID_BYTES_PER_SECOND_MAX);
+    const pace = new CheckpointPace(clock, () => 1);
+    pace.wrote({ bytes: NEW_ID_BYTES_PER_SECOND_MAX, records: 1 });
     let hasRested = false;
     const resting = pace.rest({ signal: new AbortController().signal }).then(() => {
       hasRested = true;
@@ -114,7 +114,7 @@ suite("CheckpointPace", () => {
     assert.ok(!hasRested);
     clock.advance(1);
     await resting;
-    pace.wrote(NEW_ID_BYTES_PER_SECOND_MAX);
+    pace.wrote({ bytes: NEW_ID_BYTES_PER_SECOND_MAX, records: 1 });
     await pace.rest({ signal: AbortSignal.abort() });
   });
 });

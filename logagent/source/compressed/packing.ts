@@ -1,5 +1,5 @@
-import { readSync } from "node:fs";
 import { isCompressedName } from "../../../base/generation-name.ts";
+import { bytesAt, descriptorOf, type FileBytes } from "../disk/glance.ts";
 import { presentPath } from "../disk/open-file.ts";
 
 /** Formats of compressed files, by the names of the programs that write them. */
@@ -39,22 +39,22 @@ const TEXT_BYTES = 256;
 const NOT_TEXT = /[\x00-\x06\x0e-\x1a\x1c-\x1f]/;
 
 /** Detects the compression format of an open file from its first bytes. Undefined: it is not compressed, or it is too early to tell. */
-export function packingOf(fd: number): Packing | undefined {
+export function packingOf(file: FileBytes): Packing | undefined {
   let at = 0;
   for (let frames = 0; frames < SKIPPABLE_MAX; frames += 1) {
-    const head = bytesAt(fd, at, MAGIC_BYTES);
+    const head = bytesAt(file, at, MAGIC_BYTES);
     const hex = head.toString("hex");
     if (SKIPPABLE.test(hex) && head.byteLength >= SKIPPABLE_HEADER_BYTES) {
       at += SKIPPABLE_HEADER_BYTES + head.readUInt32LE(4);
       continue;
     }
     const found = FORMATS.find(([, magic]) => magic.test(hex))?.[0];
-    if (found !== undefined || at > 0) return hasName(fd, TAR.name) ? "tar" : (found ?? "zstd");
+    if (found !== undefined || at > 0) return hasName(file, TAR.name) ? "tar" : (found ?? "zstd");
     break;
   }
-  if (isText(fd)) return undefined;
-  if (bytesAt(fd, TAR.at, TAR.magic.length).toString("latin1") === TAR.magic) return "tar";
-  return hasName(fd, /\.br$/) && bytesAt(fd, 0, 1).byteLength > 0 ? "brotli" : undefined;
+  if (isText(file)) return undefined;
+  if (bytesAt(file, TAR.at, TAR.magic.length).toString("latin1") === TAR.magic) return "tar";
+  return hasName(file, /\.br$/) && bytesAt(file, 0, 1).byteLength > 0 ? "brotli" : undefined;
 }
 
 /** Does a content begin like an archive or a compressed file? */
@@ -69,22 +69,20 @@ export function beginsPacked(bytes: Buffer): boolean {
  * Will an open file become a compressed file? A compressor creates its output before it writes to it. So a file with a compressed
  * name counts as compressed while it contains no text.
  */
-export function mayBecomePacked(fd: number): boolean {
-  return isCompressedName(presentPath(fd) ?? "") && !isText(fd);
+export function mayBecomePacked(file: FileBytes): boolean {
+  return isCompressedName(pathOf(file)) && !isText(file);
 }
 
-function hasName(fd: number, name: RegExp): boolean {
-  return name.test(presentPath(fd) ?? "");
+function hasName(file: FileBytes, name: RegExp): boolean {
+  return name.test(pathOf(file));
+}
+
+function pathOf(file: FileBytes): string {
+  return presentPath(descriptorOf(file)) ?? "";
 }
 
 /** Does a file begin with plain text? Then it is neither compressed nor noise. */
-export function isText(fd: number): boolean {
-  const head = bytesAt(fd, 0, TEXT_BYTES);
+export function isText(file: FileBytes): boolean {
+  const head = bytesAt(file, 0, TEXT_BYTES);
   return head.byteLength > 0 && !NOT_TEXT.test(head.toString("latin1"));
-}
-
-/** Returns fewer bytes if the file ends earlier. */
-export function bytesAt(fd: number, position: number, length: number): Buffer {
-  const bytes = Buffer.allocUnsafe(length);
-  return bytes.subarray(0, readSync(fd, bytes, 0, length, position));
 }

@@ -3,14 +3,15 @@ import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
 import type { Abortable } from "../../../base/until-aborted.ts";
 import type { LossReason } from "../../checkpoint/record.ts";
+import type { FileBytes } from "../disk/glance.ts";
 import { beginsPacked, mayBecomePacked, packingOf } from "./packing.ts";
 import { DamagedFile, isReadable, unpackedChunks } from "./unpacked-chunks.ts";
 
 const NS_PER_SECOND = 1_000_000_000;
 
 /** Is the content of an open file compressed, or will it be? Then its bytes are no lines. */
-export function isCompressed(fd: number): boolean {
-  return packingOf(fd) !== undefined || mayBecomePacked(fd);
+export function isCompressed(file: FileBytes): boolean {
+  return packingOf(file) !== undefined || mayBecomePacked(file);
 }
 
 /** Why the content of a compressed file could not be unpacked. */

@@ -4,9 +4,9 @@ import { isCompressedName, namesBefore, uncompressedPath } from "../../../base/g
 import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
 import { NO_BYTES } from "../../checkpoint/record.ts";
 import { endedNs, mayBeGrowing, timesFitRecord } from "../compressed/packed-times.ts";
-import { bytesAt } from "../compressed/packing.ts";
 import { whyUnreadable } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
+import { bytesAt } from "../disk/glance.ts";
 import type { OpenedFile } from "../disk/open-file.ts";
 import { openAgain, peek, presentPath } from "../disk/open-file.ts";
 import { mayRenumber } from "../disk/renumbering.ts";

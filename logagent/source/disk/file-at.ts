@@ -1,12 +1,18 @@
-import type { BigIntStats } from "node:fs";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { statFile } from "../../../base/file-stats.ts";
 import type { Glob } from "../../../base/glob.ts";
+import type { FileIdentity } from "../../checkpoint/record.ts";
+import type { FileStamp } from "./file-stamp.ts";
 import { wrongKind } from "./open-file.ts";
+
+/** What a scan keeps of each file. A whole stat takes three times the memory. */
+export interface FileStats extends FileIdentity, Omit<FileStamp, "birthtimeNs"> {
+  readonly hasOneName: boolean;
+}
 
 /** The result of a stat on a path that a pattern matches. */
 export type FileAt =
-  | { readonly kind: "file"; readonly stats: BigIntStats }
+  | { readonly kind: "file"; readonly stats: FileStats }
   | { readonly kind: "none" }
   /** The path is not a regular file, or access is denied. `problem` is a sentence for people. */
   | { readonly kind: "strange"; readonly problem: string };
@@ -14,7 +20,13 @@ export type FileAt =
 export function fileAt(path: string, globs: readonly Glob[]): FileAt {
   try {
     const stats = statFile(path);
-    if (stats?.isFile()) return { kind: "file", stats };
+    if (stats?.isFile()) {
+      const { dev, ino, birthtimeNs, size, mtimeNs, ctimeNs, nlink } = stats;
+      return {
+        kind: "file",
+        stats: { dev, ino, birthtimeNs, size, mtimeNs, ctimeNs, hasOneName: nlink === 1n },
+      };
+    }
     // A pattern that also matches folders is no mistake.
     const isNamed = globs.some((glob) => glob.isLiteral && glob.literalPrefix === path);
     if (stats === undefined || (stats.isDirectory() && !isNamed)) return { kind: "none" };

@@ -50,6 +50,8 @@ export class MountTable {
   #hasNetwork = false;
   /** The folders that have a mount point in them. */
   #parents: ReadonlySet<string> = new Set();
+  /** Thousands of files in a row may be in one folder. */
+  #last: { readonly folder: string; readonly mount: Mount | undefined } | undefined;
   #version = 0;
   #readAtMs = Number.NEGATIVE_INFINITY;
 
@@ -75,7 +77,13 @@ export class MountTable {
   /** The mount that a path is on. The path's links must be resolved. Undefined: the kernel has no list of mounts. */
   mountOf(path: string): Mount | undefined {
     this.#refresh();
-    for (let at = path; ; at = dirname(at)) {
+    const folder = dirname(path);
+    if (this.#last?.folder !== folder) this.#last = { folder, mount: this.#mountAbove(folder) };
+    return (this.#parents.has(folder) ? this.#mounts.get(path) : undefined) ?? this.#last.mount;
+  }
+
+  #mountAbove(folder: string): Mount | undefined {
+    for (let at = folder; ; at = dirname(at)) {
       const mount = this.#mounts.get(at);
       if (mount !== undefined || at === "/") return mount;
     }
@@ -153,6 +161,7 @@ export class MountTable {
     this.#text = text;
     this.#mounts = mountsByPoint(text);
     this.#parents = new Set(this.#mounts.keys().map(dirname));
+    this.#last = undefined;
     this.#version += 1;
     this.#hasNetwork = [...this.#mounts.values()].some(({ type }) => isNetwork(type));
   }

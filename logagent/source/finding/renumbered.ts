@@ -29,6 +29,7 @@ export async function renewIdentities(
   const { context } = held;
   for (const file of held.files.values())
     if (!file.isUnpacked && !present.has(file.key)) renewHeld(file, held);
+  if (isEmpty(context.deps.checkpoints.recordsOf(context.entry.path))) return;
   const newPaths = pathsOfNewFiles(present, held);
   // A task without open files continues even so, because its files may have left the pattern.
   if (newPaths.size === 0 && held.files.size > 0) return;
@@ -48,6 +49,10 @@ export async function renewIdentities(
     await renewFrom(paths, record, { view, context, isCopied: copied.size > 0 });
     options.signal.throwIfAborted();
   }
+}
+
+function isEmpty(records: Iterable<CheckpointRecord>): boolean {
+  return records[Symbol.iterator]().next().done === true;
 }
 
 interface Parts {

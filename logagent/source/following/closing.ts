@@ -10,8 +10,14 @@ import { mayHaveCopy } from "../identity/may-have-copy.ts";
 import { followContent, takeReplacement } from "../losses/content-change.ts";
 import { rememberUnread } from "../losses/unread.ts";
 
+/** What the caller has seen of a file just now. `path`: it was there. */
+interface LastSeen {
+  readonly stamp?: FileStamp;
+  readonly path?: string | undefined;
+}
+
 /** Closes a file that is not shipping. A scan opens it again when it differs from `stamp`, or has bytes left. */
-export function closeFile(file: TailedFile, held: HeldFiles, stamp?: FileStamp): void {
+export function closeFile(file: TailedFile, held: HeldFiles, { stamp, path }: LastSeen = {}): void {
   const { context } = held;
   const { checkpoints, clock } = context.deps;
   if (stamp !== undefined) noteStamp(file, stamp, context);
@@ -21,8 +27,12 @@ export function closeFile(file: TailedFile, held: HeldFiles, stamp?: FileStamp):
   takeReplacement(file, held);
   const { record } = file;
   // Another file may have been at the path since a rotated one left it. Only a search may close that gap.
-  if (file.generation.isLive && !file.isDeleted && file.statAt(record.path) !== undefined)
-    checkpoints.note(record, { kind: "seen", atMs: clock.wallMs() });
+  const isAtPath =
+    file.generation.isLive &&
+    !file.isDeleted &&
+    (path === record.path || file.statAt(record.path) !== undefined);
+  if (isAtPath) checkpoints.note(record, { kind: "seen", atMs: clock.wallMs() });
+  if (!isAtPath || !file.isAsOpened || record.folder !== undefined) held.noteFolder(file);
   held.release(file);
   if (!handOn(file, context)) closeSync(file.fd);
   if (file.isDeleted && file.isShipped) checkpoints.note(record, { kind: "deleted" });
@@ -35,7 +45,8 @@ export function stepAside(file: TailedFile, held: HeldFiles): boolean {
   file.givesWaySinceMs = undefined;
   const isFoundAgain =
     closeCost.kind !== "bound" && (isDistinct(record) || record.seen + file.doubtedSize === 0);
-  const stamp = closeCost.kind === "lingering" ? file.stamp() : file.statAt(generation.lane);
+  const path = closeCost.kind === "lingering" ? undefined : generation.lane;
+  const stamp = path === undefined ? file.stamp() : file.statAt(path);
   if (!isFoundAgain || stamp === undefined) {
     file.isBehindCopies = false;
     return false;
@@ -43,7 +54,7 @@ export function stepAside(file: TailedFile, held: HeldFiles): boolean {
   // It has not waited out its time for late writes.
   if (!generation.isLive && !file.isDeleted && !file.isUnpacked)
     held.context.deps.checkpoints.note(record, { kind: "in use" });
-  closeFile(file, held, stamp);
+  closeFile(file, held, { stamp, path });
   if (!isDistinct(record) && record.seen === 0) held.context.deps.checkpoints.remove(record);
   return true;
 }

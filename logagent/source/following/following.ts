@@ -112,7 +112,10 @@ export class Following {
   /** Follows a file, and then the files of its series that have waited for it. */
   #follow(first: TailedFile | undefined, nowMs: number): void {
     for (let file = first; file !== undefined; file = this.#nextInSeries(file)) {
-      if (this.isScanning && !this.#held.isInOrder(file)) return;
+      if (this.isScanning && !this.#held.isInOrder(file)) {
+        this.#putOff(file);
+        return;
+      }
       const isReadable = this.#lookAt(file, nowMs);
       if (file.shipment !== undefined) this.#interrupt(file, file.shipment);
       else if (mustStepAside(file) && (this.isScanning || stepAside(file, this.#held))) return;
@@ -121,6 +124,13 @@ export class Following {
       if (file.hasUnread || file.shipment !== undefined) return;
       this.#held.leaveToSweeps(file, nowMs);
     }
+  }
+
+  /** A file that the scan has opened waits for its end. Else each round of looks would go through thousands of them. */
+  #putOff(file: TailedFile): void {
+    if (!this.#held.series.isWaiting(file)) return;
+    file.lookAt(Number.POSITIVE_INFINITY);
+    this.#lookedDuringScan?.add(file);
   }
 
   /** False: the file can't be read. */
@@ -187,7 +197,7 @@ export class Following {
     // If it is deleted while no agent runs, the next run reports no loss.
     if (file.generation.state === "drained")
       this.#context.deps.checkpoints.note(file.record, { kind: "ended" });
-    if (next === "close") closeFile(file, this.#held, file.stamp());
+    if (next === "close") closeFile(file, this.#held, { stamp: file.stamp() });
   }
 
   /** Gives the turn to the next generation. */
@@ -250,7 +260,10 @@ export class Following {
     if (!this.#held.isWide) await nextTurn();
     else if (this.#seriesSlice.isOver) await this.#seriesSlice.giveTurn();
     const isHeld = this.#held.files.get(next.generation) === next;
-    if (isHeld && !this.#signal.aborted) this.#follow(next, this.#context.deps.clock.monotonicMs());
+    if (!isHeld || this.#signal.aborted) return;
+    const nowMs = this.#context.deps.clock.monotonicMs();
+    if (this.#held.isWide && !this.isScanning && needsNoLook(next)) this.#moveOn(next, nowMs);
+    else this.#follow(next, nowMs);
   }
 
   /** Gives up the deleted files of this task that are over the limit of held disk space. They must not begin to ship again. */
@@ -268,6 +281,12 @@ export class Following {
 /** Resolves when all other promises wait. Node runs a tick only after the pending microtasks. */
 function untilAllWait(): Promise<void> {
   return new Promise((resolve) => process.nextTick(resolve));
+}
+
+/** Its last look has left it ready to ship. The read will compare its bytes. */
+function needsNoLook(file: TailedFile): boolean {
+  const isBusy = file.shipment !== undefined || file.replacement !== undefined || mustStepAside(file);
+  return file.hasUnread && file.showsChanges && !isBusy;
 }
 
 function mustStepAside({ givesWaySinceMs, isBehindCopies }: TailedFile): boolean {

@@ -11,6 +11,7 @@ import { LooksDue } from "./looks-due.ts";
 import type { Silence } from "./quiet-files.ts";
 import { IN_FULL_MS, QuietFiles, WIDE_FILES_MIN } from "./quiet-files.ts";
 import { IDLE_MS } from "./rotation-times.ts";
+import type { FirstLook } from "./seen-file.ts";
 import { Series } from "./series.ts";
 import { TailedFile } from "./tailed-file.ts";
 
@@ -83,25 +84,11 @@ export class HeldFiles {
   }
 
   /** Takes over a descriptor, and claims its file. */
-  hold(
-    generation: Generation,
-    {
-      fd,
-      record,
-      isUnpacked = false,
-    }: { readonly fd: number; readonly record: CheckpointRecord; readonly isUnpacked?: boolean },
-  ): TailedFile {
+  hold(generation: Generation, record: CheckpointRecord, first: FirstLook): TailedFile {
     const { context, looks } = this;
     const { claims, clock, openFiles } = context.deps;
     const nowMs = clock.monotonicMs();
-    const file = new TailedFile({
-      fd,
-      isUnpacked,
-      generation,
-      ledger: context.newLedger(record),
-      looks,
-      nowMs,
-    });
+    const file = new TailedFile(first, { generation, ledger: context.newLedger(record), looks, nowMs });
     const { lastClose } = generation;
     // An unfinished line has waited while its file was closed, too.
     if (generation.record === record && lastClose?.stamp.size === BigInt(file.size))
@@ -109,9 +96,9 @@ export class HeldFiles {
     generation.record = record;
     generation.lastClose = undefined;
     generation.become("open", nowMs);
-    if (isUnpacked) claims.takeContent(record, context);
+    if (file.isUnpacked) claims.takeContent(record, context);
     else claims.take(record, context);
-    this.#unpacked += Number(isUnpacked);
+    this.#unpacked += Number(file.isUnpacked);
     this.#changes += 1;
     this.#files.set(generation, file);
     this.#shippers.set(record, file);
@@ -141,7 +128,6 @@ export class HeldFiles {
   release(file: TailedFile): void {
     const { context } = this;
     const { claims, clock, deletedFiles, openFiles } = context.deps;
-    this.noteFolder(file);
     file.generation.become("closed", clock.monotonicMs());
     claims.release(file.isUnpacked ? file.record.id : keyOf(file.recordOnDisk), context);
     context.settling.add(file.cursor.ledger);

@@ -1,5 +1,6 @@
 import { fstatSync } from "node:fs";
 import type { FileStamp } from "../disk/file-stamp.ts";
+import type { FileBytes, Glance } from "../disk/glance.ts";
 import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
 import { WrittenEnd } from "../identity/written-end.ts";
 
@@ -14,6 +15,14 @@ export interface FileLook {
   readonly sizeBefore: number;
   /** The modification or change time moved. Also true if the last look came too soon after a change to rule out another. */
   readonly touched: boolean;
+}
+
+/** A file that was just opened. */
+export interface FirstLook {
+  readonly glance: Glance;
+  readonly isUnpacked?: boolean;
+  /** Its content was compared a full kernel tick after its times were first seen. So the times will show any change. */
+  readonly isSettled?: boolean;
 }
 
 /** The state of an open file at the last look. Times are monotonic milliseconds, except the kernel's file times. */
@@ -37,27 +46,25 @@ export class SeenFile {
   /** The disk space that the file uses. */
   #diskBytes: number;
   /** The file has changed, and no look has come a full kernel tick later. So another change in that tick may be unseen. */
-  #isFresh = true;
+  #isFresh: boolean;
+  #isAsOpened: boolean;
   /** When its current file times were first seen. */
   #timesSinceMs: number;
   #mtimeMs: number;
   #ctimeMs: number;
 
-  constructor(
-    fd: number,
-
-    { nowMs, isUnpacked }: { readonly nowMs: number; readonly isUnpacked: boolean },
-  ) {
-    this.fd = fd;
+  constructor({ glance, isUnpacked = false, isSettled = false }: FirstLook, nowMs: number) {
+    this.fd = glance.fd;
+    this.#isFresh = !isSettled;
+    this.#isAsOpened = isSettled;
     this.isUnpacked = isUnpacked;
     this.grownAtMs = nowMs;
     this.#timesSinceMs = nowMs;
-    const stats = fstatSync(fd);
-    this.#fileSize = stats.size;
-    this.size = this.#writtenOf(stats.size, { touched: true, nowMs });
-    this.#diskBytes = stats.blocks * BLOCK_BYTES;
-    this.#mtimeMs = stats.mtimeMs;
-    this.#ctimeMs = stats.ctimeMs;
+    this.#fileSize = glance.size;
+    this.size = this.#writtenOf(glance, glance.size, { touched: true, nowMs });
+    this.#diskBytes = glance.blocks * BLOCK_BYTES;
+    this.#mtimeMs = glance.mtimeMs;
+    this.#ctimeMs = glance.ctimeMs;
   }
 
   /** As of the last look, in milliseconds since the Unix epoch. */
@@ -77,6 +84,11 @@ export class SeenFile {
   /** Will size or times show the next write? */
   get showsChanges(): boolean {
     return !this.#isFresh && this.#paddedTo === undefined;
+  }
+
+  /** Until the last look, it was neither written nor renamed while it was open. False: that is not sure. */
+  get isAsOpened(): boolean {
+    return this.#isAsOpened;
   }
 
   /** Would a look find another size or other times, or fail? */
@@ -102,8 +114,9 @@ export class SeenFile {
     const isChanged = stats.mtimeMs !== this.#mtimeMs || stats.ctimeMs !== this.#ctimeMs;
     const touched = isChanged || this.#isFresh;
     if (isChanged) this.#timesSinceMs = nowMs;
+    if (isChanged) this.#isAsOpened = false;
     this.#isFresh = touched && nowMs - this.#timesSinceMs < KERNEL_TICK_MS;
-    this.size = this.#writtenOf(stats.size, { touched, nowMs });
+    this.size = this.#writtenOf(this.fd, stats.size, { touched, nowMs });
     if (this.size !== sizeBefore) this.grownAtMs = nowMs;
     this.#diskBytes = stats.blocks * BLOCK_BYTES;
     this.#mtimeMs = stats.mtimeMs;
@@ -120,14 +133,23 @@ export class SeenFile {
     this.doubtedSize = Math.max(this.size, this.#sizeBefore);
   }
 
-  /** The bytes read so far may have changed within the kernel tick of the last look. */
-  refresh(): void {
-    this.#isFresh = true;
+  /** The change time that will show any write from now on. Undefined: a write may not show. */
+  get settledAtMs(): number | undefined {
+    return this.showsChanges ? this.#ctimeMs : undefined;
   }
 
-  #writtenOf(fileSize: number, options: { readonly touched: boolean; readonly nowMs: number }): number {
+  /** Call this when bytes were delivered, with `settledAtMs` of before their read. If they may have changed unseen, the next look compares them. */
+  delivered(settledAtMs: number | undefined): void {
+    if (settledAtMs !== this.#ctimeMs) this.#isFresh = true;
+  }
+
+  #writtenOf(
+    file: FileBytes,
+    fileSize: number,
+    options: { readonly touched: boolean; readonly nowMs: number },
+  ): number {
     const isQuiet = !options.touched && fileSize === this.#fileSize && this.#paddedTo === undefined;
-    const written = isQuiet ? fileSize : this.#writtenEnd.look(this.fd, fileSize, options);
+    const written = isQuiet ? fileSize : this.#writtenEnd.look(file, fileSize, options);
     this.#fileSize = fileSize;
     this.#paddedTo = written < fileSize ? fileSize : undefined;
     return written;

@@ -8,7 +8,7 @@ import type { Generation } from "../lanes/generation.ts";
 import type { CloseCost, DescriptorHolder } from "../shared/open-files.ts";
 import { Cursor } from "./cursor.ts";
 import type { LooksDue } from "./looks-due.ts";
-import { SeenFile } from "./seen-file.ts";
+import { type FirstLook, SeenFile } from "./seen-file.ts";
 
 /** One run of reading and delivering. A file has one at a time. */
 export interface Shipment {
@@ -50,15 +50,16 @@ export class TailedFile extends SeenFile implements DescriptorHolder {
   #looks: LooksDue<TailedFile> | undefined;
   #givesWaySinceMs: number | undefined;
 
-  constructor(parts: {
-    readonly fd: number;
-    readonly isUnpacked: boolean;
-    readonly generation: Generation;
-    readonly ledger: ContentLedger;
-    readonly looks: LooksDue<TailedFile>;
-    readonly nowMs: number;
-  }) {
-    super(parts.fd, parts);
+  constructor(
+    first: FirstLook,
+    parts: {
+      readonly generation: Generation;
+      readonly ledger: ContentLedger;
+      readonly looks: LooksDue<TailedFile>;
+      readonly nowMs: number;
+    },
+  ) {
+    super(first, parts.nowMs);
     this.generation = parts.generation;
     this.cursor = new Cursor(parts.ledger);
     this.#looks = parts.looks;

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
-import { readSync } from "node:fs";
 import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
 import { NO_BYTES } from "../../checkpoint/record.ts";
+import { type FileBytes, readBytes } from "../disk/glance.ts";
 import { withoutZeros } from "./written-end.ts";
 
 /** This many bytes at the start of a file identify it. */
@@ -26,70 +26,70 @@ export function isSameBytes(expected: BytesHash, bytes: Buffer): boolean {
 }
 
 /** The hash of the TAIL_BYTES before `offset`, or of all when there are fewer. Throws what `read` throws. */
-export function hashBefore(fd: number, offset: number): BytesHash {
+export function hashBefore(file: FileBytes, offset: number): BytesHash {
   const length = Math.min(TAIL_BYTES, offset);
-  return length === 0 ? NO_BYTES : hashOf(readScratch(fd, offset - length, length));
+  return length === 0 ? NO_BYTES : hashOf(readScratch(file, offset - length, length));
 }
 
 /**
  * Hashes the first FINGERPRINT_BYTES, or all of a shorter file. Trailing zeros are left out, because text may still replace them.
  * Throws what `read` throws.
  */
-export function hashHead(fd: number): BytesHash {
-  return hashOf(withoutZeros(readScratch(fd, 0, FINGERPRINT_BYTES)));
+export function hashHead(file: FileBytes): BytesHash {
+  return hashOf(withoutZeros(readScratch(file, 0, FINGERPRINT_BYTES)));
 }
 
 /**
  * Hashes the first `length` bytes (at most FINGERPRINT_BYTES), or all of a shorter file. Undefined: the file does not
  * begin with the `known` bytes. Throws what `read` throws.
  */
-export function longerHead(fd: number, known: BytesHash, length: number): BytesHash | undefined {
-  const bytes = readScratch(fd, 0, length);
+export function longerHead(file: FileBytes, known: BytesHash, length: number): BytesHash | undefined {
+  const bytes = readScratch(file, 0, length);
   return isSameBytes(known, bytes.subarray(0, known.length)) ? hashOf(bytes) : undefined;
 }
 
 /** Does an open file still have its shipped bytes? Compares the head, and the bytes before `offset`. */
 export function holdsShipped(
-  fd: number,
+  file: FileBytes,
   shipped: Pick<CheckpointRecord, "fingerprint" | "offset" | "tail">,
 ): boolean {
   const { fingerprint, offset, tail } = shipped;
-  return holdsBefore(fd, tail, offset) && holds(fd, fingerprint, 0);
+  return holdsBefore(file, tail, offset) && holds(file, fingerprint, 0);
 }
 
 /** Does an open file still have the bytes that were sent or seen after the acknowledged offset? */
-export function holdsFurthest(fd: number, { furthest }: Pick<CheckpointRecord, "furthest">): boolean {
-  return furthest === undefined || holdsBefore(fd, furthest.tail, furthest.to);
+export function holdsFurthest(file: FileBytes, { furthest }: Pick<CheckpointRecord, "furthest">): boolean {
+  return furthest === undefined || holdsBefore(file, furthest.tail, furthest.to);
 }
 
 /** Does an open file still have all bytes that a record has hashes of? */
-export function holdsKnown(fd: number, record: CheckpointRecord): boolean {
-  return holdsShipped(fd, record) && holdsFurthest(fd, record);
+export function holdsKnown(file: FileBytes, record: CheckpointRecord): boolean {
+  return holdsShipped(file, record) && holdsFurthest(file, record);
 }
 
 /** Does an open file have the hashed bytes right before the offset `to`? Throws what `read` throws. */
-export function holdsBefore(fd: number, expected: BytesHash, to: number): boolean {
-  return holds(fd, expected, to - expected.length);
+export function holdsBefore(file: FileBytes, expected: BytesHash, to: number): boolean {
+  return holds(file, expected, to - expected.length);
 }
 
 /** Does an open file still have the first bytes of `read` at `position`? Throws what `read` throws. */
-export function holdsRead(fd: number, read: Buffer, position: number): boolean {
+export function holdsRead(file: FileBytes, read: Buffer, position: number): boolean {
   const beginning = read.subarray(0, TAIL_BYTES);
-  return beginning.equals(readScratch(fd, position, beginning.byteLength));
+  return beginning.equals(readScratch(file, position, beginning.byteLength));
 }
 
-function holds(fd: number, expected: BytesHash, position: number): boolean {
+function holds(file: FileBytes, expected: BytesHash, position: number): boolean {
   if (expected.length === 0) return true;
-  return isSameBytes(expected, readScratch(fd, position, expected.length));
+  return isSameBytes(expected, readScratch(file, position, expected.length));
 }
 
 /**
  * Reads `length` bytes, or fewer at the end of the file. The result is valid until the next call. A short read means the end of
  * the file or an unreadable page. Only the next read tells which. Throws what `read` throws.
  */
-function readScratch(fd: number, position: number, length: number): Buffer {
+function readScratch(file: FileBytes, position: number, length: number): Buffer {
   for (let end = 0; ; ) {
-    const got = readSync(fd, scratch, end, length - end, position + end);
+    const got = readBytes(file, scratch, { offset: end, length: length - end, position: position + end });
     end += got;
     if (got === 0 || end === length) return scratch.subarray(0, end);
   }

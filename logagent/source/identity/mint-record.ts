@@ -1,4 +1,3 @@
-import { fstatSync, readSync } from "node:fs";
 import { dirname } from "node:path";
 import {
   type CheckpointRecord,
@@ -9,6 +8,7 @@ import {
 } from "../../checkpoint/record.ts";
 import { topicOfFile } from "../../rules/file-texts.ts";
 import type { SourceContext } from "../context/source-context.ts";
+import { bytesAt, type FileBytes, type Glance } from "../disk/glance.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";
 import type { NamedFile } from "../lanes/sighting.ts";
 import { hashBefore, hashHead } from "./file-hash.ts";
@@ -19,7 +19,7 @@ const UNFINISHED_LINE_BYTES_MAX = 64 * 1024;
 
 /** Creates the record of a new content, which is read from `offset`. An unreadable file gets an empty fingerprint. */
 export function mintRecord(
-  file: { readonly path: string; readonly fd: number; readonly identity: FileIdentity },
+  file: { readonly path: string; readonly glance: Glance; readonly identity: FileIdentity },
   {
     offset,
     isReadable = true,
@@ -29,9 +29,9 @@ export function mintRecord(
 ): CheckpointRecord {
   const { checkpoints, claims, clock } = context.deps;
   const { dev, ino, birthtimeNs } = file.identity;
-  const { path } = file;
+  const { path, glance } = file;
   const entry = context.entry.path;
-  const { size, mtimeMs } = fstatSync(file.fd);
+  const { size, mtimeMs } = glance;
   const record = checkpoints.mint({
     dev,
     ino,
@@ -40,10 +40,10 @@ export function mintRecord(
     // A new config may have given the path to another entry.
     entry: claims.heirOf({ path, entry }) ?? entry,
     topic: topicOfFile(context.entry, path),
-    fingerprint: isReadable ? hashHead(file.fd) : NO_BYTES,
+    fingerprint: isReadable ? hashHead(glance) : NO_BYTES,
     offset,
-    tail: hashBefore(file.fd, offset),
-    seen: Math.max(writtenSize(file.fd, size), offset),
+    tail: hashBefore(glance, offset),
+    seen: Math.max(writtenSize(glance, size), offset),
     seenAtMs: clock.wallMs(),
     ...(hasComeRound && { cameRoundAtMs: Math.ceil(mtimeMs) }),
   });
@@ -54,7 +54,7 @@ export function mintRecord(
 /** Creates the record of a content that has replaced another one in the same file. */
 export function mintSuccessor(
   before: CheckpointRecord,
-  file: { readonly fd: number; readonly identity: FileIdentity },
+  file: { readonly glance: Glance; readonly identity: FileIdentity },
   context: SourceContext,
 ): CheckpointRecord {
   const record = mintRecord(
@@ -92,11 +92,10 @@ export function mintUnseen(
 }
 
 /** Returns the offset after the last newline, so that an unfinished line is shipped whole. Returns the end if no newline is near. */
-export function lastLineStart(fd: number, size: number): number {
-  const bytes = Buffer.allocUnsafe(Math.min(size, UNFINISHED_LINE_BYTES_MAX));
-  const from = size - bytes.byteLength;
-  const read = readSync(fd, bytes, 0, bytes.byteLength, from);
-  const newline = bytes.subarray(0, read).lastIndexOf(10);
-  if (newline === -1) return from === 0 ? 0 : from + read;
+export function lastLineStart(file: FileBytes, size: number): number {
+  const from = Math.max(0, size - UNFINISHED_LINE_BYTES_MAX);
+  const bytes = bytesAt(file, from, size - from);
+  const newline = bytes.lastIndexOf(10);
+  if (newline === -1) return from === 0 ? 0 : from + bytes.byteLength;
   return from + newline + 1;
 }

@@ -1,4 +1,4 @@
-import { bytesAt } from "../compressed/packing.ts";
+import { bytesAt, type FileBytes } from "../disk/glance.ts";
 
 const HEAD_BYTES = 1024;
 /** One random byte in ten is a control character. Text has hardly any. */
@@ -7,8 +7,8 @@ const CONTROL_SHARE_MAX = 0.04;
 const CONTROL_KINDS_MIN = 10;
 
 /** Does a file begin with random bytes, as `shred` writes them? Throws what `read` throws. */
-export function isNoise(fd: number): boolean {
-  const head = bytesAt(fd, 0, HEAD_BYTES);
+export function isNoise(file: FileBytes): boolean {
+  const head = bytesAt(file, 0, HEAD_BYTES);
   const controls = head.filter(isControl);
   // Text in UTF-16 has such bytes too, but many different ones only in one half of its units.
   const kindsIn = (half: number) =>

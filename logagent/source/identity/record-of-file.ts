@@ -7,6 +7,7 @@ import { topicOfFile } from "../../rules/file-texts.ts";
 import { isText } from "../compressed/packing.ts";
 import { isCompressed } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
+import type { FileBytes, Glance } from "../disk/glance.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { makesUpNumbers } from "../disk/renumbering.ts";
 import { cut } from "./cut.ts";
@@ -19,7 +20,7 @@ import { writtenSize } from "./written-end.ts";
 
 /** An open file whose content is to be recognized. */
 export interface Candidate {
-  readonly fd: number;
+  readonly glance: Glance;
   readonly stats: BigIntStats;
   /** The name under which it was found. */
   readonly path: string;
@@ -55,10 +56,10 @@ export function recognize(file: Candidate, context: SourceContext): Recognition 
 }
 
 /** Does an open file still match its record? */
-export function mayGoOn(record: CheckpointRecord, fd: number, size: number): boolean {
+export function mayGoOn(record: CheckpointRecord, file: FileBytes, size: number): boolean {
   // After a crash all that was seen may have been sent.
   const least = record.isUnsure ? record.seen : record.offset;
-  return least <= size && holdsKnown(fd, record);
+  return least <= size && holdsKnown(file, record);
 }
 
 /** Assigns a content to this task, which resumes it. */
@@ -72,13 +73,13 @@ function byContent(
   known: readonly CheckpointRecord[],
   context: SourceContext,
 ): CheckpointRecord | undefined {
-  const { fd, stats } = file;
+  const { glance, stats } = file;
   const plain = known.filter(({ isPacked }) => isPacked !== true);
   const isRotated = () => file.path !== file.lane || clearPathsBefore(file.path).length > 0;
-  const mayBeLines = isText(fd) || !(isCompressed(fd) || (isRotated() && isNoise(fd)));
+  const mayBeLines = isText(glance) || !(isCompressed(glance) || (isRotated() && isNoise(glance)));
   const fits = (one: CheckpointRecord) =>
     (mayBeLines ? isDistinct(one) : one.fingerprint.length > 0) &&
-    mayGoOn(one, fd, Number(stats.size)) &&
+    mayGoOn(one, glance, glance.size) &&
     !isRecreated(one, stats);
   const found = plain.find(fits);
   // All reads come first: one that fails must leave the other records as they are.
@@ -94,13 +95,17 @@ function byIdentity(
   [only, ...others]: readonly CheckpointRecord[],
   context: SourceContext,
 ): CheckpointRecord | undefined {
-  const { fd, stats, lane } = file;
+  const { glance, stats, lane } = file;
   if (others.length > 0) return undefined;
   // Without births another file may have the number by now.
   if (only !== undefined && isDistinct(only))
     return stats.birthtimeNs === 0n || only.isPacked === true ? undefined : goOnWith(only, file, context);
   if (lane === undefined || file.startsAtEnd || isCompressedName(file.path)) return undefined;
-  const record = mintRecord({ path: lane, fd, identity: stats }, { offset: 0, isReadable: false }, context);
+  const record = mintRecord(
+    { path: lane, glance, identity: stats },
+    { offset: 0, isReadable: false },
+    context,
+  );
   if (only !== undefined && !isElsewhere(only, file, context))
     replace(only, { successor: record, isKnown: false }, context);
   return record;
@@ -142,15 +147,15 @@ function replace(
 }
 
 function mintFor(
-  { fd, stats, lane, startsAtEnd }: Candidate,
+  { glance, stats, lane, startsAtEnd }: Candidate,
   before: CheckpointRecord | undefined,
   context: SourceContext,
 ): CheckpointRecord | undefined {
   if (lane === undefined) return undefined;
   if (before !== undefined && stats.birthtimeNs !== 0n)
-    return mintSuccessor(before, { fd, identity: stats }, context);
-  const offset = startsAtEnd ? lastLineStart(fd, writtenSize(fd, Number(stats.size))) : 0;
-  return mintRecord({ path: lane, fd, identity: stats }, { offset }, context);
+    return mintSuccessor(before, { glance, identity: stats }, context);
+  const offset = startsAtEnd ? lastLineStart(glance, writtenSize(glance, glance.size)) : 0;
+  return mintRecord({ path: lane, glance, identity: stats }, { offset }, context);
 }
 
 function goOnWith(

@@ -1,5 +1,5 @@
-import { readSync } from "node:fs";
 import { isCompressed } from "../compressed/unpack.ts";
+import { type FileBytes, readBytes } from "../disk/glance.ts";
 
 /** One look searches this many zeros for text that follows them. */
 export const ZEROS_PER_LOOK_BYTES = 1024 * 1024;
@@ -33,9 +33,13 @@ export class WrittenEnd {
    * Returns how many bytes of a file of this size are written. `touched`: a stat shows a possible change since the last look.
    * Unreadable bytes count as written, so the error shows when they are shipped.
    */
-  look(fd: number, size: number, options: { readonly touched: boolean; readonly nowMs: number }): number {
+  look(
+    file: FileBytes,
+    size: number,
+    options: { readonly touched: boolean; readonly nowMs: number },
+  ): number {
     try {
-      this.#to = this.#find(fd, size, options);
+      this.#to = this.#find(file, size, options);
     } catch {
       this.#to = size;
     }
@@ -43,32 +47,32 @@ export class WrittenEnd {
   }
 
   #find(
-    fd: number,
+    file: FileBytes,
     size: number,
     { touched, nowMs }: { readonly touched: boolean; readonly nowMs: number },
   ): number {
-    if (size === 0 || textEndIn(fd, size - 1, size) === size) {
+    if (size === 0 || textEndIn(file, size - 1, size) === size) {
       this.#textTo = size;
       return size;
     }
     const before = this.#textTo;
     // The content may have been replaced.
-    const isSame = before === 0 || (before <= size && textEndIn(fd, before - 1, before) === before);
-    if ((before === 0 || !isSame) && isCompressed(fd)) {
+    const isSame = before === 0 || (before <= size && textEndIn(file, before - 1, before) === before);
+    if ((before === 0 || !isSame) && isCompressed(file)) {
       // A compressed file may end in zeros, and does not grow.
       this.#textTo = size;
       return size;
     }
     if (!isSame) this.#textTo = 0;
     if (touched || !isSame) this.#zerosLeft = size - this.#textTo;
-    const next = textEndIn(fd, this.#textTo, Math.min(this.#textTo + BLOCK_BYTES, size));
-    if (next > this.#textTo) this.#textTo = endOfText(fd, next, size);
-    this.#lookThroughZeros(fd, size);
-    return this.#withoutGap(fd, size, nowMs);
+    const next = textEndIn(file, this.#textTo, Math.min(this.#textTo + BLOCK_BYTES, size));
+    if (next > this.#textTo) this.#textTo = endOfText(file, next, size);
+    this.#lookThroughZeros(file, size);
+    return this.#withoutGap(file, size, nowMs);
   }
 
   /** A crashed program leaves its zeros in the file, and the next one writes after them. Each look searches a part of the zeros. */
-  #lookThroughZeros(fd: number, size: number): void {
+  #lookThroughZeros(file: FileBytes, size: number): void {
     for (let left = ZEROS_PER_LOOK_BYTES; left > 0; ) {
       // Bytes that have turned out to be text are no zeros to search. A single zero would be read once for each of them.
       this.#zerosLeft = Math.min(this.#zerosLeft, size - this.#textTo);
@@ -76,20 +80,20 @@ export class WrittenEnd {
       const isBehind = this.#nextZero > this.#textTo && this.#nextZero < size;
       const from = isBehind ? this.#nextZero : this.#textTo;
       const to = Math.min(from + scratch.byteLength, size);
-      const text = textEndIn(fd, from, to);
-      if (text > from) this.#textTo = endOfText(fd, text, size);
+      const text = textEndIn(file, from, to);
+      if (text > from) this.#textTo = endOfText(file, text, size);
       this.#nextZero = to;
       this.#zerosLeft -= to - from;
       left -= to - from;
     }
   }
 
-  #withoutGap(fd: number, size: number, nowMs: number): number {
+  #withoutGap(file: FileBytes, size: number, nowMs: number): number {
     const to = this.#textTo;
-    const unitsTo = endOfUnits(bytesBetween(fd, Math.max(0, to - UNITS_BYTES), to), to);
+    const unitsTo = endOfUnits(bytesBetween(file, Math.max(0, to - UNITS_BYTES), to), to);
     if (unitsTo !== undefined) return Math.min(unitsTo, size);
     const from = Math.max(Math.min(this.#to ?? to, to), to - scratch.byteLength);
-    const zero = bytesBetween(fd, from, to).indexOf(0);
+    const zero = bytesBetween(file, from, to).indexOf(0);
     if (zero === -1) {
       this.#gap = undefined;
       return to;
@@ -101,8 +105,8 @@ export class WrittenEnd {
 }
 
 /** How many bytes of a file of this size are written, as far as one look tells. Never throws. */
-export function writtenSize(fd: number, size: number): number {
-  return new WrittenEnd().look(fd, size, { touched: true, nowMs: 0 });
+export function writtenSize(file: FileBytes, size: number): number {
+  return new WrittenEnd().look(file, size, { touched: true, nowMs: 0 });
 }
 
 /** UTF-16 text may end with the zero byte of a code unit. `text` ends with the last other byte, at `to`. Undefined: it is no UTF-16. */
@@ -118,26 +122,27 @@ export function withoutZeros(bytes: Buffer): Buffer {
 }
 
 /** The offset after the last non-zero byte. `from` must follow a non-zero byte. The search may miss text after a long gap. */
-function endOfText(fd: number, from: number, size: number): number {
+function endOfText(file: FileBytes, from: number, size: number): number {
   let text = from;
   for (let zeros = size; ; ) {
-    if (zeros - text <= BLOCK_BYTES) return textEndIn(fd, text, zeros);
+    if (zeros - text <= BLOCK_BYTES) return textEndIn(file, text, zeros);
     const middle = text + Math.floor((zeros - text) / 2);
-    const found = textEndIn(fd, middle, Math.min(middle + BLOCK_BYTES, zeros));
+    const found = textEndIn(file, middle, Math.min(middle + BLOCK_BYTES, zeros));
     if (found > middle) text = found;
     else zeros = middle;
   }
 }
 
 /** The offset after the last non-zero byte in this range, or `from` if there is none. */
-function textEndIn(fd: number, from: number, to: number): number {
-  const bytes = bytesBetween(fd, from, to);
+function textEndIn(file: FileBytes, from: number, to: number): number {
+  const bytes = bytesBetween(file, from, to);
+  if (bytes.at(-1) !== 0) return to;
   return bytes.equals(ZEROS.subarray(0, bytes.byteLength)) ? from : from + withoutZeros(bytes).byteLength;
 }
 
 /** The result is valid until the next call. Throws if the range cannot be read in full. */
-function bytesBetween(fd: number, from: number, to: number): Buffer {
-  const got = readSync(fd, scratch, 0, to - from, from);
+function bytesBetween(file: FileBytes, from: number, to: number): Buffer {
+  const got = readBytes(file, scratch, { offset: 0, length: to - from, position: from });
   if (got < to - from) throw new Error(`Cannot read ${to - from} bytes at ${from}: got ${got}`);
   return scratch.subarray(0, got);
 }

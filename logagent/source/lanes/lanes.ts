@@ -8,6 +8,8 @@ import type { Sighting } from "./sighting.ts";
 export class Lanes {
   readonly #byKey = new Map<string, Generation>();
   readonly #byPath = new Map<string, Lane>();
+  /** Each look asks for the lane of its file, and to find a path takes three times as long. */
+  readonly #byGeneration = new Map<Generation, Lane>();
 
   get generations(): IteratorObject<Generation> {
     return this.#byKey.values();
@@ -21,8 +23,8 @@ export class Lanes {
     return this.#byPath.get(path);
   }
 
-  of({ lane: path }: Pick<Generation, "lane">): Lane {
-    const lane = this.#byPath.get(path);
+  of(generation: Generation): Lane {
+    const lane = this.#byGeneration.get(generation);
     invariant(lane !== undefined, "a generation is in its lane");
     return lane;
   }
@@ -74,7 +76,8 @@ export class Lanes {
 
   remove(generation: Generation): void {
     this.#byKey.delete(generation.key);
-    const lane = this.#byPath.get(generation.lane);
+    const lane = this.#byGeneration.get(generation);
+    this.#byGeneration.delete(generation);
     lane?.remove(generation);
     if (lane?.generations.length === 0) this.#byPath.delete(generation.lane);
   }
@@ -83,6 +86,7 @@ export class Lanes {
     const lane = this.#byPath.get(path) ?? new Lane();
     this.remove(generation);
     generation.lane = path;
+    this.#byGeneration.set(generation, lane);
     lane.add(generation);
     this.#byPath.set(path, lane);
     this.#byKey.set(generation.key, generation);

@@ -1,6 +1,7 @@
 import type { CheckpointRecord, LossReason } from "../../checkpoint/record.ts";
 import { isWrittenUnseen, NO_BYTES } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
+import { Glance } from "../disk/glance.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import type { FileLook } from "../held/seen-file.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
@@ -45,7 +46,7 @@ export function replaceContent(file: TailedFile, reason: LossReason, context: So
   const wasQuiet = wasAtRest(file);
   const hasLeftPath = isRotated(file);
   if (file.usage === "idle") checkpoints.note(before, { kind: "ended in a ring" });
-  const record = mintSuccessor(before, { fd: file.fd, identity: before }, context);
+  const record = mintSuccessor(before, { glance: new Glance(file.fd), identity: before }, context);
   if (noise !== undefined) checkpoints.passOver(record, record.seen === file.size ? noise : NO_BYTES);
   if (isOverwrite && file.usage !== "overwritten")
     context.logger.info(

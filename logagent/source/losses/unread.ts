@@ -3,6 +3,7 @@ import type { CheckpointStore } from "../../checkpoint/checkpoint-store.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { isDistinct } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
+import type { FileBytes, Glance } from "../disk/glance.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 import { FINGERPRINT_BYTES, hashBefore, longerHead } from "../identity/file-hash.ts";
 import { writtenSize } from "../identity/written-end.ts";
@@ -10,7 +11,7 @@ import { readFailed } from "./read-trouble.ts";
 
 /** An open file with its current size. */
 interface Seen {
-  readonly fd: number;
+  readonly fd: FileBytes;
   readonly size: number;
 }
 
@@ -34,12 +35,8 @@ export function noteSeen(
 }
 
 /** Records the size and the hashes of a file that is closed to wait for its turn. A later look then notices a replacement. */
-export function noteWaiting(
-  { fd, size }: Seen,
-  record: CheckpointRecord,
-  checkpoints: CheckpointStore,
-): void {
-  const file = { fd, size: writtenSize(fd, size) };
+export function noteWaiting(glance: Glance, record: CheckpointRecord, checkpoints: CheckpointStore): void {
+  const file = { fd: glance, size: writtenSize(glance, glance.size) };
   try {
     if (noteSeen(file, record, checkpoints)) noteEnd(file, record, checkpoints);
   } catch (error) {

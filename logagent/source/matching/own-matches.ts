@@ -54,6 +54,6 @@ function byRealFolders(): typeof realPathOf {
     const folder = dirname(path);
     const real = folders.get(folder) ?? realPathOf(folder) ?? folder;
     folders.set(folder, real);
-    return join(real, basename(path));
+    return real === folder ? path : join(real, basename(path));
   };
 }

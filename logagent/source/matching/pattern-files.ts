@@ -1,10 +1,9 @@
-import type { BigIntStats } from "node:fs";
 import { dirname } from "node:path";
 import { compileGlob, type Glob, matchesAny } from "../../../base/glob.ts";
 import { Slice } from "../../../base/slice.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../conf/excluded-paths.ts";
 import type { SourceContext } from "../context/source-context.ts";
-import { fileAt } from "../disk/file-at.ts";
+import { type FileStats, fileAt } from "../disk/file-at.ts";
 import type { FoundFiles } from "../disk/find-files.ts";
 import { findFiles } from "../disk/find-files.ts";
 import { literalNameProblem } from "../disk/literal-name.ts";
@@ -16,7 +15,7 @@ import { OwnMatches } from "./own-matches.ts";
 /** A file that matches, with every path that leads to it. */
 export interface Present {
   readonly paths: string[];
-  readonly stats: BigIntStats;
+  readonly stats: FileStats;
 }
 
 /** The current matches of an entry's pattern. */
@@ -69,7 +68,7 @@ export class PatternFiles {
     const slips = misspelled === undefined ? [] : [`Cannot find a file: ${misspelled}`];
     const sentences = [...found.problems, ...found.refusals, ...slips];
     this.#context.problems.replace("folder: ", new Map(sentences.map((sentence) => [sentence, sentence])));
-    const hasNoLinks = found.isListed && present.values().every(({ stats }) => stats.nlink === 1n);
+    const hasNoLinks = found.isListed && present.values().every(({ stats }) => stats.hasOneName);
     return {
       present,
       hasNoLinks,

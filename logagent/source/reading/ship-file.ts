@@ -39,7 +39,8 @@ export async function shipFile(file: TailedFile, shipping: Shipping, options: Sh
   let needsLarge = false;
   try {
     // The first delivery needs a durable record. Waiting for it here holds no chunk.
-    if (!checkpoints.isDurable(file.record)) await untilAborted(checkpoints.persisted(), { signal });
+    if (!checkpoints.isDurable(file.record))
+      await untilAborted(checkpoints.persisted(file.record), { signal });
     for (;;) {
       signal.throwIfAborted();
       if (file.replacement !== undefined) return "replaced";
@@ -93,7 +94,8 @@ async function shipChunk(
   shipment.chunkTo = base + end;
   // The fingerprint is on disk before a line is sent. It tells the next run which content the id stands for.
   const { checkpoints } = context.deps;
-  if (!checkpoints.isDurable(file.record)) await untilAborted(checkpoints.persisted(), shipment.abort);
+  if (!checkpoints.isDurable(file.record))
+    await untilAborted(checkpoints.persisted(file.record), shipment.abort);
   shipment.abort.signal.throwIfAborted();
   const start = cursor.offset;
   const isWhole = failure === undefined && base + end >= file.size;
@@ -220,5 +222,5 @@ async function deliver(
   shipping.rateLimit?.taken({ bytes: spans.to - spans.from, lines: spans.count }, clock.monotonicMs());
   shipping.topicTurns.took(file);
   cursor.advance(spans.to, tail, position);
-  file.refresh();
+  file.delivered(read.settledAtMs);
 }

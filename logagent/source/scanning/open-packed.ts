@@ -3,6 +3,7 @@ import { errorCode, errorMessage } from "../../../base/errors.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { endedNs, mayBeGrowing } from "../compressed/packed-times.ts";
 import { unpack, whyUnreadable } from "../compressed/unpack.ts";
+import { Glance } from "../disk/glance.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { digestOfFile } from "../identity/digest.ts";
 import { holdsShipped } from "../identity/file-hash.ts";
@@ -47,7 +48,7 @@ export async function openPacked(
     }
     resume(record, context);
     endWithCopy(record, digestOfFile(fd, fstatSync(fd).size), context);
-    held.hold(opening.generation, { fd, record, isUnpacked: true });
+    held.hold(opening.generation, record, { glance: new Glance(fd), isUnpacked: true });
     context.logger.info(
       { path, file: record.id },
       record.isPacked === true ? "compressed file is read" : "compressed file is read on",

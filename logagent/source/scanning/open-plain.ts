@@ -1,4 +1,4 @@
-import { closeSync, fstatSync } from "node:fs";
+import { closeSync } from "node:fs";
 import { dirname } from "node:path";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { statOpenFile } from "../../../base/file-stats.ts";
@@ -6,6 +6,8 @@ import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { isDone } from "../../checkpoint/record.ts";
 import { isCompressed } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
+import { sameStamp } from "../disk/file-stamp.ts";
+import { Glance } from "../disk/glance.ts";
 import type { OpenedFile } from "../disk/open-file.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { isCopiedSince } from "../identity/may-have-copy.ts";
@@ -22,11 +24,23 @@ import { aboutOf, openSighted } from "./opening.ts";
 
 /** Opens a plain file, and finds or makes its record. */
 export function openPlain(opening: Opening, held: HeldFiles): StepResult {
+  const opened = openSighted(opening, held.context);
+  return typeof opened === "string" ? opened : takeOrClose(opened, opening, held);
+}
+
+/** The same for a step of an old plan. Undefined: the file has changed since, and nothing was done. */
+export function openUnchanged(opening: Opening, held: HeldFiles): StepResult | undefined {
+  const opened = openSighted(opening, held.context);
+  if (typeof opened === "string") return opened === "changed" ? undefined : opened;
+  if (sameStamp(opened.stats, opening.file.stats)) return takeOrClose(opened, opening, held);
+  closeSync(opened.fd);
+  return undefined;
+}
+
+function takeOrClose(opened: OpenedFile, opening: Opening, held: HeldFiles): StepResult {
   const { context } = held;
   const { checkpoints } = context.deps;
   const { generation, file } = opening;
-  const opened = openSighted(opening, context);
-  if (typeof opened === "string") return opened;
   try {
     if (isTaken(opening, context)) return "found";
     const result = take(opened, opening, held);
@@ -55,7 +69,8 @@ export function openLeft({ fd, record, lanePath: lane }: LeftFile, held: HeldFil
     isMatched: false,
   };
   resume(record, context);
-  held.hold(held.lanes.enter(sighting, context.deps.clock.monotonicMs()), { fd, record }).isDeleted = true;
+  const generation = held.lanes.enter(sighting, context.deps.clock.monotonicMs());
+  held.hold(generation, record, { glance: new Glance(fd, stats) }).isDeleted = true;
 }
 
 function isTaken({ file: { path, stats }, generation }: Opening, context: SourceContext): boolean {
@@ -79,8 +94,9 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
   const isBlank = before.every(({ fingerprint }) => fingerprint.length === 0);
   const isUnchecked = generation.isLive && isBlank && stats.mtimeNs !== file.stats.mtimeNs;
   const lastSeenMs = last?.leftAtMs ?? last?.seenAtMs;
+  const glance = new Glance(fd, stats);
   const { record, isKnown, isCompared } = recognize(
-    { fd, stats, path: file.path, lane, startsAtEnd: generation.startsAtEnd },
+    { glance, stats, path: file.path, lane, startsAtEnd: generation.startsAtEnd },
     context,
   );
   const wasCut = before.some(({ cutBy }) => cutBy !== undefined);
@@ -100,7 +116,7 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
   const isInWrongLane = !isKnown && lane !== generation.lane;
   if (isInWrongLane) held.lanes.remove(generation);
   return holdOrWait(
-    { fd, stats, record, isKnown, isCompared, hasLaneChanged: wasCut || isInWrongLane || mayBeCopied },
+    { glance, stats, record, isKnown, isCompared, hasLaneChanged: wasCut || isInWrongLane || mayBeCopied },
     // The bytes that the scan saw are in the copy, and are not lost.
     isCopied === true ? { ...opening, file: { ...file, stats } } : opening,
     held,
@@ -108,7 +124,8 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
 }
 
 /** An open file with its record. */
-interface Recognized extends Pick<OpenedFile, "fd" | "stats">, Recognition {
+interface Recognized extends Pick<OpenedFile, "stats">, Recognition {
+  readonly glance: Glance;
   readonly record: CheckpointRecord;
   /** The lane is no longer as the scan saw it, so the file waits for the next scan. */
   readonly hasLaneChanged: boolean;
@@ -116,20 +133,22 @@ interface Recognized extends Pick<OpenedFile, "fd" | "stats">, Recognition {
 
 /** Holds a file if it has its turn. Otherwise its record notes what the file has now. */
 function holdOrWait(
-  { fd, stats, record, isKnown, isCompared, hasLaneChanged }: Recognized,
-  { generation, file, hasTurn }: Opening,
+  { glance, stats, record, isKnown, isCompared, hasLaneChanged }: Recognized,
+  { generation, file, hasTurn, isTickLater }: Opening,
   held: HeldFiles,
 ): StepResult {
   const { context } = held;
   const { checkpoints } = context.deps;
-  const sizeSeen = Math.max(Number(file.stats.size), Number(stats.size), record.doubted ?? 0);
+  const sizeSeen = Math.max(Number(file.stats.size), glance.size, record.doubted ?? 0);
   delete record.doubted;
-  if (isCompared && isKnown) noteSize({ fd, record, sizeSeen }, context);
+  if (isCompared && isKnown) noteSize({ glance, record, sizeSeen }, context);
   if (hasTurn && !hasLaneChanged && !held.isInFlight(record)) {
-    held.hold(generation, { fd, record }).doubtedSize = isCompared ? 0 : sizeSeen;
+    const isSettled =
+      isTickLater && isCompared && record.fingerprint.length > 0 && sameStamp(stats, file.stats);
+    held.hold(generation, record, { glance, isSettled }).doubtedSize = isCompared ? 0 : sizeSeen;
     return "open";
   }
-  if (isCompared) noteWaiting({ fd, size: Number(stats.size) }, record, checkpoints);
+  if (isCompared) noteWaiting(glance, record, checkpoints);
   else checkpoints.doubted(record, sizeSeen);
   return hasLaneChanged ? "changed" : "waiting";
 }
@@ -158,14 +177,14 @@ function laneOfNewContent(
 /** Records the written size of a file. Reports the bytes that it has lost since it had `sizeSeen`. */
 function noteSize(
   {
-    fd,
+    glance,
     record,
     sizeSeen,
-  }: { readonly fd: number; readonly record: CheckpointRecord; readonly sizeSeen: number },
+  }: { readonly glance: Glance; readonly record: CheckpointRecord; readonly sizeSeen: number },
   context: SourceContext,
 ): void {
-  const fileSize = fstatSync(fd).size;
-  const size = writtenSize(fd, fileSize);
+  const fileSize = glance.size;
+  const size = writtenSize(glance, fileSize);
   context.deps.checkpoints.saw(record, Math.max(size, sizeSeen));
   // A file that was cut within the bytes that were sent has another content. Its first look says so.
   if (size >= record.seen || size < Math.max(record.offset, record.furthest?.to ?? 0)) return;

@@ -3,9 +3,7 @@ import { Slice } from "../../../base/slice.ts";
 import type { Abortable } from "../../../base/until-aborted.ts";
 import { isWrittenUnseen } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
-import { sameStamp } from "../disk/file-stamp.ts";
-import { msOf } from "../disk/kernel-tick.ts";
-import { statOf } from "../disk/stat-of.ts";
+import { KERNEL_TICK_MS, msOf } from "../disk/kernel-tick.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import type { Generation } from "../lanes/generation.ts";
 import type { Step } from "../lanes/plan.ts";
@@ -14,7 +12,7 @@ import { writeOff } from "../losses/write-off.ts";
 import { ABOUT_ENCODING } from "../reading/file-encodings.ts";
 import { forgetFinished, noteSightings } from "./bookkeeping.ts";
 import { openPacked } from "./open-packed.ts";
-import { openLeft, openPlain } from "./open-plain.ts";
+import { openLeft, openPlain, openUnchanged } from "./open-plain.ts";
 import type { Opening, StepResult } from "./opening.ts";
 import { ABOUT_ROTATED } from "./opening.ts";
 import type { ScanPlan } from "./survey.ts";
@@ -39,6 +37,8 @@ export class Scanner {
   /** The steps of a wide task's last scan that lacked only a descriptor. */
   readonly #turnedAway = new Set<Step>();
   #isMarked = false;
+  /** When the last survey ended, in monotonic milliseconds. */
+  #surveyedAtMs = 0;
 
   constructor(held: HeldFiles) {
     this.#context = held.context;
@@ -81,6 +81,7 @@ export class Scanner {
     settling.dropSettled();
     for (const left of deps.leftFiles?.takeFor(entry.path) ?? []) openLeft(left, this.#held);
     const plan = await this.survey.take(options);
+    this.#surveyedAtMs = deps.clock.monotonicMs();
     this.#clearProblems(plan);
     try {
       await this.#act(plan, options);
@@ -136,15 +137,22 @@ export class Scanner {
       );
   }
 
+  get #isTickLater(): boolean {
+    return this.#context.deps.clock.monotonicMs() - this.#surveyedAtMs >= KERNEL_TICK_MS;
+  }
+
   /** False: the file is not as the plan has it. */
   #openUnchanged({ generation, sighting: { place } }: Step): boolean {
     if (place.kind !== "live" || this.#context.isForeign(generation.lane)) return false;
-    const stats = statOf(place.path);
-    if (stats === undefined || !sameStamp(stats, place.stats)) return false;
-    this.#enter(
+    const opening = {
       generation,
-      openPlain({ generation, file: place, hasTurn: true, isUnsure: false }, this.#held),
-    );
+      file: place,
+      hasTurn: true,
+      isUnsure: false,
+      isTickLater: this.#isTickLater,
+    };
+    const result = openUnchanged(opening, this.#held);
+    if (result !== undefined) this.#enter(generation, result);
     return generation.isHeld;
   }
 
@@ -184,6 +192,7 @@ export class Scanner {
           file: place,
           hasTurn: !options.isPutOff && this.#askForTurn(generation, isPacked),
           isUnsure: options.isUnsure,
+          isTickLater: this.#isTickLater,
         };
         if (isPacked)
           return opening.hasTurn ? await openPacked(opening, record, this.#held, options) : "waiting";

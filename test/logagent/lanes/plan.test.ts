@@ -103,7 +103,11 @@ const TABLE: readonly (readonly [Place["kind"], string, Given, Action])[] = [
 ];
 
 function planOfLane(lanes: Lanes, sightings: readonly Sighting[], now = NOW): readonly Step[] {
-  return planLane(lanes.of({ lane: LANE }), new Map(sightings.map((one) => [one.key, one])), now);
+  return planLane(
+    lanes.at(LANE) ?? assert.fail("no lane"),
+    new Map(sightings.map((one) => [one.key, one])),
+    now,
+  );
 }
 
 suite("planLane()", () => {

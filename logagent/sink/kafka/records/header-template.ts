@@ -2,7 +2,7 @@ import { partHeader } from "../../../framing/part-header.ts";
 import { STREAM_NAMES } from "../../../framing/runtime-stamps.ts";
 import type { PartMark } from "../../../framing/types.ts";
 import type { ShippedFile } from "../../port.ts";
-import { varintBytes, writeVarint } from "../protocol/varint.ts";
+import { writeVarint } from "../protocol/varint.ts";
 
 /** Digits of the largest safe integer. */
 const DIGITS_MAX = 16;
@@ -14,53 +14,49 @@ export const STAMP_HEADERS_BYTES_MAX = 1 + 6 + 1 + 6 + 1 + 4 + 1 + 35;
 /** More than the length of any time. */
 const TIME_LENGTHS = 64;
 
-/** Lines with keys ask for the same prefix one by one. */
-let lastPrefix = { text: "", bytes: Buffer.alloc(0) };
+/** Encoded bytes, one character each. To join strings costs a tenth of what small buffers cost. */
+type Latin1 = string;
 
 /**
  * The headers `ip`, `path` and `pos` of a file's records, encoded but for the digits of the offset, which stand last. A prefix
  * exists for each number of digits, since the length of `pos` stands before it.
  */
 export class HeaderTemplate {
-  readonly #file: ShippedFile;
-  /** The last prefix, a character for each byte. A small Buffer would keep a whole slab of Node's pool alive for each quiet file. */
-  #prefix = "";
-  #prefixDigits = 0;
+  readonly file: ShippedFile;
+  /** Upper bound of the headers' bytes. */
+  readonly bytesMax: number;
+  readonly #ipAndPath: Latin1;
+  #prefix: { readonly digits: number; readonly bytes: Buffer } | undefined;
   /** Only for containers, which need them for each record. */
   #stamped: Map<number, Buffer> | undefined;
   #position: { readonly digits: number; readonly bytes: Buffer } | undefined;
-  /** Upper bound of the headers' bytes. */
-  readonly bytesMax: number;
 
   constructor(file: ShippedFile) {
-    this.#file = file;
-    this.bytesMax = this.prefix(DIGITS_MAX).length + DIGITS_MAX;
+    this.file = file;
+    this.#ipAndPath = IP + text(file.ip) + PATH + text(file.path);
+    this.bytesMax = this.#head([]).length + this.#positionOf(DIGITS_MAX).length + DIGITS_MAX;
   }
 
   /** Everything before an offset of `digits` digits: the count of headers, `ip`, `path`, and `pos` up to its colon. */
   prefix(digits: number): Buffer {
-    if (digits !== this.#prefixDigits) {
-      this.#prefix = Buffer.concat([this.#head([]), this.#positionOf(digits)]).toString("latin1");
-      this.#prefixDigits = digits;
-    }
-    if (lastPrefix.text !== this.#prefix)
-      lastPrefix = { text: this.#prefix, bytes: Buffer.from(this.#prefix, "latin1") };
-    return lastPrefix.bytes;
+    if (this.#prefix?.digits !== digits)
+      this.#prefix = { digits, bytes: bytesOf(this.#head([]) + this.#positionOf(digits)) };
+    return this.#prefix.bytes;
   }
 
   /** The same with the header `part` among them. */
   prefixOfPart(digits: number, mark: PartMark): Buffer {
-    return Buffer.concat([this.#head(partFields(mark)), this.position(digits)]);
+    return bytesOf(this.#head([partOf(mark)]) + this.#positionOf(digits));
   }
 
   /** Of a container's record, everything before its time, which has so many bytes. Behind the time stands {@link position}. */
   stamped(stream: number, timeLength: number, mark?: PartMark): Buffer {
-    if (mark !== undefined) return this.#stampedHead(stream, timeLength, partFields(mark));
+    if (mark !== undefined) return this.#stampedHead(stream, timeLength, [partOf(mark)]);
     const index = stream * TIME_LENGTHS + timeLength;
     this.#stamped ??= new Map();
     let head = this.#stamped.get(index);
     if (head === undefined) {
-      head = unpooled(this.#stampedHead(stream, timeLength, []));
+      head = this.#stampedHead(stream, timeLength, []);
       this.#stamped.set(index, head);
     }
     return head;
@@ -69,61 +65,60 @@ export class HeaderTemplate {
   /** `pos` up to its colon, before an offset of `digits` digits. */
   position(digits: number): Buffer {
     if (this.#position?.digits !== digits)
-      this.#position = { digits, bytes: unpooled(this.#positionOf(digits)) };
+      this.#position = { digits, bytes: bytesOf(this.#positionOf(digits)) };
     return this.#position.bytes;
   }
 
-  #positionOf(digits: number): Buffer {
-    const id = Buffer.from(`${this.#file.id}:`);
-    return Buffer.concat([field("pos"), varint(id.length + digits), id]);
+  #positionOf(digits: number): Latin1 {
+    const id = utf8Of(`${this.file.id}:`);
+    return POS + varint(id.length + digits) + id;
   }
 
-  #stampedHead(stream: number, timeLength: number, part: readonly Buffer[]): Buffer {
-    const fields = [
-      ...part,
-      field("stream"),
-      field(STREAM_NAMES[stream] ?? ""),
-      field("time"),
-      varint(timeLength),
-    ];
-    return this.#head(fields);
+  #stampedHead(stream: number, timeLength: number, part: readonly Latin1[]): Buffer {
+    const stamps = [text("stream") + text(STREAM_NAMES[stream] ?? ""), text("time") + varint(timeLength)];
+    return bytesOf(this.#head([...part, ...stamps]));
   }
 
-  /** The count of headers, `ip`, `path`, and others: each is two fields. `pos` comes behind. */
-  #head(others: readonly Buffer[]): Buffer {
-    const { ip, path } = this.#file;
-    return Buffer.concat([
-      varint(3 + others.length / 2),
-      field("ip"),
-      field(ip),
-      field("path"),
-      field(path),
-      ...others,
-    ]);
+  /** The count of headers, `ip`, `path`, and the other headers. `pos` comes behind. */
+  #head(others: readonly Latin1[]): Latin1 {
+    return varint(3 + others.length) + this.#ipAndPath + others.join("");
   }
-}
-
-function unpooled(bytes: Buffer): Buffer {
-  return Buffer.alloc(bytes.length, bytes);
-}
-
-function partFields(mark: PartMark): readonly Buffer[] {
-  return [field("part"), field(partHeader(mark))];
 }
 
 /** All headers of a part, where the others are off. */
 export function onlyPartHeader(mark: PartMark): Buffer {
-  return Buffer.concat([varint(1), ...partFields(mark)]);
+  return bytesOf(varint(1) + partOf(mark));
 }
 
 /** A text with its length, as the name and the value of a header have it. */
-export function field(text: string): Buffer {
-  const bytes = Buffer.from(text);
-  return Buffer.concat([varint(bytes.length), bytes]);
+export function field(value: string): Buffer {
+  return bytesOf(text(value));
 }
 
-function varint(value: number): Buffer {
-  const bytes = Buffer.allocUnsafe(varintBytes(value));
-  writeVarint(bytes, 0, value);
+function partOf(mark: PartMark): Latin1 {
+  return text("part") + text(partHeader(mark));
+}
+
+function text(value: string): Latin1 {
+  const bytes = utf8Of(value);
+  return varint(bytes.length) + bytes;
+}
+
+function utf8Of(value: string): Latin1 {
+  return Buffer.byteLength(value) === value.length ? value : Buffer.from(value).toString("latin1");
+}
+
+const varintRoom = new Uint8Array(5);
+
+function varint(value: number): Latin1 {
+  const length = writeVarint(varintRoom, 0, value);
+  let bytes = "";
+  for (let at = 0; at < length; at += 1) bytes += String.fromCharCode(varintRoom[at]!);
   return bytes;
 }
+
+function bytesOf(encoded: Latin1): Buffer {
+  return Buffer.from(encoded, "latin1");
+}
+
+const [IP, PATH, POS] = [text("ip"), text("path"), text("pos")];

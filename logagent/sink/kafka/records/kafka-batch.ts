@@ -171,17 +171,13 @@ export class KafkaBatch implements TimedBatch {
   }
 }
 
-/** The header templates of the files that are being shipped. */
+/** Keeps the header template of the file that was asked for last. A template for each of thousands of files would cost more than it saves. */
 export class HeaderTemplates {
-  readonly #templates = new WeakMap<ShippedFile, HeaderTemplate>();
+  #last: HeaderTemplate | undefined;
 
   of(file: ShippedFile): HeaderTemplate {
-    let template = this.#templates.get(file);
-    if (template === undefined) {
-      template = new HeaderTemplate(file);
-      this.#templates.set(file, template);
-    }
-    return template;
+    if (this.#last?.file !== file) this.#last = new HeaderTemplate(file);
+    return this.#last;
   }
 
   /** Memory that a line takes beyond value and key, at most. */
