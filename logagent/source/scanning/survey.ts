@@ -1,6 +1,6 @@
 import { Slice } from "../../../base/slice.ts";
 import { isWrittenUnseen } from "../../checkpoint/record.ts";
-import { SEARCH_MS } from "../context/scan-timing.ts";
+import { SCAN_MS, SEARCH_MS } from "../context/scan-timing.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { KERNEL_TICK_MS, msOf } from "../disk/kernel-tick.ts";
 import type { Findings, GapRule, PathFacts } from "../finding/findings.ts";
@@ -125,8 +125,10 @@ export class Survey {
   async #skipSearch(atMs: number): Promise<boolean> {
     const { timing, deps } = this.#context;
     if (!this.#isSearchDue) return true;
+    const beganAtMs = deps.clock.monotonicMs();
     if (timing.nextSearchMs === 0 || !(await this.#sameNames.sweepInPlaceOfSearch(atMs))) return false;
-    timing.nextSearchMs = deps.clock.monotonicMs() + SEARCH_MS;
+    // The next one must not miss its scan. Else the periodic sweep would come first, and each file would be asked twice.
+    timing.nextSearchMs = beganAtMs + SEARCH_MS - SCAN_MS / 2;
     this.#searchedAtMs = atMs;
     return true;
   }
