@@ -17,32 +17,15 @@ export const NEW_ID_BYTES_PER_SECOND_MAX = 16 * 1024 * 1024;
 /** Checkpoints smaller than this are written as often as there are new ids. */
 const NEW_ID_FREE_BYTES = 1024 * 1024;
 
-/** A new record adds about this much. */
-export const RECORD_BYTES = 500;
-
-export interface Written {
-  readonly bytes: number;
-  readonly records: number;
-}
-
-/** Decides when checkpoints are written, by their size. */
+/** When checkpoints are written, by how large they were the last time. */
 export class CheckpointPace {
   readonly #clock: Clock;
-  readonly #records: () => number;
-  #written = { bytes: 0, records: 0 };
+  #bytes = 0;
   /** The next write begins no earlier, whatever it is for; monotonic milliseconds. */
   #restsUntilMs = 0;
 
-  /** `records` gives the present number of records. */
-  constructor(clock: Clock, records: () => number) {
+  constructor(clock: Clock) {
     this.#clock = clock;
-    this.#records = records;
-  }
-
-  /** The size of the next write. A scan may have added thousands of records since the last one. */
-  get #bytes(): number {
-    const { bytes, records } = this.#written;
-    return bytes + Math.max(0, this.#records() - records) * RECORD_BYTES;
   }
 
   /** How long progress waits for more of it. */
@@ -55,10 +38,10 @@ export class CheckpointPace {
     return this.#bytes < NEW_ID_FREE_BYTES;
   }
 
-  /** Call this when a write has ended. */
-  wrote({ bytes, records }: Written): void {
-    this.#written = { bytes, records };
-    const restMs = bytes < NEW_ID_FREE_BYTES ? 0 : (bytes / NEW_ID_BYTES_PER_SECOND_MAX) * 1_000;
+  /** So many bytes have just been written. */
+  wrote(bytes: number): void {
+    this.#bytes = bytes;
+    const restMs = this.isSmall ? 0 : (bytes / NEW_ID_BYTES_PER_SECOND_MAX) * 1_000;
     this.#restsUntilMs = this.#clock.monotonicMs() + Math.ceil(restMs);
   }
 

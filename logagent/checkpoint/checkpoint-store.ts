@@ -67,7 +67,6 @@ export class CheckpointStore implements AsyncDisposable {
       path: join(options.folder, CURRENT_FILE),
       clock: options.clock,
       logger: options.logger,
-      records: () => this.#records.size,
       prepare: () => longGone.removeFrom(this),
       write: (how) => this.#write(how),
       ended: (version) => this.#fresh.written(version),

@@ -8,8 +8,6 @@ export interface CheckpointWriterOptions {
   readonly path: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The present number of records. */
-  readonly records: () => number;
   /** Before each write; what it changes is written. */
   readonly prepare: () => Promise<void>;
   /**
@@ -36,13 +34,11 @@ export class CheckpointWriter {
   #running: Promise<void> = Promise.resolve();
   #queued: Promise<void> | undefined;
   #scheduled = false;
-  /** Of the last write, in monotonic milliseconds. */
-  #beganAtMs = 0;
   #failure: string | undefined;
 
   constructor(options: CheckpointWriterOptions) {
     this.#options = options;
-    this.#pace = new CheckpointPace(options.clock, options.records);
+    this.#pace = new CheckpointPace(options.clock);
   }
 
   /** Goes up with every change. */
@@ -58,7 +54,7 @@ export class CheckpointWriter {
   /** Something has changed: it is on disk within a second, or more where there is much to write. */
   touch(): void {
     this.#version += 1;
-    if (!this.#scheduled) void this.#schedule();
+    void this.#schedule(this.#failure === undefined ? this.#pace.intervalMs : CHECKPOINT_RETRY_MS);
   }
 
   /** Starts a write now, if that is cheap. A scan of thousands of new files would else keep the writer busy, so it asks at its end. */
@@ -82,18 +78,10 @@ export class CheckpointWriter {
     await this.persisted();
   }
 
-  get #intervalMs(): number {
-    return this.#failure === undefined ? this.#pace.intervalMs : CHECKPOINT_RETRY_MS;
-  }
-
-  async #schedule(): Promise<void> {
+  async #schedule(afterMs: number): Promise<void> {
+    if (this.#scheduled || this.#closing.signal.aborted) return;
     this.#scheduled = true;
-    const { clock } = this.#options;
-    const touchedAtMs = clock.monotonicMs();
-    // The interval grows while a scan adds records. It begins anew with a write for new ids.
-    const restMs = () => Math.max(touchedAtMs, this.#beganAtMs) + this.#intervalMs - clock.monotonicMs();
-    while (restMs() > 0 && !this.#closing.signal.aborted)
-      await sleepUnlessAborted(clock, Math.ceil(restMs()), this.#closing);
+    await sleepUnlessAborted(this.#options.clock, afterMs, this.#closing);
     this.#scheduled = false;
     // close() writes by itself.
     if (!this.#closing.signal.aborted) await this.persisted();
@@ -112,12 +100,9 @@ export class CheckpointWriter {
     await prepare();
     const version = this.#version;
     this.#writingVersion = version;
-    this.#beganAtMs = this.#options.clock.monotonicMs();
     const isRepeated = this.#failure !== undefined;
     try {
-      const records = this.#options.records();
-      const bytes = await write({ isLast: this.#closing.signal.aborted, isRepeated });
-      this.#pace.wrote({ bytes, records });
+      this.#pace.wrote(await write({ isLast: this.#closing.signal.aborted, isRepeated }));
       this.#durableVersion = version;
       if (isRepeated) logger.info({ path }, "checkpoints are written again");
       this.#failure = undefined;
@@ -127,7 +112,7 @@ export class CheckpointWriter {
         logger.error({ path, err: error }, "checkpoints cannot be written; a restart would send lines again");
       }
       this.#failure = failure;
-      if (!this.#scheduled) void this.#schedule();
+      void this.#schedule(CHECKPOINT_RETRY_MS);
     }
     this.#writingVersion = 0;
     // Also when it failed: shipping goes on, at the price of other ids after a crash.

@@ -8,10 +8,6 @@ export class RecordIndex {
   readonly #byInode = new Map<bigint, readonly CheckpointRecord[]>();
   readonly #byEntry = new Map<string, Set<CheckpointRecord>>();
 
-  get size(): number {
-    return this.#byId.size;
-  }
-
   /** Returns the records in the order in which they were added. */
   all(): Iterable<CheckpointRecord> {
     return this.#byId.values();

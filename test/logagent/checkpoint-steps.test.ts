@@ -91,20 +91,20 @@ suite("encodeInSteps()", () => {
 suite("CheckpointPace", () => {
   test("lets small checkpoints be written each second, and large ones within its bytes a second", async () => {
     const clock = new ManualClock();
-    const pace = new CheckpointPace(clock, () => 1);
-    pace.wrote({ bytes: 1_000, records: 1 });
+    const pace = new CheckpointPace(clock);
+    pace.wrote(1_000);
     assert.equal(pace.intervalMs, CHECKPOINT_INTERVAL_MS);
     await pace.rest({ signal: new AbortController().signal });
-    pace.wrote({ bytes: 5 * CHECKPOINT_BYTES_PER_SECOND_MAX, records: 1 });
+    pace.wrote(5 * CHECKPOINT_BYTES_PER_SECOND_MAX);
     assert.equal(pace.intervalMs, 5_000);
-    pace.wrote({ bytes: 1_000 * CHECKPOINT_BYTES_PER_SECOND_MAX, records: 1 });
+    pace.wrote(1_000 * CHECKPOINT_BYTES_PER_SECOND_MAX);
     assert.equal(pace.intervalMs, CHECKPOINT_INTERVAL_MAX_MS);
   });
 
   test("rest() keeps writes for new ids apart, and ends with its signal", async () => {
     const clock = new ManualClock();
-    const pace = new CheckpointPace(clock, () => 1);
-    pace.wrote({ bytes: NEW_ID_BYTES_PER_SECOND_MAX, records: 1 });
+    const pace = new CheckpointPace(clock);
+    pace.wrote(NEW_ID_BYTES_PER_SECOND_MAX);
     let hasRested = false;
     const resting = pace.rest({ signal: new AbortController().signal }).then(() => {
       hasRested = true;
@@ -114,7 +114,7 @@ suite("CheckpointPace", () => {
     assert.ok(!hasRested);
     clock.advance(1);
     await resting;
-    pace.wrote({ bytes: NEW_ID_BYTES_PER_SECOND_MAX, records: 1 });
+    pace.wrote(NEW_ID_BYTES_PER_SECOND_MAX);
     await pace.rest({ signal: AbortSignal.abort() });
   });
 });
@@ -160,6 +160,25 @@ suite("CheckpointStore with thousands of records", () => {
     await store.close();
   });
 
+  test("persisted(record) needs no second write when others have changed during the first", async () => {
+    const gate = Promise.withResolvers<void>();
+    let writes = 0;
+    const rename: Disk["rename"] = async (from, to) => {
+      if (from.endsWith(".tmp")) writes += 1;
+      await gate.promise;
+      await nodeDisk.rename(from, to);
+    };
+    const store = await open({ disk: { ...nodeDisk, rename } });
+    const one = store.mint(fields(1));
+    await new Promise((resolve) => setImmediate(resolve));
+    store.touch();
+    const written = store.persisted(one);
+    gate.resolve();
+    await written;
+    assert.deepEqual([store.isDurable(one), writes], [true, 1]);
+    await store.close();
+  });
+
   test("durable() waits for a first fingerprint that came while the record's id was being written", async () => {
     const gate = Promise.withResolvers<void>();
     let syncs = 0;
@@ -178,7 +197,7 @@ suite("CheckpointStore with thousands of records", () => {
     store.setFingerprint(one, { length: SIZE, hash: "fedcba9876543210" });
     gate.resolve();
     await written;
-    if (!store.isDurable(one)) await store.persisted();
+    if (!store.isDurable(one)) await store.persisted(one);
     const { content } = await readNewest({ folder, disk: nodeDisk, logger: pino({ enabled: false }) });
     assert.equal(content.records[0]?.fingerprint.length, SIZE);
     await store.close();

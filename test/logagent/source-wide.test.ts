@@ -126,6 +126,20 @@ suite("a wide task", () => {
     assert.deepEqual([scans.callCount(), looks.callCount()], [1, running.source.openFiles]);
   });
 
+  test("asks for each quiet file once between two searches", async ({ mock }) => {
+    await using bed = await SourceBed.open();
+    await using running = await startWide(bed, DEAF);
+    await bed.run(running, 2 * SEARCH_MS);
+    const stats = mock.method(SeenFile.prototype, "hasChanged", () => {
+      // A sweep takes time.
+      bed.clock.advance(0.01);
+      return false;
+    }).mock;
+    for (let passed = 0; passed < 6 * SEARCH_MS; passed += SCAN_MS)
+      await bed.step(running, SCAN_MS - (bed.clock.monotonicMs() % SCAN_MS));
+    assert.ok(stats.callCount() <= 7 * running.source.openFiles, `${stats.callCount()} calls`);
+  });
+
   test("without a watch sees a write as soon as any task", async () => {
     await using bed = await SourceBed.open();
     await using running = await startWide(bed);

@@ -1,10 +1,9 @@
 import { type BigIntStats, fstatSync, readSync } from "node:fs";
 import { errorCode } from "../../../base/errors.ts";
+import { statMsOf } from "./kernel-tick.ts";
 
-/** The checks of a content need this much of its start, and this much of its end. */
+/** A glance keeps this much of the start of a file, and this much of its end. */
 export const GLANCE_BYTES = 4096;
-
-const NS_PER_SECOND = 1_000_000_000n;
 
 /** What the checks of a content read from: a descriptor, or a glance at its file. */
 export type FileBytes = number | Glance;
@@ -60,11 +59,11 @@ export class Glance {
     this.fd = fd;
     this.size = Number(stats.size);
     this.blocks = Number(stats.blocks);
-    this.mtimeMs = exactMsOf(stats.mtimeNs);
-    this.ctimeMs = exactMsOf(stats.ctimeNs);
+    this.mtimeMs = statMsOf(stats.mtimeNs);
+    this.ctimeMs = statMsOf(stats.ctimeNs);
   }
 
-  /** A range that lies in neither end is read from the file. So is every range of a file that has changed, or has a bad page. */
+  /** A range that lies in neither end is read from the file. So is one in an end that has a bad page, or another length by now. */
   read(into: Buffer, { offset, length, position }: ReadRange): number {
     const to = Math.min(position + length, this.size);
     const window = to <= GLANCE_BYTES ? head : end;
@@ -86,9 +85,4 @@ export class Glance {
     }
     return window.isWhole;
   }
-}
-
-/** Node adds seconds and nanoseconds in this way. Another rounding would look like a change of the file. */
-function exactMsOf(ns: bigint): number {
-  return Number(ns / NS_PER_SECOND) * 1000 + Number(ns % NS_PER_SECOND) / 1e6;
 }

@@ -32,7 +32,8 @@ export function closeFile(file: TailedFile, held: HeldFiles, { stamp, path }: La
     !file.isDeleted &&
     (path === record.path || file.statAt(record.path) !== undefined);
   if (isAtPath) checkpoints.note(record, { kind: "seen", atMs: clock.wallMs() });
-  if (!isAtPath || !file.isAsOpened || record.folder !== undefined) held.noteFolder(file);
+  // A file that was never renamed is in the folder of its path, unless a link has led to it.
+  if (!isAtPath || !file.isStill || record.folder !== undefined) held.noteFolder(file);
   held.release(file);
   if (!handOn(file, context)) closeSync(file.fd);
   if (file.isDeleted && file.isShipped) checkpoints.note(record, { kind: "deleted" });

@@ -126,7 +126,7 @@ export class Following {
     }
   }
 
-  /** A file that the scan has opened waits for its end. Else each round of looks would go through thousands of them. */
+  /** A file that waits in its series is not due until the scan ends. Else each round of looks would go through thousands of them. */
   #putOff(file: TailedFile): void {
     if (!this.#held.series.isWaiting(file)) return;
     file.lookAt(Number.POSITIVE_INFINITY);
@@ -260,10 +260,7 @@ export class Following {
     if (!this.#held.isWide) await nextTurn();
     else if (this.#seriesSlice.isOver) await this.#seriesSlice.giveTurn();
     const isHeld = this.#held.files.get(next.generation) === next;
-    if (!isHeld || this.#signal.aborted) return;
-    const nowMs = this.#context.deps.clock.monotonicMs();
-    if (this.#held.isWide && !this.isScanning && needsNoLook(next)) this.#moveOn(next, nowMs);
-    else this.#follow(next, nowMs);
+    if (isHeld && !this.#signal.aborted) this.#follow(next, this.#context.deps.clock.monotonicMs());
   }
 
   /** Gives up the deleted files of this task that are over the limit of held disk space. They must not begin to ship again. */
@@ -281,12 +278,6 @@ export class Following {
 /** Resolves when all other promises wait. Node runs a tick only after the pending microtasks. */
 function untilAllWait(): Promise<void> {
   return new Promise((resolve) => process.nextTick(resolve));
-}
-
-/** Its last look has left it ready to ship. The read will compare its bytes. */
-function needsNoLook(file: TailedFile): boolean {
-  const isBusy = file.shipment !== undefined || file.replacement !== undefined || mustStepAside(file);
-  return file.hasUnread && file.showsChanges && !isBusy;
 }
 
 function mustStepAside({ givesWaySinceMs, isBehindCopies }: TailedFile): boolean {

@@ -11,7 +11,7 @@ import { LooksDue } from "./looks-due.ts";
 import type { Silence } from "./quiet-files.ts";
 import { IN_FULL_MS, QuietFiles, WIDE_FILES_MIN } from "./quiet-files.ts";
 import { IDLE_MS } from "./rotation-times.ts";
-import type { FirstLook } from "./seen-file.ts";
+import type { NewlyOpen } from "./seen-file.ts";
 import { Series } from "./series.ts";
 import { TailedFile } from "./tailed-file.ts";
 
@@ -84,11 +84,11 @@ export class HeldFiles {
   }
 
   /** Takes over a descriptor, and claims its file. */
-  hold(generation: Generation, record: CheckpointRecord, first: FirstLook): TailedFile {
+  hold(generation: Generation, record: CheckpointRecord, opened: NewlyOpen): TailedFile {
     const { context, looks } = this;
     const { claims, clock, openFiles } = context.deps;
     const nowMs = clock.monotonicMs();
-    const file = new TailedFile(first, { generation, ledger: context.newLedger(record), looks, nowMs });
+    const file = new TailedFile(opened, { generation, ledger: context.newLedger(record), looks, nowMs });
     const { lastClose } = generation;
     // An unfinished line has waited while its file was closed, too.
     if (generation.record === record && lastClose?.stamp.size === BigInt(file.size))

@@ -18,11 +18,11 @@ export interface FileLook {
 }
 
 /** A file that was just opened. */
-export interface FirstLook {
+export interface NewlyOpen {
   readonly glance: Glance;
   readonly isUnpacked?: boolean;
   /** Its content was compared a full kernel tick after its times were first seen. So the times will show any change. */
-  readonly isSettled?: boolean;
+  readonly isStill?: boolean;
 }
 
 /** The state of an open file at the last look. Times are monotonic milliseconds, except the kernel's file times. */
@@ -47,16 +47,16 @@ export class SeenFile {
   #diskBytes: number;
   /** The file has changed, and no look has come a full kernel tick later. So another change in that tick may be unseen. */
   #isFresh: boolean;
-  #isAsOpened: boolean;
+  #isStill: boolean;
   /** When its current file times were first seen. */
   #timesSinceMs: number;
   #mtimeMs: number;
   #ctimeMs: number;
 
-  constructor({ glance, isUnpacked = false, isSettled = false }: FirstLook, nowMs: number) {
+  constructor({ glance, isUnpacked = false, isStill = false }: NewlyOpen, nowMs: number) {
     this.fd = glance.fd;
-    this.#isFresh = !isSettled;
-    this.#isAsOpened = isSettled;
+    this.#isFresh = !isStill;
+    this.#isStill = isStill;
     this.isUnpacked = isUnpacked;
     this.grownAtMs = nowMs;
     this.#timesSinceMs = nowMs;
@@ -86,9 +86,9 @@ export class SeenFile {
     return !this.#isFresh && this.#paddedTo === undefined;
   }
 
-  /** Until the last look, it was neither written nor renamed while it was open. False: that is not sure. */
-  get isAsOpened(): boolean {
-    return this.#isAsOpened;
+  /** It was still when it was opened, and no look has found it written or renamed since. */
+  get isStill(): boolean {
+    return this.#isStill;
   }
 
   /** Would a look find another size or other times, or fail? */
@@ -114,7 +114,7 @@ export class SeenFile {
     const isChanged = stats.mtimeMs !== this.#mtimeMs || stats.ctimeMs !== this.#ctimeMs;
     const touched = isChanged || this.#isFresh;
     if (isChanged) this.#timesSinceMs = nowMs;
-    if (isChanged) this.#isAsOpened = false;
+    this.#isStill &&= !isChanged;
     this.#isFresh = touched && nowMs - this.#timesSinceMs < KERNEL_TICK_MS;
     this.size = this.#writtenOf(this.fd, stats.size, { touched, nowMs });
     if (this.size !== sizeBefore) this.grownAtMs = nowMs;
@@ -133,14 +133,9 @@ export class SeenFile {
     this.doubtedSize = Math.max(this.size, this.#sizeBefore);
   }
 
-  /** The change time that will show any write from now on. Undefined: a write may not show. */
-  get settledAtMs(): number | undefined {
-    return this.showsChanges ? this.#ctimeMs : undefined;
-  }
-
-  /** Call this when bytes were delivered, with `settledAtMs` of before their read. If they may have changed unseen, the next look compares them. */
-  delivered(settledAtMs: number | undefined): void {
-    if (settledAtMs !== this.#ctimeMs) this.#isFresh = true;
+  /** The bytes read so far may have changed within the kernel tick of the last look. In a still file the times would show that. */
+  refresh(): void {
+    this.#isFresh ||= !this.#isStill;
   }
 
   #writtenOf(

@@ -8,7 +8,7 @@ import type { Generation } from "../lanes/generation.ts";
 import type { CloseCost, DescriptorHolder } from "../shared/open-files.ts";
 import { Cursor } from "./cursor.ts";
 import type { LooksDue } from "./looks-due.ts";
-import { type FirstLook, SeenFile } from "./seen-file.ts";
+import { type NewlyOpen, SeenFile } from "./seen-file.ts";
 
 /** One run of reading and delivering. A file has one at a time. */
 export interface Shipment {
@@ -51,7 +51,7 @@ export class TailedFile extends SeenFile implements DescriptorHolder {
   #givesWaySinceMs: number | undefined;
 
   constructor(
-    first: FirstLook,
+    opened: NewlyOpen,
     parts: {
       readonly generation: Generation;
       readonly ledger: ContentLedger;
@@ -59,7 +59,7 @@ export class TailedFile extends SeenFile implements DescriptorHolder {
       readonly nowMs: number;
     },
   ) {
-    super(first, parts.nowMs);
+    super(opened, parts.nowMs);
     this.generation = parts.generation;
     this.cursor = new Cursor(parts.ledger);
     this.#looks = parts.looks;

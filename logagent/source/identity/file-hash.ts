@@ -6,7 +6,7 @@ import { withoutZeros } from "./written-end.ts";
 
 /** This many bytes at the start of a file identify it. */
 export const FINGERPRINT_BYTES = 1024;
-/** This many bytes before the offset must match to resume there. */
+/** This many bytes before the offset must match to resume there. A glance keeps as many. */
 export const TAIL_BYTES = 4096;
 /** Takes the first 64 bits of a hash. */
 const hashBytes = Buffer.alloc(8);

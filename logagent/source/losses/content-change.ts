@@ -129,7 +129,9 @@ function contentChange(file: TailedFile, look: FileLook, context: SourceContext)
     return undefined;
   }
   try {
-    return noteSeen(file, record, checkpoints) ? undefined : "rewritten in place";
+    return noteSeen({ bytes: file.fd, size: file.size }, record, checkpoints)
+      ? undefined
+      : "rewritten in place";
   } catch (error) {
     // The head can't be read, and nothing says that it has changed.
     checkpoints.saw(record, file.size);

@@ -11,7 +11,7 @@ import { readFailed } from "./read-trouble.ts";
 
 /** An open file with its current size. */
 interface Seen {
-  readonly fd: FileBytes;
+  readonly bytes: FileBytes;
   readonly size: number;
 }
 
@@ -20,13 +20,13 @@ interface Seen {
  * meanwhile. Returns false if the head has changed. Throws what `read` throws.
  */
 export function noteSeen(
-  { fd, size }: Seen,
+  { bytes, size }: Seen,
   record: CheckpointRecord,
   checkpoints: CheckpointStore,
 ): boolean {
   const headBytes = Math.min(size, FINGERPRINT_BYTES);
   if (headBytes > record.fingerprint.length) {
-    const head = longerHead(fd, record.fingerprint, headBytes);
+    const head = longerHead(bytes, record.fingerprint, headBytes);
     if (head === undefined) return false;
     checkpoints.setFingerprint(record, head);
   }
@@ -36,7 +36,7 @@ export function noteSeen(
 
 /** Records the size and the hashes of a file that is closed to wait for its turn. A later look then notices a replacement. */
 export function noteWaiting(glance: Glance, record: CheckpointRecord, checkpoints: CheckpointStore): void {
-  const file = { fd: glance, size: writtenSize(glance, glance.size) };
+  const file = { bytes: glance, size: writtenSize(glance, glance.size) };
   try {
     if (noteSeen(file, record, checkpoints)) noteEnd(file, record, checkpoints);
   } catch (error) {
@@ -52,12 +52,12 @@ export function noteWaiting(glance: Glance, record: CheckpointRecord, checkpoint
 /** Hashes the end of a waiting file, so that a later look notices a replacement. */
 export function rememberUnread(file: TailedFile, context: SourceContext): void {
   try {
-    noteEnd(file, file.recordOnDisk, context.deps.checkpoints);
+    noteEnd({ bytes: file.fd, size: file.size }, file.recordOnDisk, context.deps.checkpoints);
   } catch (error) {
     readFailed(file, error, context);
   }
 }
 
-function noteEnd({ fd, size }: Seen, record: CheckpointRecord, checkpoints: CheckpointStore): void {
-  if (size > (record.furthest?.to ?? 0)) checkpoints.reached(record, size, hashBefore(fd, size));
+function noteEnd({ bytes, size }: Seen, record: CheckpointRecord, checkpoints: CheckpointStore): void {
+  if (size > (record.furthest?.to ?? 0)) checkpoints.reached(record, size, hashBefore(bytes, size));
 }

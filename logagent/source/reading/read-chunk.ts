@@ -17,8 +17,6 @@ export interface ChunkRead extends ReadBytes {
   readonly base: number;
   /** Milliseconds since the Unix epoch. Bytes that the read did not find were written later. */
   readonly readAtMs: number;
-  /** See `SeenFile`. */
-  readonly settledAtMs: number | undefined;
 }
 
 /**
@@ -31,7 +29,7 @@ export async function readChunk(
   context: SourceContext,
 ): Promise<ChunkRead | "replaced"> {
   const { checkpoints, clock } = context.deps;
-  const { cursor, record, size: sizeBefore, settledAtMs } = file;
+  const { cursor, record, size: sizeBefore } = file;
   const base = cursor.offset - cursor.tail.length;
   const readAtMs = clock.wallMs();
   const { end: readEnd, failure } = await readInto(file, buffer, base, clock);
@@ -54,7 +52,7 @@ export async function readChunk(
   checkpoints.reached(record, base + end, hashOf(bytes.subarray(-TAIL_BYTES)));
   if (base === 0 && record.fingerprint.length < Math.min(end, FINGERPRINT_BYTES))
     checkpoints.setFingerprint(record, hashOf(bytes.subarray(0, FINGERPRINT_BYTES)));
-  return { base, end, failure, readAtMs, settledAtMs };
+  return { base, end, failure, readAtMs };
 }
 
 /** How many of the bytes at `base` are written. In a preallocated file, new text counts only up to its first zero. */

@@ -222,5 +222,5 @@ async function deliver(
   shipping.rateLimit?.taken({ bytes: spans.to - spans.from, lines: spans.count }, clock.monotonicMs());
   shipping.topicTurns.took(file);
   cursor.advance(spans.to, tail, position);
-  file.delivered(read.settledAtMs);
+  file.refresh();
 }

@@ -134,7 +134,7 @@ interface Recognized extends Pick<OpenedFile, "stats">, Recognition {
 /** Holds a file if it has its turn. Otherwise its record notes what the file has now. */
 function holdOrWait(
   { glance, stats, record, isKnown, isCompared, hasLaneChanged }: Recognized,
-  { generation, file, hasTurn, isTickLater }: Opening,
+  { generation, file, hasTurn, trustsStamp }: Opening,
   held: HeldFiles,
 ): StepResult {
   const { context } = held;
@@ -143,9 +143,9 @@ function holdOrWait(
   delete record.doubted;
   if (isCompared && isKnown) noteSize({ glance, record, sizeSeen }, context);
   if (hasTurn && !hasLaneChanged && !held.isInFlight(record)) {
-    const isSettled =
-      isTickLater && isCompared && record.fingerprint.length > 0 && sameStamp(stats, file.stats);
-    held.hold(generation, record, { glance, isSettled }).doubtedSize = isCompared ? 0 : sizeSeen;
+    const isStill =
+      trustsStamp && isCompared && record.fingerprint.length > 0 && sameStamp(stats, file.stats);
+    held.hold(generation, record, { glance, isStill }).doubtedSize = isCompared ? 0 : sizeSeen;
     return "open";
   }
   if (isCompared) noteWaiting(glance, record, checkpoints);

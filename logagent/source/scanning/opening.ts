@@ -20,8 +20,8 @@ export interface Opening {
   readonly hasTurn: boolean;
   /** The scan may have missed an older generation, so the gap of the lane stays open. */
   readonly isUnsure: boolean;
-  /** A full kernel tick has passed since the scan saw the file. */
-  readonly isTickLater: boolean;
+  /** The task is wide, its file system keeps exact times, and a full kernel tick has passed since the scan saw the file. */
+  readonly trustsStamp: boolean;
 }
 
 /** Opens the file of a step. If that fails, the reason is among the task's problems. */

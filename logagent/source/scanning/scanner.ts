@@ -137,8 +137,9 @@ export class Scanner {
       );
   }
 
-  get #isTickLater(): boolean {
-    return this.#context.deps.clock.monotonicMs() - this.#surveyedAtMs >= KERNEL_TICK_MS;
+  get #trustsStamp(): boolean {
+    const sinceMs = this.#context.deps.clock.monotonicMs() - this.#surveyedAtMs;
+    return this.survey.trustsFolders && sinceMs >= KERNEL_TICK_MS;
   }
 
   /** False: the file is not as the plan has it. */
@@ -149,7 +150,7 @@ export class Scanner {
       file: place,
       hasTurn: true,
       isUnsure: false,
-      isTickLater: this.#isTickLater,
+      trustsStamp: this.#trustsStamp,
     };
     const result = openUnchanged(opening, this.#held);
     if (result !== undefined) this.#enter(generation, result);
@@ -192,7 +193,7 @@ export class Scanner {
           file: place,
           hasTurn: !options.isPutOff && this.#askForTurn(generation, isPacked),
           isUnsure: options.isUnsure,
-          isTickLater: this.#isTickLater,
+          trustsStamp: this.#trustsStamp,
         };
         if (isPacked)
           return opening.hasTurn ? await openPacked(opening, record, this.#held, options) : "waiting";

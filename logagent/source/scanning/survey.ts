@@ -127,7 +127,7 @@ export class Survey {
     if (!this.#isSearchDue) return true;
     const beganAtMs = deps.clock.monotonicMs();
     if (timing.nextSearchMs === 0 || !(await this.#sameNames.sweepInPlaceOfSearch(atMs))) return false;
-    // The next one must not miss its scan. Else the periodic sweep would come first, and each file would be asked twice.
+    // The next search is due just before the periodic sweep, and so replaces it. Else each file would be asked twice.
     timing.nextSearchMs = beganAtMs + SEARCH_MS - SCAN_MS / 2;
     this.#searchedAtMs = atMs;
     return true;

@@ -33,7 +33,7 @@ export class HeaderTemplate {
 
   constructor(file: ShippedFile) {
     this.file = file;
-    this.#ipAndPath = IP + text(file.ip) + PATH + text(file.path);
+    this.#ipAndPath = IP + withLength(file.ip) + PATH + withLength(file.path);
     this.bytesMax = this.#head([]).length + this.#positionOf(DIGITS_MAX).length + DIGITS_MAX;
   }
 
@@ -75,7 +75,10 @@ export class HeaderTemplate {
   }
 
   #stampedHead(stream: number, timeLength: number, part: readonly Latin1[]): Buffer {
-    const stamps = [text("stream") + text(STREAM_NAMES[stream] ?? ""), text("time") + varint(timeLength)];
+    const stamps = [
+      withLength("stream") + withLength(STREAM_NAMES[stream] ?? ""),
+      withLength("time") + varint(timeLength),
+    ];
     return bytesOf(this.#head([...part, ...stamps]));
   }
 
@@ -92,14 +95,14 @@ export function onlyPartHeader(mark: PartMark): Buffer {
 
 /** A text with its length, as the name and the value of a header have it. */
 export function field(value: string): Buffer {
-  return bytesOf(text(value));
+  return bytesOf(withLength(value));
 }
 
 function partOf(mark: PartMark): Latin1 {
-  return text("part") + text(partHeader(mark));
+  return withLength("part") + withLength(partHeader(mark));
 }
 
-function text(value: string): Latin1 {
+function withLength(value: string): Latin1 {
   const bytes = utf8Of(value);
   return varint(bytes.length) + bytes;
 }
@@ -121,4 +124,4 @@ function bytesOf(encoded: Latin1): Buffer {
   return Buffer.from(encoded, "latin1");
 }
 
-const [IP, PATH, POS] = [text("ip"), text("path"), text("pos")];
+const [IP, PATH, POS] = [withLength("ip"), withLength("path"), withLength("pos")];
