@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { open } from "node:fs/promises";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   CompactionRequest,
@@ -15,6 +17,7 @@ import { leanLoad, numberedKeys, putOf, rangeOf } from "./store/lean-load.ts";
 const ALL = { key: Buffer.from("k"), rangeEnd: Buffer.from("l") };
 const BY_AGE = { sortTarget: RangeRequest_SortTarget.MOD, sortOrder: RangeRequest_SortOrder.DESCEND };
 const PROBE_PAUSE_MS = 2;
+const SECTOR = Buffer.alloc(512);
 /** What the work leaves to the background counts too. */
 const AFTERMATH_MS = 300;
 const CATCH_UP = { timeoutMs: 60_000, intervalMs: 100 };
@@ -28,6 +31,8 @@ const WORKS = {
   compaction: "a third of the records is compacted",
 } as const;
 
+type Work = keyof typeof WORKS;
+
 /** The slowest small request at the leader of three members, while the leader does something long. */
 export const benchmark: Benchmark = async (setting) => {
   const keys = setting.isQuick ? 20_000 : 100_000;
@@ -35,16 +40,17 @@ export const benchmark: Benchmark = async (setting) => {
     await bothStores(setting, { members: 3 }, (cluster) => measure(cluster, keys)),
     setting,
   );
-  return (Object.keys(WORKS) as (keyof typeof WORKS)[]).map((name) => ({
+  return (Object.keys(WORKS) as Work[]).map((name) => ({
     work: `${keys.toLocaleString("en-US")} keys: slowest put or read while ${WORKS[name]}`,
     unit: "ms",
     better: "less",
     ...beside(figures, name),
     ...(name !== "quiet" && { goal: { figure: 50 } }),
+    wall: { name: "a bare sync on the same disk meanwhile", figure: figures.ours[`${name}Sync`] },
   }));
 };
 
-async function measure(cluster: Cluster, keys: number): Promise<Record<keyof typeof WORKS, number>> {
+async function measure(cluster: Cluster, keys: number): Promise<Record<Work | `${Work}Sync`, number>> {
   const leader = await cluster.leader();
   const { port } = leader;
   const absent = cluster.members.find((member) => member !== leader) ?? assert.fail("no follower");
@@ -52,44 +58,60 @@ async function measure(cluster: Cluster, keys: number): Promise<Record<keyof typ
   const requests = numberedKeys(keys).map((key) => putOf(key, Buffer.alloc(256, "v")));
   const revision = await leanLoad(port, { method: "KV/Put", requests }, (sent) => sent < 1.5 * keys);
   await sleep(AFTERMATH_MS);
-  const during = (method: string, request: Uint8Array) =>
-    slowestMs(port, () => leanLoad(port, { method, requests: [request] }, (sent) => sent === 0));
-  return {
-    quiet: await slowestMs(port, () => sleep(AFTERMATH_MS)),
-    range: await during("KV/Range", rangeOf(ALL)),
-    sorted: await during("KV/Range", rangeOf({ ...ALL, ...BY_AGE })),
-    snapshot: await during("Maintenance/Snapshot", Buffer.alloc(0)),
-    catchUp: await slowestMs(port, async () => {
+  const call = (method: string, request: Uint8Array) => () =>
+    leanLoad(port, { method, requests: [request] }, (sent) => sent === 0);
+  const works: Record<Work, () => Promise<unknown>> = {
+    quiet: () => sleep(AFTERMATH_MS),
+    range: call("KV/Range", rangeOf(ALL)),
+    sorted: call("KV/Range", rangeOf({ ...ALL, ...BY_AGE })),
+    snapshot: call("Maintenance/Snapshot", Buffer.alloc(0)),
+    catchUp: async () => {
       await absent.start();
       await eventually(
         async () => assert.ok(((await absent.status()).header?.revision ?? 0) >= revision),
         CATCH_UP,
       );
-    }),
-    compaction: await during("KV/Compact", CompactionRequest.encode({ revision, physical: true }).finish()),
+    },
+    compaction: call("KV/Compact", CompactionRequest.encode({ revision, physical: true }).finish()),
   };
+  const figures: Record<string, number> = {};
+  for (const [name, work] of Object.entries(works)) {
+    const { requestMs, syncMs } = await slowest(work, { port, folder: cluster.folder });
+    Object.assign(figures, { [name]: requestMs, [`${name}Sync`]: syncMs });
+  }
+  return figures as Record<Work | `${Work}Sync`, number>;
 }
 
-async function slowestMs(port: number, work: () => Promise<unknown>): Promise<number> {
+/** A put can't be faster than a sync. So this process syncs a sector too, and meets the same disk and the same busy cores. */
+async function slowest(
+  work: () => Promise<unknown>,
+  { port, folder }: { readonly port: number; readonly folder: string },
+) {
   using client = await LeanClient.connect(port);
+  await using file = await open(join(folder, "sector"), "w");
+  const sync = () => file.write(SECTOR, 0, SECTOR.length, 0).then(() => file.datasync());
+  await sync();
   let isOver = false;
-  let slowest = 0;
-  const probe = async (method: string, request: Uint8Array) => {
+  const probe = async (act: () => Promise<unknown>) => {
+    let slowestMs = 0;
     while (!isOver) {
       const startMs = performance.now();
-      await client.call(method, request);
-      slowest = Math.max(slowest, performance.now() - startMs);
+      await act();
+      slowestMs = Math.max(slowestMs, performance.now() - startMs);
       await sleep(PROBE_PAUSE_MS);
     }
+    return slowestMs;
   };
-  await Promise.all([
-    probe("KV/Put", putOf("probe", Buffer.from("v"))),
-    probe("KV/Range", rangeOf({ key: Buffer.from("probe") })),
+  const [put, range] = [putOf("probe", Buffer.from("v")), rangeOf({ key: Buffer.from("probe") })];
+  const [putMs, rangeMs, syncMs] = await Promise.all([
+    probe(() => client.call("KV/Put", put)),
+    probe(() => client.call("KV/Range", range)),
+    probe(sync),
     work()
       .then(() => sleep(AFTERMATH_MS))
       .finally(() => {
         isOver = true;
       }),
   ]);
-  return slowest;
+  return { requestMs: Math.max(putMs, rangeMs), syncMs };
 }
