@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { closeSync, openSync, renameSync, writeFileSync } from "node:fs";
+import { closeSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -44,14 +44,5 @@ suite("SeenFile", () => {
     assert.equal(file.showsChanges, true);
     file.refresh();
     assert.equal(file.look(2 * LATER_MS).touched, true);
-  });
-
-  test("is no longer still after a rename", async () => {
-    using opened = await openFile({ isStill: true });
-    opened.file.look(1);
-    assert.equal(opened.file.isStill, true);
-    renameSync(opened.path, `${opened.path}.1`);
-    opened.file.look(2);
-    assert.equal(opened.file.isStill, false);
   });
 });

@@ -3,13 +3,15 @@ import {
   appendFileSync,
   copyFileSync,
   linkSync,
+  mkdirSync,
   realpathSync,
   renameSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { SCAN_MS, SEARCH_MS } from "../../logagent/source/context/scan-timing.ts";
 import { SourceContext } from "../../logagent/source/context/source-context.ts";
 import { KNOWN_BYTES_MIN } from "../../logagent/source/copies/made-of.ts";
@@ -22,6 +24,7 @@ import { LOOK_IDLE_AFTER_MS, LOOK_IDLE_MS, LOOK_MS } from "../../logagent/source
 import { IN_FULL_MS, SWEEP_SILENT_MS, WIDE_FILES_MIN } from "../../logagent/source/held/quiet-files.ts";
 import { IDLE_MS } from "../../logagent/source/held/rotation-times.ts";
 import { SeenFile } from "../../logagent/source/held/seen-file.ts";
+import { FINGERPRINT_BYTES } from "../../logagent/source/identity/file-hash.ts";
 import { PatternFiles } from "../../logagent/source/matching/pattern-files.ts";
 import { ScanQueue } from "../../logagent/source/shared/scan-queue.ts";
 import { TailSource } from "../../logagent/source/tail-source.ts";
@@ -49,6 +52,23 @@ async function startWide(
   await bed.run(running, 5_000);
   assert.ok(bed.sink.arrived.splice(0).length > WIDE_FILES_MIN);
   return { ...running, [Symbol.asyncDispose]: () => bed.stop(running) };
+}
+
+/** A task with twice as many files as may be open. Those of the second half are opened long after the scan, so they are still. */
+async function startWithStillFiles(
+  bed: SourceBed,
+  fileOf: (file: number) => readonly [name: string, text: string],
+): Promise<Running> {
+  for (let file = 0; file < 2 * WIDE_FILES_MIN; file += 1) {
+    const [name, text] = fileOf(file);
+    writeFileSync(bed.path(name), text);
+  }
+  const writtenAtMs = Date.now();
+  await eventually(() => assert.ok(Date.now() > writtenAtMs + 2 * KERNEL_TICK_MS));
+  const { entry, deps } = bed.start({ path: join(dirname(bed.path(fileOf(0)[0])), "*.log") }).context;
+  const scans = new ScanQueue(new MountTable({ clock: bed.clock, read: () => mounted("/", "ext4") }));
+  const context = new SourceContext(entry, { ...deps, scans });
+  return { context, source: new TailSource(context) };
 }
 
 function mounted(at: string, type: string): string {
@@ -109,6 +129,56 @@ suite("a wide task", () => {
     assert.deepEqual(bed.sink.lines().toSorted(), lines.toSorted());
     await bed.stop(running);
   });
+
+  test("notes the folder that its files have moved to, although a link still leads there", async () => {
+    await using bed = await SourceBed.open({ openFilesMax: WIDE_FILES_MIN });
+    mkdirSync(bed.path("logs"));
+    const running = await startWithStillFiles(bed, (file) => [`logs/f${file}x.log`, `${file}\n`]);
+    await bed.run(running, 5_000);
+    const open = [...running.source.files].map(({ record }) => record);
+    renameSync(bed.path("logs"), bed.path("away"));
+    symlinkSync(bed.path("away"), bed.path("logs"));
+    await bed.stop(running);
+    assert.deepEqual(new Set(open.map(({ folder }) => folder)), new Set([realpathSync(bed.path("away"))]));
+  });
+
+  test("reports a file that is overwritten behind its first bytes while it waits in its series", async ({
+    mock,
+  }) => {
+    await using bed = await SourceBed.open({ openFilesMax: WIDE_FILES_MIN });
+    const banner = `${"#".repeat(FINGERPRINT_BYTES)}\n`;
+    const nameOf = (file: number) => `app-2026-12-26.${file}.log`;
+    const running = await startWithStillFiles(bed, (file) => [nameOf(file), `${banner}old ${file}\n`]);
+    const { deliver } = bed.sink;
+    const overwritten = new Set<number>();
+    bed.sink.deliver = async (delivery, options) => {
+      // The looks reach the next file before this delivery ends.
+      await nextTurn();
+      const next = Number(/(\d+)\.log$/.exec(delivery.file.path)?.[1]) + 1;
+      if (
+        next > WIDE_FILES_MIN &&
+        next % 40 === 1 &&
+        !overwritten.has(next) &&
+        !bed.sink.lines().includes(`old ${next}`)
+      ) {
+        writeFileSync(bed.path(nameOf(next)), `${banner}new ${next}\n`, { flag: "r+" });
+        overwritten.add(next);
+      }
+      return deliver.call(bed.sink, delivery, options);
+    };
+    const lost = mock.method(bed.checkpoints, "lost").mock;
+    await bed.run(running, 120_000);
+    const reported = new Set(lost.calls.map(({ arguments: [record] }) => record.path));
+    const arrived = new Set(bed.sink.lines());
+    const unshipped = [...overwritten].filter((file) => !arrived.has(`old ${file}`));
+    assert.ok(unshipped.length > 0);
+    assert.deepEqual(
+      unshipped.filter((file) => !reported.has(bed.path(nameOf(file)))),
+      [],
+    );
+    await bed.stop(running);
+  });
+
   test("leaves quiet files alone, but notes that they are there, and checks all in full now and then", async ({
     mock,
   }) => {

@@ -10,14 +10,8 @@ import { mayHaveCopy } from "../identity/may-have-copy.ts";
 import { followContent, takeReplacement } from "../losses/content-change.ts";
 import { rememberUnread } from "../losses/unread.ts";
 
-/** What the caller has seen of a file just now. `path`: it was there. */
-interface LastSeen {
-  readonly stamp?: FileStamp;
-  readonly path?: string | undefined;
-}
-
 /** Closes a file that is not shipping. A scan opens it again when it differs from `stamp`, or has bytes left. */
-export function closeFile(file: TailedFile, held: HeldFiles, { stamp, path }: LastSeen = {}): void {
+export function closeFile(file: TailedFile, held: HeldFiles, stamp?: FileStamp): void {
   const { context } = held;
   const { checkpoints, clock } = context.deps;
   if (stamp !== undefined) noteStamp(file, stamp, context);
@@ -27,13 +21,8 @@ export function closeFile(file: TailedFile, held: HeldFiles, { stamp, path }: La
   takeReplacement(file, held);
   const { record } = file;
   // Another file may have been at the path since a rotated one left it. Only a search may close that gap.
-  const isAtPath =
-    file.generation.isLive &&
-    !file.isDeleted &&
-    (path === record.path || file.statAt(record.path) !== undefined);
-  if (isAtPath) checkpoints.note(record, { kind: "seen", atMs: clock.wallMs() });
-  // A file that was never renamed is in the folder of its path, unless a link has led to it.
-  if (!isAtPath || !file.isStill || record.folder !== undefined) held.noteFolder(file);
+  if (file.generation.isLive && !file.isDeleted && file.statAt(record.path) !== undefined)
+    checkpoints.note(record, { kind: "seen", atMs: clock.wallMs() });
   held.release(file);
   if (!handOn(file, context)) closeSync(file.fd);
   if (file.isDeleted && file.isShipped) checkpoints.note(record, { kind: "deleted" });
@@ -46,8 +35,7 @@ export function stepAside(file: TailedFile, held: HeldFiles): boolean {
   file.givesWaySinceMs = undefined;
   const isFoundAgain =
     closeCost.kind !== "bound" && (isDistinct(record) || record.seen + file.doubtedSize === 0);
-  const path = closeCost.kind === "lingering" ? undefined : generation.lane;
-  const stamp = path === undefined ? file.stamp() : file.statAt(path);
+  const stamp = closeCost.kind === "lingering" ? file.stamp() : file.statAt(generation.lane);
   if (!isFoundAgain || stamp === undefined) {
     file.isBehindCopies = false;
     return false;
@@ -55,7 +43,7 @@ export function stepAside(file: TailedFile, held: HeldFiles): boolean {
   // It has not waited out its time for late writes.
   if (!generation.isLive && !file.isDeleted && !file.isUnpacked)
     held.context.deps.checkpoints.note(record, { kind: "in use" });
-  closeFile(file, held, { stamp, path });
+  closeFile(file, held, stamp);
   if (!isDistinct(record) && record.seen === 0) held.context.deps.checkpoints.remove(record);
   return true;
 }

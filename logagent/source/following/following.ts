@@ -197,7 +197,7 @@ export class Following {
     // If it is deleted while no agent runs, the next run reports no loss.
     if (file.generation.state === "drained")
       this.#context.deps.checkpoints.note(file.record, { kind: "ended" });
-    if (next === "close") closeFile(file, this.#held, { stamp: file.stamp() });
+    if (next === "close") closeFile(file, this.#held, file.stamp());
   }
 
   /** Gives the turn to the next generation. */

@@ -128,6 +128,7 @@ export class HeldFiles {
   release(file: TailedFile): void {
     const { context } = this;
     const { claims, clock, deletedFiles, openFiles } = context.deps;
+    this.noteFolder(file);
     file.generation.become("closed", clock.monotonicMs());
     claims.release(file.isUnpacked ? file.record.id : keyOf(file.recordOnDisk), context);
     context.settling.add(file.cursor.ledger);

@@ -47,6 +47,7 @@ export class SeenFile {
   #diskBytes: number;
   /** The file has changed, and no look has come a full kernel tick later. So another change in that tick may be unseen. */
   #isFresh: boolean;
+  /** It was still when it was opened, and no look has found other times since. */
   #isStill: boolean;
   /** When its current file times were first seen. */
   #timesSinceMs: number;
@@ -84,11 +85,6 @@ export class SeenFile {
   /** Will size or times show the next write? */
   get showsChanges(): boolean {
     return !this.#isFresh && this.#paddedTo === undefined;
-  }
-
-  /** It was still when it was opened, and no look has found it written or renamed since. */
-  get isStill(): boolean {
-    return this.#isStill;
   }
 
   /** Would a look find another size or other times, or fail? */

@@ -1,4 +1,5 @@
 import type { Clock } from "../../../base/clock.ts";
+import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { LargeReads, readInPool, readNow } from "../../hot-path/read-bytes.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
@@ -39,6 +40,7 @@ export async function readChunk(
   const expected = base === 0 ? [cursor.tail, record.fingerprint] : [cursor.tail];
   if (failure !== undefined && expected.some(({ length }) => end < length)) throw failure;
   if (!expected.every((hash) => isSameBytes(hash, bytes.subarray(0, hash.length)))) return "replaced";
+  if (!hasFurthest({ bytes, base }, record)) return "replaced";
   // The kernel reads page by page. If the first bytes have changed by now, the last ones may belong to the next content.
   if (!holdsRead(file.fd, bytes, base)) return "replaced";
   const isAtEnd = end < buffer.byteLength && failure === undefined;
@@ -53,6 +55,16 @@ export async function readChunk(
   if (base === 0 && record.fingerprint.length < Math.min(end, FINGERPRINT_BYTES))
     checkpoints.setFingerprint(record, hashOf(bytes.subarray(0, FINGERPRINT_BYTES)));
   return { base, end, failure, readAtMs };
+}
+
+/** A file may be overwritten between its last look and this read. Its first bytes may stay the same, as those of a banner do. */
+function hasFurthest(
+  { bytes, base }: { readonly bytes: Buffer; readonly base: number },
+  { furthest }: CheckpointRecord,
+): boolean {
+  if (furthest === undefined) return true;
+  const [from, to] = [furthest.to - furthest.tail.length - base, furthest.to - base];
+  return from < 0 || to > bytes.byteLength || isSameBytes(furthest.tail, bytes.subarray(from, to));
 }
 
 /** How many of the bytes at `base` are written. In a preallocated file, new text counts only up to its first zero. */
