@@ -1,7 +1,9 @@
 // Agents with many files at work: the first lines of more files than may be open, and a thousand files that all grow.
+import { join } from "node:path";
+import { checkOutRelease, RELEASED } from "../test/support/release.ts";
 import { bareOpening } from "./footprint/bare-opener.ts";
 import { type Load, makeLogs } from "./footprint/logs.ts";
-import { openStage, type Stage } from "./footprint/stage.ts";
+import { type Command, openStage, type Stage } from "./footprint/stage.ts";
 import { agentUnder, BARE_NAME, bareUnder } from "./footprint/under-load.ts";
 import type { Benchmark, Row } from "./runner/row.ts";
 import { inTurns } from "./runner/turns.ts";
@@ -12,8 +14,11 @@ const BUSY: Load = { files: 1_000, linesPerSecond: 100_000, linesPerWrite: 10 };
 export const benchmark: Benchmark = async (setting) => {
   const times = setting.isQuick ? { warmSeconds: 1, seconds: 1 } : { warmSeconds: 4, seconds: 6 };
   await using stage = await openStage(setting);
+  const files = setting.isQuick ? 500 : 50_000;
+  const released: Command = [process.execPath, join(await checkOutRelease(), "logagent/bin.js")];
   const round = async () => ({
-    ...(await firstLines(stage, setting.isQuick ? 500 : 50_000)),
+    releasedSeconds: (await firstLines(stage, { files, command: released })).seconds,
+    ...(await firstLines(stage, { files })),
     ...(await agentUnder(BUSY, stage, times)),
     bareCpu: await bareUnder(BUSY, times.seconds / 2),
   });
@@ -25,6 +30,7 @@ export const benchmark: Benchmark = async (setting) => {
       work: first,
       unit: "s",
       ours: ours.seconds,
+      peer: { name: `release ${RELEASED}`, figure: ours.releasedSeconds },
       goal: { figure: 10 },
       wall: { name: "the agent's system calls alone", figure: ours.bareSeconds },
     },
@@ -41,8 +47,11 @@ export const benchmark: Benchmark = async (setting) => {
   return rows.map((row) => ({ ...row, better: "less" }));
 };
 
-async function firstLines(stage: Stage, files: number) {
-  await using agent = await stage.startAgent((logs) => makeLogs(logs, files));
+async function firstLines(
+  stage: Stage,
+  { files, command }: { readonly files: number; readonly command?: Command },
+) {
+  await using agent = await stage.startAgent((logs) => makeLogs(logs, files), command);
   const seconds = await agent.shipped(files);
   const { cpuSeconds, peakMb } = usageOf(agent.pid);
   return { seconds, cpuSeconds, peakMb, bareSeconds: bareOpening(agent.logs) };

@@ -7,13 +7,16 @@ import { openClient, startLogstore } from "../../test/support/scene.ts";
 import type { Setting } from "../runner/row.ts";
 import { linesIn } from "../runner/topic-lines.ts";
 
-const WAIT_MAX_MS = 180_000;
+const WAIT_MAX_MS = 300_000;
 const PARTITIONS = 4;
+
+/** Another agent than today's. */
+export type Command = readonly [string, ...string[]];
 
 /** A store and a broker, for any number of agents. */
 export interface Stage extends AsyncDisposable {
   /** `fill` makes the files that are there before the agent. The agent has the default config, and ships `*.log` of that folder. */
-  startAgent(fill: (logs: string) => void): Promise<StagedAgent>;
+  startAgent(fill: (logs: string) => void, command?: Command): Promise<StagedAgent>;
 }
 
 export interface StagedAgent extends AsyncDisposable {
@@ -27,12 +30,12 @@ export interface StagedAgent extends AsyncDisposable {
 }
 
 export async function openStage(setting: Setting): Promise<Stage> {
-  const [node, ...args] = await setting.command("logagent");
+  const todays = await setting.command("logagent");
   await using parts = new AsyncDisposableStack();
   const kafka = parts.use(await startKafka());
   const store = parts.use(await startLogstore());
   const client = parts.use(openClient(store.endpoint));
-  const startAgent: Stage["startAgent"] = async (fill) => {
+  const startAgent: Stage["startAgent"] = async (fill, [node, ...args] = todays) => {
     const folder = temporaryFolder("footprint");
     const logs = join(folder, "logs");
     const topic = uniqueTopic("footprint");

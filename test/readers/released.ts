@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
-import { symlinkSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { root } from "../../deploy/part-cache.js";
 import type { ConsumedRecord } from "../support/consume.ts";
-import { freePort, run, startProcess, temporaryFolder } from "../support/process.ts";
+import { freePort, startProcess, temporaryFolder } from "../support/process.ts";
+import { checkOutRelease, RELEASED } from "../support/release.ts";
 import { AGENT_IP, CONFIG_KEY, openClient, startLogstore } from "../support/scene.ts";
 import { assertSameLines, fileOf, LINES } from "./lines.ts";
 import { type Entry, newTopic, PATIENCE, recordsOf, sinkOf } from "./topics.ts";
 
-const RELEASED = "70310e8";
 const ENTRIES: readonly Entry[] = [
   {},
   { headers: false, key: "path" },
@@ -22,7 +22,7 @@ const ENTRIES: readonly Entry[] = [
 test(`a reader of the topics of release ${RELEASED} finds the same keys, headers and values`, async () => {
   const logs = temporaryFolder("logs");
   for (const n of ENTRIES.keys()) writeFileSync(`${logs}/${n}.log`, fileOf(LINES));
-  const released = await shippedBy({ project: await checkOut(RELEASED), logs });
+  const released = await shippedBy({ project: await checkOutRelease(), logs });
   const current = await shippedBy({ project: root, logs });
 
   for (const [n, entry] of ENTRIES.entries()) {
@@ -48,23 +48,6 @@ function knownFields(value: Buffer, released: ConsumedRecord | undefined): strin
   return JSON.stringify(
     Object.entries({ ...fields, time: fields.time.replaceAll(/\d/g, "0") }).slice(0, count),
   );
-}
-
-/** The sources of a commit, with today's packages. */
-async function checkOut(commit: string): Promise<string> {
-  const folder = temporaryFolder("released");
-  const archived = await run("git", ["archive", "--output", path.join(folder, "sources.tar"), commit], {
-    cwd: root,
-  });
-  assert.equal(
-    archived.code,
-    0,
-    `Commit ${commit} cannot be had: ${archived.stderr}Run git fetch --unshallow.`,
-  );
-  const unpacked = await run("tar", ["-xf", "sources.tar"], { cwd: folder });
-  assert.equal(unpacked.code, 0, unpacked.stderr);
-  symlinkSync(path.join(root, "node_modules"), path.join(folder, "node_modules"));
-  return folder;
 }
 
 /** The records of each of ENTRIES, from the agent in the folder `project`. */
