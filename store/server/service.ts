@@ -17,6 +17,8 @@ export interface CallContext {
   readonly signal: AbortSignal;
   /** The client's address, for logs. */
   readonly peer: string;
+  /** The common name of the client's certificate, if a trusted authority has signed it. */
+  readonly commonName?: string | undefined;
   /** Aborts the signal, and makes the requests throw. Not every adapter has it. */
   stop?(reason: unknown): void;
 }
