@@ -10,10 +10,12 @@ export const FLAGS_WITHOUT_EFFECT = [
   "backend-bbolt-freelist-type",
   "bcrypt-cost",
   "bootstrap-defrag-threshold-megabytes",
-  "cipher-suites",
+  "client-cert-file",
+  "client-key-file",
   "compaction-batch-limit",
   "compaction-sleep-interval",
   "cors",
+  "discovery-fallback",
   "distributed-tracing-address",
   "distributed-tracing-instance-id",
   "distributed-tracing-sampling-rate",
@@ -36,52 +38,25 @@ export const FLAGS_WITHOUT_EFFECT = [
   "pre-vote",
   "raft-read-timeout",
   "raft-write-timeout",
-  "self-signed-cert-validity",
   "snapshot-catchup-entries",
   "socket-reuse-address",
   "socket-reuse-port",
-  "tls-max-version",
-  "tls-min-version",
   "v2-deprecation",
   "warning-apply-duration",
   "warning-unary-request-duration",
 ] as const;
 
-const NO_TLS = "TLS is not in this release";
 const NO_DISCOVERY = "discovery is not in this release, name the members with --initial-cluster";
 
 /**
- * Flags of etcd 3.7 whose absence would betray who sets them (a connection that is not encrypted, data elsewhere, writes
+ * Flags of etcd 3.7 whose absence would betray who sets them (members that never meet, data elsewhere, writes
  * that are not fsynced): refused, with the reason.
  */
 export const FLAGS_REFUSED: Readonly<Record<string, string>> = {
-  "auto-tls": NO_TLS,
-  "cert-file": NO_TLS,
-  "client-cert-allowed-hostname": NO_TLS,
-  "client-cert-auth": NO_TLS,
-  "client-cert-file": NO_TLS,
-  "client-crl-file": NO_TLS,
-  "client-key-file": NO_TLS,
-  "client-transport-security": NO_TLS,
-  "key-file": NO_TLS,
-  "peer-auto-tls": NO_TLS,
-  "peer-cert-allowed-cn": NO_TLS,
-  "peer-cert-allowed-hostname": NO_TLS,
-  "peer-cert-file": NO_TLS,
-  "peer-client-cert-auth": NO_TLS,
-  "peer-client-cert-file": NO_TLS,
-  "peer-client-key-file": NO_TLS,
-  "peer-crl-file": NO_TLS,
-  "peer-key-file": NO_TLS,
-  "peer-skip-client-san-verification": NO_TLS,
-  "peer-transport-security": NO_TLS,
-  "peer-trusted-ca-file": NO_TLS,
-  "trusted-ca-file": NO_TLS,
   "discovery-cacert": NO_DISCOVERY,
   "discovery-cert": NO_DISCOVERY,
   "discovery-dial-timeout": NO_DISCOVERY,
   "discovery-endpoints": NO_DISCOVERY,
-  "discovery-fallback": NO_DISCOVERY,
   "discovery-insecure-skip-tls-verify": NO_DISCOVERY,
   "discovery-insecure-transport": NO_DISCOVERY,
   "discovery-keepalive-time": NO_DISCOVERY,
@@ -96,6 +71,25 @@ export const FLAGS_REFUSED: Readonly<Record<string, string>> = {
   "host-whitelist": "requests are not told apart by host name",
   "unsafe-no-fsync": "what is acknowledged is always on disk",
   "wal-dir": "the log is kept in the data folder",
+};
+
+/**
+ * Keys of older releases that config files still have, because etcd's sample had them. One with a reason is refused if it asks for
+ * something. The others have no effect.
+ */
+export const OLD_CONFIG_KEYS: Readonly<Record<string, string | undefined>> = {
+  debug: undefined,
+  discovery: NO_DISCOVERY,
+  "discovery-proxy": undefined,
+  "enable-v2": "the v2 API is not in this release",
+  "log-output": undefined,
+  "log-package-levels": undefined,
+  proxy: "the v2 proxy is not in this release",
+  "proxy-dial-timeout": undefined,
+  "proxy-failure-wait": undefined,
+  "proxy-read-timeout": undefined,
+  "proxy-refresh-interval": undefined,
+  "proxy-write-timeout": undefined,
 };
 
 /** Flags of etcd that need no value: `--flag` alone is true. */

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { errorMessage } from "../base/errors.ts";
 import { decodeText } from "./decode-text.ts";
-import { FLAGS_REFUSED, FLAGS_WITHOUT_EFFECT } from "./etcd-flags.ts";
+import { FLAGS_REFUSED, FLAGS_WITHOUT_EFFECT, OLD_CONFIG_KEYS } from "./etcd-flags.ts";
 import { gatesWithoutEffect } from "./feature-gates.ts";
 import { readBoolean } from "./spelled-value.ts";
 import {
@@ -13,6 +13,7 @@ import {
 } from "./store-command-line.ts";
 import { COMMAND_FLAGS, storeFlagsSchema } from "./store-config.ts";
 import { type StoreSettings, storeSettings } from "./store-settings.ts";
+import { urlsWithoutTls } from "./store-tls.ts";
 import { readYaml } from "./yaml-text.ts";
 
 /** What a command line asks for. */
@@ -27,7 +28,7 @@ export interface ConfigWarning {
   readonly names: readonly string[];
 }
 
-const without: ReadonlySet<string> = new Set(FLAGS_WITHOUT_EFFECT);
+const without: ReadonlySet<string> = new Set([...FLAGS_WITHOUT_EFFECT, ...Object.keys(OLD_CONFIG_KEYS)]);
 
 /**
  * Reads flags, `ETCD_*` variables and the config file with etcd's precedence: a flag counts before its variable; with a
@@ -58,7 +59,13 @@ export function loadStoreConfig(
   warn(warnings, "settings of etcd that have no effect here", [...idle, ...idleGates(given)]);
   for (const [name, { value, origin }] of given) refuseBetrayal(name, value, origin);
   const effective = [...given].filter(([name]) => name in storeFlagsSchema.shape);
-  return { kind: "run", settings: storeSettings(new Map(effective)), warnings };
+  const settings = storeSettings(new Map(effective));
+  warn(
+    warnings,
+    "these URLs serve without TLS, because they begin with http://",
+    urlsWithoutTls(settings.flags),
+  );
+  return { kind: "run", settings, warnings };
 }
 
 /** `--feature-gates LeaseCheckpoint`. */
@@ -96,7 +103,7 @@ function readConfigFile(path: string): GivenValues {
 
 /** Refused unless its value is the same as not setting it: empty, or false. */
 function refuseBetrayal(name: string, value: unknown, origin: string): void {
-  const reason = FLAGS_REFUSED[name];
+  const reason = FLAGS_REFUSED[name] ?? OLD_CONFIG_KEYS[name];
   if (reason === undefined) return;
   const text = typeof value === "object" ? JSON.stringify(value) : String(value);
   const isUnset = text === "" || text === "{}" || readBoolean(text) === false;

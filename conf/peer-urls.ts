@@ -31,8 +31,8 @@ const HOST_PORT = /^(?:\[[0-9a-fA-F:.]+(?:%[^\]]*)?\]|[^:[\]@\s]*):\d{1,5}$/;
 export function parseOwnPeerUrls(texts: readonly string[]): ReturnType<typeof parsePeerUrls> {
   const parsed = parsePeerUrls(texts);
   if ("problem" in parsed) return parsed;
-  const refused = parsed.urls.find((url) => !url.startsWith("http:"));
-  if (refused === undefined) return parsed;
-  const what = refused.startsWith("https:") ? "TLS is" : "sockets on the file system are";
-  return { problem: `${what} not in this release: ${refused}` };
+  const refused = parsed.urls.find((url) => url.startsWith("unix"));
+  return refused === undefined
+    ? parsed
+    : { problem: `sockets on the file system are not in this release: ${refused}` };
 }

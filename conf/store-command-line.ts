@@ -1,9 +1,10 @@
 import { CodedError } from "../base/errors.ts";
-import { BOOLEAN_FLAGS, FLAGS_REFUSED, FLAGS_WITHOUT_EFFECT } from "./etcd-flags.ts";
+import { BOOLEAN_FLAGS, FLAGS_REFUSED, FLAGS_WITHOUT_EFFECT, OLD_CONFIG_KEYS } from "./etcd-flags.ts";
 import { folderAsWritten } from "./folder-as-written.ts";
 import { missingBlank } from "./missing-blank.ts";
 import { nearestHint } from "./nearest.ts";
 import { COMMAND_FLAGS, storeFlagsSchema } from "./store-config.ts";
+import { TLS_SECTIONS } from "./tls-flags.ts";
 import { variableText, withoutLineEnd } from "./variable-text.ts";
 
 /** A value as it was given, and where, for messages ("--name", "ETCD_NAME", `key "name" of /etc/etcd.yaml`). */
@@ -91,14 +92,40 @@ export function readConfigDocument(document: unknown, path: string): GivenValues
     );
   }
   for (const [key, value] of Object.entries(document)) {
-    if (!known.has(key) || key in COMMAND_FLAGS) {
+    const isSection = Object.hasOwn(TLS_SECTIONS, key);
+    if (!(known.has(key) || isSection || Object.hasOwn(OLD_CONFIG_KEYS, key)) || key in COMMAND_FLAGS) {
       throw new UsageError(`Cannot use config file ${path}: unknown key "${key}"${hint(key)}`);
     }
-    if (value === null) continue;
-    const text = Array.isArray(value) ? value.join(",") : value;
-    given.set(key, { value: text, origin: `key "${key}" of ${path}` });
+    if (isSection) for (const [name, one] of readSection(value, { section: key, path })) given.set(name, one);
+    else if (value !== null) given.set(key, givenInFile(value, `key "${key}" of ${path}`));
   }
   return given;
+}
+
+/** Gives the keys of a section under the names of their flags. */
+function readSection(
+  content: unknown,
+  { section, path }: { readonly section: string; readonly path: string },
+): GivenValues {
+  const given = new Map<string, GivenValue>();
+  const flags = TLS_SECTIONS[section] ?? {};
+  if (content === null || content === "") return given;
+  if (typeof content !== "object" || Array.isArray(content))
+    throw new UsageError(`Cannot use config file ${path}: "${section}" is not a mapping of keys to values`);
+  for (const [key, value] of Object.entries(content)) {
+    if (!Object.hasOwn(flags, key))
+      throw new UsageError(
+        `Cannot use config file ${path}: unknown key "${key}" in "${section}"${nearestHint(key, Object.keys(flags))}`,
+      );
+    const flag = flags[key];
+    if (flag !== undefined && value !== null)
+      given.set(flag, givenInFile(value, `key "${section}.${key}" of ${path}`));
+  }
+  return given;
+}
+
+function givenInFile(value: unknown, origin: string): GivenValue {
+  return { value: Array.isArray(value) ? value.join(",") : value, origin };
 }
 
 function hint(name: string): string {

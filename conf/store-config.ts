@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { goBoolean, goDuration, goInteger, goText, urlList } from "./go-values.ts";
 import { readWord } from "./spelled-value.ts";
+import { TLS_FLAGS } from "./tls-flags.ts";
 
 const MAX_UINT32 = 2 ** 32 - 1;
 /** etcd server/etcdserver/server.go. */
@@ -26,13 +27,9 @@ export const storeFlagsSchema = z.strictObject({
     .describe("URLs to listen on for other members."),
   "listen-client-urls": urlList
     .default(["http://localhost:2379"])
-    .describe("URLs to serve clients on (gRPC)."),
-  "listen-client-http-urls": urlList
-    .default([])
-    .describe("URLs to serve /health, /livez, /readyz, /version and /metrics on."),
-  "listen-metrics-urls": urlList
-    .default([])
-    .describe("The same. --listen-client-urls carry gRPC alone, so these endpoints need a URL of their own."),
+    .describe("URLs to serve clients on: gRPC, and /health, /livez, /readyz, /version and /metrics."),
+  "listen-client-http-urls": urlList.default([]).describe("URLs that serve only those five."),
+  "listen-metrics-urls": urlList.default([]).describe("The same."),
   "initial-advertise-peer-urls": urlList
     .default(["http://localhost:2380"])
     .describe("This member's peer URLs as others know them; its id is computed from them."),
@@ -115,6 +112,7 @@ export const storeFlagsSchema = z.strictObject({
       '"<name>=true,…". CompactHashCheck: see --compact-hash-check-time. InitialCorruptCheck: a member with data compares it ' +
         "with the other members' before it takes part in anything, and does not start when they differ.",
     ),
+  ...TLS_FLAGS,
   "log-level": oneOf("debug", "info", "warn", "error", "panic", "fatal")
     .default("info")
     .describe("Least level that is logged; JSON lines on stderr."),

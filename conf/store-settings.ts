@@ -1,5 +1,6 @@
 import { withoutBrackets } from "../base/host-port.ts";
 import type { LogLevel } from "../base/log.ts";
+import type { TlsSettings } from "../base/tls-settings.ts";
 import { type FeatureGates, parseFeatureGates } from "./feature-gates.ts";
 import { parseGoDuration } from "./go-duration.ts";
 import { type InitialCluster, parseInitialCluster } from "./initial-cluster.ts";
@@ -11,6 +12,7 @@ import {
   type StoreFlags,
   storeFlagsSchema,
 } from "./store-config.ts";
+import { isSecure, tlsSettings } from "./store-tls.ts";
 
 /** Highest election timeout that etcd accepts. */
 const ELECTION_MS_MAX = 50_000;
@@ -29,6 +31,7 @@ export type AutoCompaction =
 export interface ListenAddress {
   readonly host: string;
   readonly port: number;
+  readonly isSecure: boolean;
   readonly url: string;
   readonly flag: string;
 }
@@ -42,6 +45,9 @@ export interface StoreSettings {
   readonly advertiseClientUrls: readonly string[];
   readonly peerAddresses: readonly ListenAddress[];
   readonly advertisePeerUrls: readonly string[];
+  /** Undefined: that side has no TLS. */
+  readonly clientTls: TlsSettings | undefined;
+  readonly peerTls: TlsSettings | undefined;
   /** The first members of a new cluster, or those that there are when this one joins. */
   readonly initialCluster: InitialCluster;
   readonly clusterToken: string;
@@ -61,9 +67,12 @@ export function storeSettings(given: GivenValues): StoreSettings {
   if (given.has("listen-client-urls") && !given.has("advertise-client-urls")) {
     throw new UsageError("--advertise-client-urls is required when --listen-client-urls is set explicitly");
   }
+  const dataFolder = flags["data-dir"] === "" ? `${flags.name}.etcd` : flags["data-dir"];
   return {
     name: flags.name,
-    dataFolder: flags["data-dir"] === "" ? `${flags.name}.etcd` : flags["data-dir"],
+    dataFolder,
+    clientTls: tlsSettings("client", flags, dataFolder),
+    peerTls: tlsSettings("peer", flags, dataFolder),
     clientAddresses: listenAddresses(flags, "listen-client-urls"),
     httpAddresses: [
       ...listenAddresses(flags, "listen-client-http-urls"),
@@ -129,14 +138,12 @@ function listenAddresses(flags: StoreFlags, flag: StoreFlagName & `listen-${stri
 }
 
 function listenAddress(url: string, flag: string): ListenAddress {
-  const { protocol, hostname, port } = new URL(url.replace(/^http:/, "ws:"));
-  if (protocol !== "ws:") {
-    const why =
-      protocol === "https:"
-        ? "TLS is not in this release"
-        : "sockets on the file system are not in this release";
-    throw new UsageError(`Cannot use --${flag} ${url}: ${why}, expected http://<address>:<port>`);
+  if (url.startsWith("unix")) {
+    throw new UsageError(
+      `Cannot use --${flag} ${url}: sockets on the file system are not in this release, expected http://<address>:<port>`,
+    );
   }
+  const { hostname, port } = new URL(url.replace(/^https?:/, "ws:"));
   const host = withoutBrackets(hostname);
   const isAddress = /^[\d.]+$/.test(host) || host.includes(":");
   if (!isAddress && host !== "localhost") {
@@ -148,6 +155,7 @@ function listenAddress(url: string, flag: string): ListenAddress {
   return {
     host: host === "localhost" ? "127.0.0.1" : host,
     port: port === "" ? 80 : Number(port),
+    isSecure: isSecure(url),
     url,
     flag,
   };

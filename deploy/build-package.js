@@ -11,8 +11,8 @@ import { fileURLToPath } from "node:url";
 const root = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
 
 const PROGRAMS = ["logagent", "store", "ctl"];
-/** The first two have native code. gRPC loads the third only for a server that tells of its channels. */
-const NOT_BUNDLED = ["lmdb", "@node-rs/crc32", "@grpc/proto-loader"];
+/** The first three have native code. gRPC loads the last only for a server that tells of its channels. */
+const NOT_BUNDLED = ["lmdb", "@node-rs/crc32", "koffi", "@grpc/proto-loader"];
 
 /** npm names the folder that it packs, and none when it only installs. */
 const isInstall = ["ci", "install"].includes(process.env.npm_command ?? "");

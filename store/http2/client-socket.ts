@@ -9,12 +9,20 @@ import type { FrameWriter } from "./frame-writer.ts";
 import { HTTP2_LIMITS } from "./http2-limits.ts";
 import { ConnectionError, ERROR } from "./protocol.ts";
 
+/** Who is at the other end of a connection. */
+export interface Client {
+  /** Address and port, for logs. */
+  readonly peer: string;
+  /** Of its certificate. */
+  readonly commonName?: string | undefined;
+}
+
 /** What all sockets of a server share. */
 export interface SocketOwner {
   readonly options: ConnectionOptions & {
     /** Is asked once for each connection. */
-    readonly handlerFor: (peer: string) => RequestHandler;
-    /** Gets a connection whose first bytes are a request of HTTP/1, and has to end it. */
+    readonly handlerFor: (client: Client) => RequestHandler;
+    /** Takes over a connection whose first bytes are a request of HTTP/1. */
     readonly onHttp1: (socket: Duplex, first: Buffer) => void;
     /** Hears why a connection was ended: a ConnectionError, or a bug. */
     readonly onFailure: (peer: string, error: unknown) => void;
@@ -40,11 +48,11 @@ export class ClientSocket implements ConnectionHost {
   #isScheduled = false;
   #overMs = 0;
 
-  constructor(socket: Duplex, peer: string, owner: SocketOwner) {
+  constructor(socket: Duplex, client: Client, owner: SocketOwner) {
     this.#owner = owner;
     this.#socket = socket;
-    this.#peer = peer;
-    this.onRequest = owner.options.handlerFor(peer);
+    this.#peer = client.peer;
+    this.onRequest = owner.options.handlerFor(client);
     this.#connection = new Connection(this, owner.options);
     const destroy = () => this.destroy();
     socket.on("data", (chunk: Buffer) => this.#receive(chunk));
@@ -113,6 +121,8 @@ export class ClientSocket implements ConnectionHost {
     this.#hasSpoken = true;
     if (HTTP1_REQUEST.test(first.toString("latin1", 0, HTTP1_METHOD_BYTES_MAX))) {
       this.#connection.close();
+      this.#owner.forget(this);
+      this.#socket.removeAllListeners("data");
       this.#owner.options.onHttp1(this.#socket, first);
     } else this.#connection.greet();
   }

@@ -1,5 +1,5 @@
 import type { Duplex } from "node:stream";
-import { ClientSocket, type SocketOwner } from "./client-socket.ts";
+import { type Client, ClientSocket, type SocketOwner } from "./client-socket.ts";
 import { FrameWriter } from "./frame-writer.ts";
 import { HTTP2_LIMITS } from "./http2-limits.ts";
 
@@ -20,8 +20,8 @@ export class Http2Server implements SocketOwner {
   }
 
   /** Takes over any byte stream: a TCP socket, or a TLS socket whose ALPN chose "h2". */
-  accept(socket: Duplex, peer: string): void {
-    this.#clients.add(new ClientSocket(socket, peer, this));
+  accept(socket: Duplex, client: Client): void {
+    this.#clients.add(new ClientSocket(socket, client, this));
     this.#ticker ??= this.#startTicks();
   }
 

@@ -10,8 +10,8 @@ export function dialPeer(
   peer: { readonly id: bigint; readonly url: string; readonly kind: ConnectionKind },
   options: { readonly meter: ByteMeter; readonly signal: AbortSignal },
 ): Promise<FrameChannel> {
-  const { id, clusterId, limits, later } = context;
+  const { id, clusterId, limits, later, tls } = context;
   const peerUrls = context.peerUrls();
   const hello: Hello = { kind: peer.kind, clusterId, from: id, to: peer.id, peerUrls };
-  return openChannel(peer.url, hello, { ...options, limits, later });
+  return openChannel(peer.url, hello, { ...options, limits, later, tls });
 }

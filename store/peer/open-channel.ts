@@ -5,7 +5,7 @@ import { decodeAnswer, encodeHello, type Hello, PeerRefusal } from "./handshake.
 import type { ByteMeter } from "./peer-counters.ts";
 import { PeerError } from "./peer-error.ts";
 import type { PeerLimits } from "./peer-limits.ts";
-import { dial } from "./peer-socket.ts";
+import { type DialOptions, dial } from "./peer-socket.ts";
 
 /**
  * Connects to a member at one of its URLs and says hello. Rejects with a PeerError (a PeerRefusal, when the other side does not
@@ -14,18 +14,17 @@ import { dial } from "./peer-socket.ts";
 export async function openChannel(
   url: string,
   hello: Hello,
-  options: {
+  options: DialOptions & {
     readonly limits: PeerLimits;
     readonly later: Later;
     readonly meter: ByteMeter;
-    readonly signal: AbortSignal;
   },
 ): Promise<FrameChannel> {
   const { limits, meter } = options;
   const { dialMs: ms } = limits;
   const lateText = `Cannot reach ${url}: no answer within ${ms} ms`;
   const attempt = async (signal: AbortSignal) => {
-    const channel = new FrameChannel(await dial(url, { signal }), options);
+    const channel = new FrameChannel(await dial(url, { ...options, signal }), options);
     await greet(channel, hello, signal);
     channel.open(meter);
     return channel;

@@ -8,6 +8,7 @@ import { HANDSHAKE_BYTES_MAX } from "./handshake.ts";
 import { openChannel } from "./open-channel.ts";
 import { PeerError } from "./peer-error.ts";
 import { PEER_LIMITS } from "./peer-limits.ts";
+import type { DialOptions } from "./peer-socket.ts";
 
 /** What one member asks another, beside the log: one question and one answer on a connection of their own. */
 export interface PeerCall {
@@ -29,9 +30,8 @@ export const ANSWER_BYTES_MAX = FRAME_PAYLOAD_BYTES_MAX - ANSWER_START_BYTES;
 /** Of a refusal's code and words, in characters. */
 const REFUSAL_LENGTH_MAX = 10_000;
 
-export interface PeerCallOptions {
+export interface PeerCallOptions extends DialOptions {
   readonly timeoutMs: number;
-  readonly signal: AbortSignal;
   readonly later?: Later;
 }
 
@@ -53,7 +53,7 @@ export async function callPeer(url: string, call: PeerCall, options: PeerCallOpt
   return withDeadline((signal) => ask(url, call, { ...options, signal }), { ...options, ms, lateText });
 }
 
-async function ask(url: string, call: PeerCall, { signal, later }: PeerCallOptions): Promise<Buffer> {
+async function ask(url: string, call: PeerCall, { signal, later, tls }: PeerCallOptions): Promise<Buffer> {
   const channel = await openChannel(
     url,
     // It asks before it knows whom it talks with, or what its own id is.
@@ -62,6 +62,7 @@ async function ask(url: string, call: PeerCall, { signal, later }: PeerCallOptio
       limits: PEER_LIMITS,
       later: later ?? systemLater,
       meter: { sentBytes: 0, receivedBytes: 0 },
+      tls,
       signal,
     },
   );

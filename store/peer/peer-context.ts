@@ -2,6 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Later } from "../../base/later.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
+import type { TlsDialer } from "../tls/port.ts";
 import type { PeerLimits } from "./peer-limits.ts";
 import type { PeerHandler } from "./transport.ts";
 
@@ -19,4 +20,5 @@ export interface PeerContext {
   readonly later: Later;
   readonly logger: Logger;
   readonly limits: PeerLimits;
+  readonly tls?: TlsDialer | undefined;
 }

@@ -1,9 +1,10 @@
 import type { Server, Socket } from "node:net";
 import { errorMessage } from "../../base/errors.ts";
+import { LogLimits } from "../../base/log-limits.ts";
 import { idText } from "../raft/id-text.ts";
+import type { TlsAcceptor } from "../tls/port.ts";
 import { FrameChannel } from "./frame-channel.ts";
 import { decodeHello, encodeAnswer, type Hello, type Refusal } from "./handshake.ts";
-import { LogLimits } from "./log-limits.ts";
 import type { PeerContext } from "./peer-context.ts";
 import { PeerError } from "./peer-error.ts";
 import { listen, type PeerAddress } from "./peer-socket.ts";
@@ -22,6 +23,7 @@ export class PeerListener {
   readonly #context: PeerContext;
   readonly #gate: PeerGate;
   readonly #servers: Server[] = [];
+  readonly #acceptors: TlsAcceptor[] = [];
   /** Connections that have not said who they are, or were refused. */
   readonly #strangers = new Set<FrameChannel>();
   readonly #logLimits: LogLimits;
@@ -42,6 +44,7 @@ export class PeerListener {
       this.#logStranger("the peer port could not take a connection", { reason: errorMessage(error) }),
     );
     this.#servers.push(server);
+    if (address.tls !== undefined) this.#acceptors.push(address.tls);
     return port;
   }
 
@@ -51,6 +54,7 @@ export class PeerListener {
     const closed = this.#servers
       .splice(0)
       .map((server) => new Promise<void>((resolve) => server.close(() => resolve())));
+    for (const acceptor of this.#acceptors) acceptor.close();
     for (const channel of this.#strangers)
       channel.destroy(new PeerError("EPEERCLOSED", "The member is closing"));
     await Promise.all(closed);

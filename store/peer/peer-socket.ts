@@ -1,24 +1,44 @@
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { withoutBrackets } from "../../base/host-port.ts";
+import type { TlsAcceptor, TlsDialer } from "../tls/port.ts";
 import { PeerError } from "./peer-error.ts";
 
-/** Where sockets between members are made; what secures them comes in here. */
+/** Where sockets between members are made, and secured. */
 
 /** TCP keep-alive finds a machine that is gone on a connection that nobody pings. */
 const KEEPALIVE_IDLE_MS = 30_000;
-const HTTP_PORT = 80;
+const DEFAULT_PORTS: Readonly<Record<string, number>> = { "http:": 80, "https:": 443 };
 
 /** An address to listen on. */
 export interface PeerAddress {
   readonly host: string;
   /** 0: any that is free. */
   readonly port: number;
+  readonly tls?: TlsAcceptor | undefined;
+}
+
+export interface DialOptions {
+  /** For URLs with https://. */
+  readonly tls?: TlsDialer | undefined;
+  readonly signal: AbortSignal;
 }
 
 /** Connects to a peer URL. Rejects with PeerError EPEERURL or EPEERCLOSED, or the signal's reason. */
-export function dial(url: string, options: { readonly signal: AbortSignal }): Promise<Socket> {
-  const { signal } = options;
+export async function dial(url: string, { tls, signal }: DialOptions): Promise<Socket> {
+  if (!url.startsWith("https:")) return connectTo(url, signal);
+  if (tls === undefined)
+    throw unusable(url, "this member has neither --peer-trusted-ca-file nor --peer-auto-tls");
+  const socket = await connectTo(url, signal);
+  try {
+    return await tls.secure(socket, addressOf(url), { signal });
+  } catch (error) {
+    signal.throwIfAborted();
+    throw new PeerError("EPEERCLOSED", `Cannot connect to ${url}: ${errorMessage(error)}`, { cause: error });
+  }
+}
+
+function connectTo(url: string, signal: AbortSignal): Promise<Socket> {
   return new Promise((resolve, reject) => {
     if (signal.aborted) return reject(signal.reason);
     const { host, port } = addressOf(url);
@@ -46,7 +66,9 @@ export function listen(
   address: PeerAddress,
   onSocket: (socket: Socket) => void,
 ): Promise<{ readonly server: Server; readonly port: number }> {
-  const server = createServer({ ...SOCKET_OPTIONS, pauseOnConnect: true }, onSocket);
+  const server = createServer({ ...SOCKET_OPTIONS, pauseOnConnect: true }, (socket) =>
+    address.tls === undefined ? onSocket(socket) : address.tls.accept(socket, onSocket),
+  );
   return new Promise((resolve, reject) => {
     server.once("error", reject);
     server.listen({ host: address.host, port: address.port }, () => {
@@ -62,9 +84,10 @@ const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 
 function addressOf(url: string): PeerAddress {
   if (!URL.canParse(url)) throw unusable(url, "it is not a URL");
   const { protocol, hostname, port } = new URL(url);
-  if (protocol !== "http:") throw unusable(url, `expected http://<host>:<port>, not ${protocol}//`);
+  const defaultPort = DEFAULT_PORTS[protocol];
+  if (defaultPort === undefined) throw unusable(url, `expected http://<host>:<port>, not ${protocol}//`);
   const host = withoutBrackets(hostname);
-  return { host, port: port === "" ? HTTP_PORT : Number(port) };
+  return { host, port: port === "" ? defaultPort : Number(port) };
 }
 
 function unusable(url: string, reason: string): PeerError {

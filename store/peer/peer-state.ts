@@ -1,8 +1,8 @@
+import { LogLimits } from "../../base/log-limits.ts";
 import { idText } from "../raft/id-text.ts";
 import type { SnapshotMessage } from "../raft/message.ts";
 import type { FrameChannel } from "./frame-channel.ts";
 import type { ConnectionKind } from "./handshake.ts";
-import { LogLimits } from "./log-limits.ts";
 import { receiveMessages } from "./message-receiver.ts";
 import { PeerConnection } from "./peer-connection.ts";
 import type { PeerContext } from "./peer-context.ts";

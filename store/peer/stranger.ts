@@ -4,7 +4,8 @@ export function describeStranger(head: Buffer): string {
   if (text.startsWith("PRI * HTTP/2"))
     return "an HTTP/2 client, as gRPC ones are: the client port is another one";
   if (isHttp(head)) return "an HTTP request";
-  if (head[0] === 0x16 && head[1] === 0x03) return "a TLS client: TLS is not in this release";
+  if (head[0] === 0x16 && head[1] === 0x03)
+    return "a TLS client: this URL of --listen-peer-urls begins with http://";
   return head.length === 0 ? "nothing" : `bytes 0x${head.toString("hex")}`;
 }
 

@@ -4,6 +4,7 @@ import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { idText } from "../raft/id-text.ts";
 import type { Message, SnapshotMessage } from "../raft/message.ts";
+import type { TlsDialer } from "../tls/port.ts";
 import { type CallHandler, CallServer } from "./call-server.ts";
 import type { FrameChannel } from "./frame-channel.ts";
 import type { Hello, Refusal } from "./handshake.ts";
@@ -32,6 +33,8 @@ export interface TcpTransportOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly later?: Later;
+  /** For peer URLs with https://. */
+  readonly tls?: TlsDialer | undefined;
   /** Those that differ from PEER_LIMITS. */
   readonly limits?: Partial<PeerLimits>;
 }

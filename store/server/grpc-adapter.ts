@@ -1,5 +1,7 @@
 import type { Logger } from "../../base/log.ts";
 import type { GrpcCode } from "../proto/errors.ts";
+import type { TlsAcceptor } from "../tls/port.ts";
+import type { AnswerHttp } from "./http-answer.ts";
 import type { ServiceTable } from "./service.ts";
 
 /** Room above the store's own limit, so that a request a little over it is refused in the store's words (as in etcd). */
@@ -9,6 +11,8 @@ export const STOP_LIMIT_MS = 2_000;
 
 export interface GrpcAdapterOptions {
   readonly table: ServiceTable;
+  /** Only the own adapter takes requests that are not gRPC. */
+  readonly answerHttp: AnswerHttp;
   readonly logger: Logger;
   /** etcd `--max-request-bytes`. */
   readonly requestBytesMax: number;
@@ -23,7 +27,7 @@ export interface GrpcAdapterOptions {
 /** Carries a service table as gRPC. `--grpc-transport` chooses between grpc/own-adapter.ts and grpc-js/grpc-js-adapter.ts. */
 export interface GrpcAdapter {
   /** Listens on an address ("127.0.0.1:2379", "[::]:0") and resolves with its port. Throws CodedError ELISTEN. */
-  listen(address: string): Promise<number>;
+  listen(address: string, tls?: TlsAcceptor): Promise<number>;
   /** Takes no more calls, ends those under way with "server stopped", and closes. Idempotent. */
   stop(): Promise<void>;
 }

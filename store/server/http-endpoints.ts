@@ -1,95 +1,56 @@
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import { CodedError, errorMessage } from "../../base/errors.ts";
-import { hostPortText } from "../../base/host-port.ts";
-import type { ListenAddress } from "../../conf/store-settings.ts";
+import { errorMessage } from "../../base/errors.ts";
 import { RangeRequest } from "../proto/gen/rpc.ts";
 import { NONE } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
 import { alarmName } from "./alarm-name.ts";
+import type { AnswerHttp, HttpAnswer } from "./http-answer.ts";
 import type { StoreMetrics } from "./metrics.ts";
 import { ETCD_API_VERSION, ETCD_MINOR_VERSION } from "./version.ts";
 
 /** How long a health check may wait for a read. */
 const CHECK_LIMIT_MS = 5_000;
 
-/**
- * etcd's endpoints for people, probes and scrapers: /health, /livez, /readyz, /version, /metrics. etcd has them on the
- * client URLs too; here those carry gRPC alone, and these are on --listen-metrics-urls and --listen-client-http-urls.
- */
+/** etcd's endpoints for people, probes and scrapers: /health, /livez, /readyz, /version, /metrics. They know no transport. */
 export class HttpEndpoints {
   readonly #replica: Replica;
   readonly #metrics: StoreMetrics;
-  readonly #servers: Server[] = [];
 
   constructor(options: { readonly replica: Replica; readonly metrics: StoreMetrics }) {
     this.#replica = options.replica;
     this.#metrics = options.metrics;
   }
 
-  /** Listens and resolves with the port. Rejects with Node's error (EADDRINUSE, EACCES, …). */
-  listen(address: ListenAddress): Promise<number> {
-    const server = createServer((request, response) => {
-      this.#answer(request, response).catch((error: unknown) => {
-        send(response, 500, "text/plain", `${errorMessage(error)}\n`);
-      });
-    });
-    this.#servers.push(server);
-    return new Promise((resolve, reject) => {
-      server.once("error", reject);
-      server.listen({ host: address.host, port: address.port }, () => {
-        const bound = server.address();
-        resolve(typeof bound === "object" && bound !== null ? bound.port : address.port);
-      });
-    });
-  }
+  readonly answer: AnswerHttp = async ({ method, url }) => {
+    if (method !== "GET" && method !== "HEAD") return text(405, "Method Not Allowed");
+    const target = URL.parse(url, "http://store");
+    if (target === null) return text(400, "Bad Request");
+    return await this.#get(target).catch((error: unknown) => text(500, errorMessage(error)));
+  };
 
-  /** Idempotent. */
-  async close(): Promise<void> {
-    const open = this.#servers.splice(0).filter((server) => server.listening);
-    await Promise.all(
-      open.map((server) => {
-        server.closeAllConnections();
-        return new Promise<void>((resolve) => server.close(() => resolve()));
-      }),
-    );
-  }
-
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { pathname, searchParams } = new URL(request.url ?? "/", "http://store");
-    if (request.method !== "GET" && request.method !== "HEAD") {
-      return send(response, 405, "text/plain", "Method Not Allowed\n");
-    }
+  async #get({ pathname, searchParams }: URL): Promise<HttpAnswer> {
     switch (pathname) {
       case "/health": {
         const reason = await this.#unhealthy(searchParams);
-        const body = JSON.stringify({ health: String(reason === ""), reason });
-        return send(response, reason === "" ? 200 : 503, "application/json", body);
+        return json(reason === "" ? 200 : 503, { health: String(reason === ""), reason });
       }
       case "/livez":
-        return send(response, 200, "text/plain", "ok\n");
+        return text(200, "ok");
       case "/readyz": {
         const reason = await this.#unhealthy(searchParams);
-        return send(
-          response,
-          reason === "" ? 200 : 503,
-          "text/plain",
-          reason === "" ? "ok\n" : `${reason}\n`,
-        );
+        return reason === "" ? text(200, "ok") : text(503, reason);
       }
-      case "/version": {
-        const versions = {
+      case "/version":
+        return json(200, {
           etcdserver: ETCD_API_VERSION,
           etcdcluster: ETCD_MINOR_VERSION,
           storage: ETCD_MINOR_VERSION,
-        };
-        return send(response, 200, "application/json", JSON.stringify(versions));
-      }
+        });
       case "/metrics": {
         const { registry } = this.#metrics;
-        return send(response, 200, registry.contentType, await registry.metrics());
+        return { status: 200, type: registry.contentType, body: await registry.metrics() };
       }
       default:
-        return send(response, 404, "text/plain", "404 page not found\n");
+        return text(404, "404 page not found");
     }
   }
 
@@ -115,24 +76,10 @@ export class HttpEndpoints {
   }
 }
 
-function send(response: ServerResponse, status: number, type: string, body: string): void {
-  response.writeHead(status, { "content-type": type });
-  response.end(body);
+function text(status: number, line: string): HttpAnswer {
+  return { status, type: "text/plain", body: `${line}\n` };
 }
 
-/** A failure to listen in a sentence that names the address and the flag it came from. */
-export function listenError(address: ListenAddress, error: unknown): CodedError<"ELISTEN"> {
-  const reason = errorMessage(error);
-  const why = reason.includes("EADDRINUSE")
-    ? "the port is in use by another process"
-    : reason.includes("EACCES")
-      ? "this user may not listen on that port"
-      : reason.includes("EADDRNOTAVAIL")
-        ? "this machine does not have that address"
-        : reason;
-  return new CodedError(
-    "ELISTEN",
-    `Cannot listen on ${hostPortText(address)} (--${address.flag} ${address.url}): ${why}`,
-    { cause: error },
-  );
+function json(status: number, value: object): HttpAnswer {
+  return { status, type: "application/json", body: JSON.stringify(value) };
 }

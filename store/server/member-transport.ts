@@ -4,6 +4,7 @@ import type { Random } from "../../base/random.ts";
 import type { CallHandler } from "../peer/call-server.ts";
 import { PEER_LIMITS } from "../peer/peer-limits.ts";
 import { TcpTransport } from "../peer/tcp-transport.ts";
+import type { TlsDialer } from "../tls/port.ts";
 import type { PeerWiring } from "./member-peers.ts";
 
 /** Around the largest request in the largest message: what an append holds beside it, and the encoding. */
@@ -16,6 +17,7 @@ export function memberTransport(
     readonly requestBytesMax: number;
     /** Answers what other members ask beside the log. */
     readonly onCall: CallHandler;
+    readonly peerTls?: TlsDialer | undefined;
     readonly clock: Clock;
     readonly random: Random;
     readonly logger: Logger;
@@ -28,6 +30,7 @@ export function memberTransport(
     id: identity.memberId,
     clusterId: identity.clusterId,
     onCall,
+    tls: options.peerTls,
     clock,
     random,
     logger,

@@ -19,6 +19,7 @@ import { idText } from "../raft/id-text.ts";
 import type { LoopDelay } from "../replica/loop-delay.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ReplicaLimits } from "../replica/replica-limits.ts";
+import type { TlsDialer } from "../tls/port.ts";
 import type { WalStart } from "../wal/open-log.ts";
 import type { WalIdentity } from "../wal/wal.ts";
 import type { WatchHub } from "../watch/types.ts";
@@ -51,6 +52,8 @@ export interface MemberOptions {
   readonly isForced: boolean;
   /** Answers what other members ask beside the log. */
   readonly onCall: CallHandler;
+  /** For peer URLs with https://. */
+  readonly peerTls?: TlsDialer | undefined;
   /** This member was removed from the cluster, and is to end. May be called more than once. */
   readonly onRemoved: () => void;
   readonly quotaBytes: number;

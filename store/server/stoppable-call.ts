@@ -29,6 +29,10 @@ export class StoppableCall
     return this.#outer.peer;
   }
 
+  get commonName(): string | undefined {
+    return this.#outer.commonName;
+  }
+
   /** The client has given up. */
   handleEvent(): void {
     this.stop(Cancellation.reasonOf(this.#outer));

@@ -12,14 +12,17 @@ import { StoreError } from "../proto/errors.ts";
 import { runAutoCompaction } from "./auto-compaction.ts";
 import { autoCompactionPolicy } from "./auto-compaction-policy.ts";
 import { bootstrapConfig } from "./bootstrap-config.ts";
-import { callMember } from "./call-member.ts";
+import { type CallMember, callMember as callPlainMember } from "./call-member.ts";
+import { ClientPorts, listenError } from "./client-ports.ts";
 import { checkInitialCorruption } from "./corruption-check-initial.ts";
 import { OwnAdapter } from "./grpc/own-adapter.ts";
 import type { GrpcAdapter, GrpcAdapterClass } from "./grpc-adapter.ts";
-import { HttpEndpoints, listenError } from "./http-endpoints.ts";
+import { HttpEndpoints } from "./http-endpoints.ts";
+import { Http1Server } from "./http1-server.ts";
 import { lookUp } from "./look-up.ts";
 import { measuredDisk } from "./measured-disk.ts";
 import { MemberServices } from "./member-services.ts";
+import { type MemberTls, openMemberTls } from "./member-tls.ts";
 import { StoreMetrics } from "./metrics.ts";
 import { type OpenedMember, openMember } from "./open-member.ts";
 import { fetchMembers, PeerCalls } from "./peer-calls.ts";
@@ -49,6 +52,8 @@ interface Parts {
   readonly member: OpenedMember;
   readonly calls: PeerCalls;
   readonly Adapter: GrpcAdapterClass;
+  readonly tls: MemberTls;
+  readonly callMember: CallMember;
 }
 
 /** Between two tries to find out whether there is a leader, on top of what a try waits. */
@@ -61,17 +66,23 @@ export class StoreServer implements AsyncDisposable {
   readonly #clock: Clock;
   readonly #services: MemberServices;
   readonly #grpc: GrpcAdapter;
-  readonly #http: HttpEndpoints;
+  readonly #http: Http1Server;
+  readonly #httpPorts: ClientPorts;
+  readonly #tls: MemberTls;
   readonly #stopping = new AbortController();
   readonly #compacting: Promise<void>;
   #closed: Promise<void> | undefined;
 
-  private constructor(options: StoreServerOptions, { metrics, member, calls, Adapter }: Parts) {
+  private constructor(
+    options: StoreServerOptions,
+    { metrics, member, calls, Adapter, tls, callMember }: Parts,
+  ) {
     const { settings, clock, logger } = options;
     const { flags } = settings;
     const { replica, transport } = member;
     this.#member = member;
     this.#clock = clock;
+    this.#tls = tls;
     const requestBytesMax = flags["max-request-bytes"];
     const { signal } = this.#stopping;
     this.#services = new MemberServices({
@@ -99,8 +110,10 @@ export class StoreServer implements AsyncDisposable {
       pendingProposals: () => proposals.pending,
       countKeys: () => this.#services.countKeys(),
     });
+    const { answer: answerHttp } = new HttpEndpoints({ replica, metrics });
     this.#grpc = new Adapter({
       table,
+      answerHttp,
       logger,
       requestBytesMax,
       concurrentStreamsMax: flags["max-concurrent-streams"],
@@ -108,7 +121,8 @@ export class StoreServer implements AsyncDisposable {
       keepaliveTimeoutMs: flags["grpc-keepalive-timeout"],
       onHandled: (path, kind, code) => metrics.handled(path, kind, code),
     });
-    this.#http = new HttpEndpoints({ replica, metrics });
+    this.#http = new Http1Server(answerHttp);
+    this.#httpPorts = new ClientPorts((socket) => this.#http.accept(socket), logger);
     const policy = autoCompactionPolicy(settings.autoCompaction, clock.monotonicMs());
     this.#compacting =
       policy === undefined
@@ -124,6 +138,10 @@ export class StoreServer implements AsyncDisposable {
     const { settings, clock } = options;
     const { flags } = settings;
     const Adapter = await loadAdapter(settings);
+    const tls = await openMemberTls(options);
+    const peerTls = tls.peer?.dialer;
+    const withTls = <Options>(dialing: Options) => ({ ...dialing, tls: peerTls });
+    const callMember: CallMember = (to, call, dialing) => callPlainMember(to, call, withTls(dialing));
     const metrics = new StoreMetrics();
     const calls = new PeerCalls();
     const bootstrap = bootstrapConfig(settings);
@@ -137,7 +155,12 @@ export class StoreServer implements AsyncDisposable {
       ...options,
       dataFolder: settings.dataFolder,
       bootstrap,
-      plan: (hasData) => bootstrapPlan(bootstrap, hasData, { fetchMembers, lookup: lookUp, signal: NEVER }),
+      plan: (hasData) =>
+        bootstrapPlan(bootstrap, hasData, {
+          fetchMembers: (url, dialing) => fetchMembers(url, withTls(dialing)),
+          lookup: lookUp,
+          signal: NEVER,
+        }),
       ...(settings.featureGates.InitialCorruptCheck && {
         beforeStart: (state, memberId) =>
           checkInitialCorruption({
@@ -150,6 +173,7 @@ export class StoreServer implements AsyncDisposable {
       }),
       isForced: flags["force-new-cluster"],
       onCall: calls.answer,
+      peerTls,
       quotaBytes: flags["quota-backend-bytes"],
       requestBytesMax: flags["max-request-bytes"],
       limits: {
@@ -160,10 +184,12 @@ export class StoreServer implements AsyncDisposable {
       },
       disk: measuredDisk(disk, { clock, onSync: (seconds) => metrics.walSynced(seconds) }),
     });
-    server = new StoreServer(options, { metrics, member, calls, Adapter });
+    server = new StoreServer(options, { metrics, member, calls, Adapter, tls, callMember });
     try {
       for (const address of settings.peerAddresses)
-        await bind(address, () => member.transport.listen(address));
+        await bind(address, () =>
+          member.transport.listen({ ...address, tls: address.isSecure ? tls.peer?.acceptor([]) : undefined }),
+        );
     } catch (error) {
       await server.close();
       throw error;
@@ -178,13 +204,29 @@ export class StoreServer implements AsyncDisposable {
   /** Listens on every address of the settings. Throws CodedError ELISTEN, naming address and flag. */
   async listen(settings: StoreSettings): Promise<readonly BoundAddress[]> {
     const bound: BoundAddress[] = [];
+    const tlsOf = ({ isSecure }: ListenAddress, protocols: readonly string[]) =>
+      isSecure ? this.#tls.client?.acceptor(protocols) : undefined;
     for (const address of settings.clientAddresses) {
       // `localhost` and 127.0.0.1 are two URLs, and one address.
-      if (bound.some(({ host, port }) => host === address.host && port === address.port)) continue;
-      bound.push(await bind(address, () => this.#grpc.listen(hostPortText(address))));
+      if (
+        bound.some(
+          ({ host, port, isSecure }) =>
+            host === address.host && port === address.port && isSecure === address.isSecure,
+        )
+      )
+        continue;
+      bound.push(
+        await bind(address, () =>
+          this.#grpc.listen(hostPortText(address), tlsOf(address, ["h2", "http/1.1"])),
+        ),
+      );
     }
     for (const address of settings.httpAddresses) {
-      bound.push(await bind(address, () => this.#http.listen(address)));
+      bound.push(
+        await bind(address, () =>
+          this.#httpPorts.listen(hostPortText(address), tlsOf(address, ["http/1.1"])),
+        ),
+      );
     }
     return bound;
   }
@@ -220,7 +262,10 @@ export class StoreServer implements AsyncDisposable {
   async #close(): Promise<void> {
     this.#services.serving.stop();
     this.#stopping.abort();
-    await Promise.all([this.#grpc.stop(), this.#http.close(), this.#compacting]);
+    const stopped = [this.#grpc.stop(), this.#httpPorts.close(), this.#compacting];
+    this.#http.destroy();
+    this.#tls.client?.close();
+    await Promise.all(stopped);
     await this.#services.close();
     await this.#member.close();
   }

@@ -45,7 +45,13 @@ test("loadStoreConfig() gives etcd's defaults", () => {
   assert.equal(name, "default");
   assert.equal(dataFolder, "default.etcd");
   assert.deepEqual(clientAddresses, [
-    { host: "127.0.0.1", port: 2379, url: "http://localhost:2379", flag: "listen-client-urls" },
+    {
+      host: "127.0.0.1",
+      port: 2379,
+      isSecure: false,
+      url: "http://localhost:2379",
+      flag: "listen-client-urls",
+    },
   ]);
   assert.deepEqual(advertiseClientUrls, ["http://localhost:2379"]);
   assert.deepEqual(autoCompaction, { kind: "off" });
@@ -176,18 +182,75 @@ test("loadStoreConfig() warns of unknown variables and of flags without effect",
 });
 
 test("loadStoreConfig() refuses flags whose absence would betray who sets them", () => {
-  assert.equal(refusal(["--client-cert-auth"]), "Cannot use --client-cert-auth: TLS is not in this release");
   assert.equal(
-    refusal([], { ETCD_CERT_FILE: "/c" }),
-    "Cannot use ETCD_CERT_FILE: TLS is not in this release",
+    refusal(["--unsafe-no-fsync"]),
+    "Cannot use --unsafe-no-fsync: what is acknowledged is always on disk",
   );
-  settings(["--client-cert-auth=false", "--cert-file=", "--host-whitelist=*"]);
-  withFile("client-transport-security:\n  cert-file: /c\n", (path) => {
-    assert.match(
-      refusal(["--config-file", path]),
-      /"client-transport-security" of .*TLS is not in this release/,
+  assert.equal(
+    refusal([], { ETCD_WAL_DIR: "/w" }),
+    "Cannot use ETCD_WAL_DIR: the log is kept in the data folder",
+  );
+  settings(["--unsafe-no-fsync=false", "--wal-dir=", "--host-whitelist=*"]);
+});
+
+test("loadStoreConfig() takes the keys of old releases from a config file, unless they ask for something", () => {
+  withFile(
+    "discovery:\ndiscovery-fallback: proxy\nproxy: 'off'\nproxy-dial-timeout: 1000\nenable-v2: false\n",
+    (path) => {
+      assert.equal(load(["--config-file", path]).warnings[0]?.names.length, 4);
+    },
+  );
+  for (const line of ["proxy: 'on'", "discovery: https://example.com/token", "enable-v2: true"])
+    withFile(`${line}\n`, (path) => assert.match(refusal(["--config-file", path]), /is not in this release/));
+});
+
+test("loadStoreConfig() reads the two sections for TLS of a config file", () => {
+  const text =
+    "listen-peer-urls: https://127.0.0.1:2380\nclient-transport-security:\n  cert-file:\npeer-transport-security:\n  cert-file: /c\n  key-file: /k\n  client-cert-auth: true\n  allowed-cn: [a, b]\n";
+  withFile(text, (path) => {
+    const { clientTls, peerTls } = settings(["--config-file", path]);
+    assert.deepEqual(
+      [clientTls, peerTls?.dialing?.key.path, peerTls?.requiresCertificate, peerTls?.allowedNames],
+      [undefined, "/k", true, ["a", "b"]],
     );
   });
+  withFile("peer-transport-security:\n  cert-flie: /c\n", (path) =>
+    assert.match(
+      refusal(["--config-file", path]),
+      /unknown key "cert-flie" in "peer-transport-security", did you mean "cert-file"/,
+    ),
+  );
+});
+
+test("loadStoreConfig() refuses flags for TLS that would not do what they seem to", () => {
+  const secure = [
+    "--listen-client-urls=https://127.0.0.1:1",
+    "--advertise-client-urls=https://a:1",
+    "--auto-tls",
+  ];
+  const table = [
+    [["--cert-file=/c"], "Cannot use --cert-file alone: expected --key-file too"],
+    [
+      ["--client-crl-file=/r"],
+      "Cannot use --client-crl-file: nobody is asked for a certificate, expected --trusted-ca-file too",
+    ],
+    [["--tls-min-version=TLS1.0"], 'Cannot use --tls-min-version "TLS1.0": expected TLS1.2 or TLS1.3'],
+    [
+      ["--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2"],
+      "min version (TLS1.3) is greater than max version (TLS1.2)",
+    ],
+    [
+      ["--cipher-suites=HIGH"],
+      'Cannot use --cipher-suites: "HIGH" is unknown, expected a name such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256',
+    ],
+  ] as const;
+  for (const [flags, message] of table) assert.equal(refusal([...secure, ...flags]), message);
+  assert.deepEqual(load(["--cert-file=/c", "--key-file=/k"]).warnings, [
+    {
+      message: "these URLs serve without TLS, because they begin with http://",
+      names: ["http://localhost:2379"],
+    },
+  ]);
 });
 
 test("loadStoreConfig() refuses values that are none, with flag, value and expectation", () => {
@@ -238,7 +301,7 @@ test("loadStoreConfig() refuses values that are none, with flag, value and expec
     ],
     [
       ["--listen-client-urls=https://127.0.0.1:1", "--advertise-client-urls=http://a:1"],
-      "Cannot use --listen-client-urls https://127.0.0.1:1: TLS is not in this release, expected http://<address>:<port>",
+      "Cannot listen on https://127.0.0.1:1: expected --cert-file and --key-file, or --auto-tls",
     ],
     [
       ["--listen-client-urls=http://example.com:1", "--advertise-client-urls=http://a:1"],
@@ -261,12 +324,8 @@ test("loadStoreConfig() refuses values that are none, with flag, value and expec
       "error setting up initial cluster: URL must not contain a path: http://a:2380/x",
     ],
     [
-      ["--initial-cluster=a=https://a:2380"],
-      "error setting up initial cluster: TLS is not in this release: https://a:2380",
-    ],
-    [
-      ["--initial-advertise-peer-urls=https://a:2380"],
-      '--initial-advertise-peer-urls "https://a:2380" cannot be used: TLS is not in this release: https://a:2380',
+      ["--initial-cluster=a=unix://a:2380"],
+      "error setting up initial cluster: sockets on the file system are not in this release: unix://a:2380",
     ],
     [
       ["--listen-peer-urls=http://example.com:1"],

@@ -1,4 +1,6 @@
+import type { Socket } from "node:net";
 import {
+  type ConnectionInjector,
   logVerbosity,
   type Metadata,
   Server,
@@ -9,8 +11,9 @@ import {
   setLogVerbosity,
 } from "@grpc/grpc-js";
 import { asBuffer } from "../../../base/as-buffer.ts";
-import { CodedError, errorMessage } from "../../../base/errors.ts";
 import { GRPC_CODE, type GrpcCode, StoreError } from "../../proto/errors.ts";
+import type { TlsAcceptor } from "../../tls/port.ts";
+import { ClientPorts } from "../client-ports.ts";
 import {
   type GrpcAdapter,
   type GrpcAdapterOptions,
@@ -19,7 +22,6 @@ import {
 } from "../grpc-adapter.ts";
 import { type GrpcStatus, statusOf } from "../grpc-status.ts";
 import type { CallContext, StreamHandler, UnaryHandler } from "../service.ts";
-import { AcceptedSockets } from "./accepted-sockets.ts";
 import { incomingMessages, writeMessage } from "./incoming-messages.ts";
 import { slicedAnswers } from "./sliced-answers.ts";
 
@@ -30,7 +32,12 @@ setLogVerbosity(logVerbosity.NONE);
 export class GrpcJsAdapter implements GrpcAdapter {
   readonly #options: GrpcAdapterOptions;
   readonly #server: Server;
-  readonly #sockets = new AcceptedSockets();
+  readonly #injector: ConnectionInjector;
+  readonly #ports: ClientPorts;
+  /** A session closes its socket only when the network has taken what was written. A client that stands still would prevent that. */
+  readonly #sockets = new Set<Socket>();
+  /** Common names count as users. The library tells the certificate of a call, but not its socket. */
+  #namesUsers = false;
   readonly #calls = new Set<AbortController>();
   #stopped: Promise<void> | undefined;
 
@@ -45,24 +52,16 @@ export class GrpcJsAdapter implements GrpcAdapter {
       ...(options.keepaliveIntervalMs > 0 && { "grpc.keepalive_time_ms": options.keepaliveIntervalMs }),
       ...(options.keepaliveTimeoutMs > 0 && { "grpc.keepalive_timeout_ms": options.keepaliveTimeoutMs }),
     });
+    this.#injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
+    this.#ports = new ClientPorts((socket, commonName) => this.#accept(socket, commonName), options.logger);
     for (const [path, handler] of options.table) {
       if (handler.kind === "unary") this.#addUnary(path, handler.call);
       else this.#addStream(path, handler.call);
     }
   }
 
-  async listen(address: string): Promise<number> {
-    try {
-      return await new Promise((resolve, reject) => {
-        this.#server.bindAsync(address, ServerCredentials.createInsecure(), (error, port) => {
-          if (error !== null) return reject(error);
-          this.#sockets.watch(port);
-          resolve(port);
-        });
-      });
-    } catch (error) {
-      throw new CodedError("ELISTEN", errorMessage(error), { cause: error });
-    }
+  listen(address: string, tls?: TlsAcceptor): Promise<number> {
+    return this.#ports.listen(address, tls);
   }
 
   stop(): Promise<void> {
@@ -70,18 +69,25 @@ export class GrpcJsAdapter implements GrpcAdapter {
     return this.#stopped;
   }
 
+  #accept(socket: Socket, commonName: string | undefined): void {
+    this.#sockets.add(socket);
+    this.#namesUsers ||= commonName !== undefined;
+    socket.once("close", () => this.#sockets.delete(socket));
+    this.#injector.injectConnection(socket);
+  }
+
   async #stop(): Promise<void> {
-    const closed = new Promise<void>((resolve) => this.#server.tryShutdown(() => resolve()));
+    const closed = this.#ports.close();
+    this.#server.tryShutdown(() => undefined);
     for (const call of this.#calls) call.abort(new StoreError("Stopped"));
     const force = setTimeout(() => this.#force(), STOP_LIMIT_MS);
     await closed;
     clearTimeout(force);
-    this.#sockets.close();
   }
 
   #force(): void {
     this.#server.forceShutdown();
-    this.#sockets.destroy();
+    for (const socket of this.#sockets) socket.destroy();
   }
 
   #addUnary(path: string, handle: UnaryHandler): void {
@@ -91,7 +97,7 @@ export class GrpcJsAdapter implements GrpcAdapter {
         this.#calls.delete(controller);
         this.#options.onHandled(path, "unary", code);
       };
-      handle(call.request, contextOf(call, controller.signal)).then(
+      handle(call.request, contextOf(call, controller.signal, this.#namesUsers)).then(
         (response) => {
           end(GRPC_CODE.ok);
           respond(null, response);
@@ -115,7 +121,7 @@ export class GrpcJsAdapter implements GrpcAdapter {
         this.#options.onHandled(path, "stream", code);
       };
       const respond = (message: Uint8Array) => writeMessage(call, message, signal);
-      handle(incomingMessages(call, signal), respond, contextOf(call, signal)).then(
+      handle(incomingMessages(call, signal), respond, contextOf(call, signal, this.#namesUsers)).then(
         () => {
           end(GRPC_CODE.ok);
           call.end();
@@ -145,8 +151,9 @@ export class GrpcJsAdapter implements GrpcAdapter {
 }
 
 function contextOf(
-  call: { readonly metadata: Metadata; getPeer(): string },
+  call: Pick<ServerUnaryCall<unknown, unknown>, "metadata" | "getPeer" | "getAuthContext">,
   signal: AbortSignal,
+  namesUser: boolean,
 ): CallContext {
   let metadata: ReadonlyMap<string, string> | undefined;
   return {
@@ -158,6 +165,9 @@ function contextOf(
     signal,
     get peer() {
       return call.getPeer();
+    },
+    get commonName() {
+      return namesUser ? [call.getAuthContext()?.sslPeerCertificate?.subject?.CN].flat().at(-1) : undefined;
     },
   };
 }

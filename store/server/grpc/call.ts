@@ -14,6 +14,7 @@ import { ANSWER_HEAD, OK_TRAILERS, prefixOf, trailersOf, trailersOnly } from "./
 export interface Caller {
   readonly options: GrpcAdapterOptions;
   readonly peer: string;
+  readonly commonName: string | undefined;
   /** Request bytes that no handler has taken. */
   unreadBytes: number;
   /** A connection unpacks one message at a time, because the WAL needs the same threads. */
@@ -58,6 +59,10 @@ export class Call extends Cancellation implements StreamListener, CallContext {
 
   get peer(): string {
     return this.#caller.peer;
+  }
+
+  get commonName(): string | undefined {
+    return this.#caller.commonName;
   }
 
   /** True when nothing more can be sent. */

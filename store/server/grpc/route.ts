@@ -1,3 +1,4 @@
+import type { Client } from "../../http2/client-socket.ts";
 import type { RequestHandler } from "../../http2/connection.ts";
 import type { RequestHead } from "../../http2/request-head.ts";
 import type { Stream, StreamListener } from "../../http2/stream.ts";
@@ -5,15 +6,16 @@ import { GRPC_CODE } from "../../proto/errors.ts";
 import type { GrpcAdapterOptions } from "../grpc-adapter.ts";
 import type { GrpcStatus } from "../grpc-status.ts";
 import { Call, type Caller } from "./call.ts";
-import { answerWithText } from "./not-grpc.ts";
+import { answerNotGrpc } from "./not-grpc.ts";
 import { StreamExchange } from "./stream-exchange.ts";
 import { UnaryExchange } from "./unary-exchange.ts";
 import { parseTimeoutMs, trailersOf, trailersOnly } from "./wire.ts";
 
 /** Leads the requests of one connection to the handlers of the table. */
-export function router(options: GrpcAdapterOptions, peer: string): RequestHandler {
-  const caller: Caller = { options, peer, unreadBytes: 0, unpacking: undefined };
-  return (stream, head) => (isGrpc(head) ? beginCall(stream, head, caller) : answerWithText(stream, head));
+export function router(options: GrpcAdapterOptions, { peer, commonName }: Client): RequestHandler {
+  const caller: Caller = { options, peer, commonName, unreadBytes: 0, unpacking: undefined };
+  return (stream, head) =>
+    isGrpc(head) ? beginCall(stream, head, caller) : answerNotGrpc(stream, head, options.answerHttp);
 }
 
 function isGrpc({ method, headers }: RequestHead): boolean {

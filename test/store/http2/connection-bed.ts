@@ -47,6 +47,7 @@ export function connectionBed(options: Partial<ConnectionOptions> = {}, hello: B
   const onRequest = router(
     {
       table: new Map(Object.entries(HANDLERS)),
+      answerHttp: async () => ({ status: 404, type: "text/plain", body: "" }),
       logger: log,
       requestBytesMax: 0,
       concurrentStreamsMax: 0,
@@ -54,7 +55,7 @@ export function connectionBed(options: Partial<ConnectionOptions> = {}, hello: B
       keepaliveTimeoutMs: 0,
       onHandled: (_path, _kind, code) => handled.push(code),
     },
-    "test",
+    { peer: "test" },
   );
   const wake = () => {
     isAwake = true;

@@ -124,7 +124,7 @@ suite("TcpTransport", () => {
     await until(() => one.transport.isActive(2n), "it is connected");
     assert.match(
       String(one.logged("cannot reach peer")[0]?.reason),
-      /expected http:\/\/<host>:<port>, not https:/,
+      /has neither --peer-trusted-ca-file nor --peer-auto-tls/,
     );
   });
 

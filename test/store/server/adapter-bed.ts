@@ -35,6 +35,11 @@ export async function withAdapterOf(
   const adapter = new Adapter({
     table: new Map(Object.entries(table)),
     logger: pino({ level: "info" }, { write: (line: string) => void logs.push(line) }),
+    answerHttp: async ({ method, url }) => ({
+      status: 200,
+      type: "text/plain",
+      body: `asked with ${method} for ${url}\n`,
+    }),
     requestBytesMax: REQUEST_BYTES_MAX,
     concurrentStreamsMax: 1000,
     keepaliveIntervalMs: 0,

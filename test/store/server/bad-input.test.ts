@@ -69,7 +69,7 @@ suite("logstore refuses, with exit code 2 and a message,", () => {
     [
       "https",
       ["--listen-client-urls=https://127.0.0.1:1", "--advertise-client-urls=http://a:1"],
-      /TLS is not in this release/,
+      /expected --cert-file and --key-file/,
     ],
     [
       "a bad retention",

@@ -22,6 +22,7 @@ test("--listen-metrics-urls serves health, version and metrics of what was measu
   }
   await assert.rejects(client.call("KV/Put", [PutRequest, PutResponse], {}), { code: 3 });
   assert.deepEqual(await get(`${http}/health`), { status: 200, body: '{"health":"true","reason":""}' });
+  assert.deepEqual(await get(`${store.endpoint}/health`), await get(`${http}/health`));
   assert.deepEqual(await get(`${http}/livez`), { status: 200, body: "ok\n" });
   assert.deepEqual(await get(`${http}/readyz`), { status: 200, body: "ok\n" });
   assert.deepEqual(await get(`${http}/version`), {

@@ -3,7 +3,7 @@ import { importsOf, runtimeImportsOf, type SourceText } from "./source-text.ts";
 
 /** What stands lower may not import what stands higher; neighbours on one step may import each other. */
 const STORE_STEPS: readonly (readonly string[])[] = [
-  ["proto", "http2"],
+  ["proto", "http2", "tls"],
   ["raft"],
   ["wal", "snap", "backend"],
   ["mvcc", "lease", "auth", "membership"],
@@ -55,6 +55,7 @@ const OUTSIDE = ["test", "bench", "deploy"];
 const PACKAGE_OWNERS: readonly { readonly packages: RegExp; readonly folders: readonly string[] }[] = [
   { packages: /^(?:kafkajs|@platformatic\/kafka)(?:\/|$)/, folders: ["logagent/sink"] },
   { packages: /^@grpc\/grpc-js(?:\/|$)/, folders: ["store/server", "store/client"] },
+  { packages: /^(?:@peculiar\/x509|reflect-metadata)$/, folders: ["store/tls"] },
   { packages: /^lmdb(?:\/|$)/, folders: ["store/backend"] },
   { packages: /^tail(?:\/|$)/, folders: [] },
 ];

@@ -115,17 +115,17 @@ test("OwnAdapter ends the calls of a client that answers no ping, and closes a s
   );
 });
 
-test("OwnAdapter answers what is not gRPC with a short text, in HTTP/1 and HTTP/2", async () => {
+test("OwnAdapter hands on what is not gRPC, in HTTP/1 and HTTP/2", async () => {
   await withAdapterOf(OwnAdapter, {}, async ({ port }) => {
     const response = await fetch(`http://127.0.0.1:${port}/health`);
     const text = await response.text();
-    assert.match(text, /serves gRPC/);
+    assert.match(text, /asked with GET for \/health/);
     const session = connectHttp2(`http://127.0.0.1:${port}`);
     const stream = session.request({ ":path": "/health" });
     const [headers] = await once(stream, "response");
     assert.deepEqual(
       [response.status, headers[":status"], (await stream.toArray()).join("")],
-      [415, 415, text],
+      [200, 200, text],
     );
     session.close();
   });

@@ -1,0 +1,145 @@
+import { constants } from "node:crypto";
+import type { Socket } from "node:net";
+import { createServer, type Server, type TLSSocket } from "node:tls";
+import type { Clock } from "../../base/clock.ts";
+import type { Logger } from "../../base/log.ts";
+import { LogLimits } from "../../base/log-limits.ts";
+import type { CredentialFiles, Credentials } from "./credentials.ts";
+import { tlsFailureText } from "./failure-text.ts";
+import { addressRefusalOf, otherSideOf, refusalOf } from "./other-side.ts";
+import type { OnConnection, TlsAcceptor } from "./port.ts";
+
+/** For the handshake and its checks together. */
+export const HANDSHAKE_MS = 10_000;
+/** A connection whose certificate is revoked ends within this time. */
+export const REVOCATION_CHECK_MS = 2_000;
+/** Each kind of refusal is logged once in this time. A fleet with expired certificates tries again and again. */
+const REFUSAL_LOG_MS = 5_000;
+
+interface Options {
+  readonly files: CredentialFiles;
+  /** For ALPN, the preferred one first. */
+  readonly protocols: readonly string[];
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface Handshake {
+  readonly socket: Socket;
+  readonly onSecure: OnConnection;
+}
+
+/** The server's side of TLS on one port. */
+export class NodeTlsAcceptor implements TlsAcceptor {
+  readonly #options: Options;
+  readonly #logLimits: LogLimits;
+  /** By {@link keyOf}: Node does not tell which TCP socket a TLS socket was made of. */
+  readonly #handshakes = new Map<string, Handshake>();
+  /** The serial numbers of each connection, if there is a list of revocations. */
+  readonly #revocable = new Map<TLSSocket, readonly bigint[]>();
+  readonly #revocationTimer: NodeJS.Timeout | undefined;
+  #checked: Credentials | undefined;
+  #serving: { readonly credentials: Credentials; readonly server: Server } | undefined;
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#logLimits = new LogLimits({ clock: options.clock, intervalMs: REFUSAL_LOG_MS });
+    if (options.files.settings.revoked !== undefined)
+      this.#revocationTimer = setInterval(() => void this.#endRevoked(), REVOCATION_CHECK_MS).unref();
+  }
+
+  accept(socket: Socket, onSecure: OnConnection): void {
+    const key = keyOf(socket);
+    const handshake = { socket, onSecure };
+    const isUnderWay = () => this.#handshakes.get(key) === handshake;
+    const timer = setTimeout(() => {
+      if (isUnderWay())
+        this.#refuse(socket, { kind: "late", reason: `no handshake within ${HANDSHAKE_MS} ms` });
+    }, HANDSHAKE_MS);
+    this.#handshakes.set(key, handshake);
+    socket.on("error", () => socket.destroy());
+    socket.once("close", () => {
+      clearTimeout(timer);
+      if (isUnderWay()) this.#handshakes.delete(key);
+    });
+    void this.#options.files.current().then((credentials) => {
+      if (!socket.destroyed) this.#serverOf(credentials).emit("connection", socket);
+    });
+  }
+
+  close(): void {
+    clearInterval(this.#revocationTimer);
+    for (const { socket } of this.#handshakes.values()) socket.destroy();
+  }
+
+  #serverOf(credentials: Credentials): Server {
+    if (this.#serving?.credentials === credentials) return this.#serving.server;
+    const { files, protocols } = this.#options;
+    const server = createServer({
+      ...credentials.serving,
+      ALPNProtocols: protocols,
+      requestCert: files.settings.requiresCertificate,
+      rejectUnauthorized: true,
+      // A resumed session would pass with a certificate that has expired since.
+      secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
+    });
+    server.on("secureConnection", (socket) => void this.#admit(socket, credentials));
+    server.on("tlsClientError", (error, socket) => this.#refuse(socket, tlsFailureText(error, socket)));
+    this.#serving = { credentials, server };
+    return server;
+  }
+
+  async #admit(socket: TLSSocket, { revoked }: Credentials): Promise<void> {
+    const { settings } = this.#options.files;
+    const key = keyOf(socket);
+    socket.on("error", () => socket.destroy());
+    const other = otherSideOf(socket);
+    let reason = other && refusalOf(other, settings, revoked);
+    if (other !== undefined && settings.checksAddress)
+      reason ??= await addressRefusalOf(other, socket.remoteAddress ?? "");
+    const handshake = this.#handshakes.get(key);
+    if (reason !== undefined) this.#refuse(socket, { kind: "certificate", reason });
+    else if (handshake === undefined || socket.destroyed) socket.destroy();
+    else {
+      this.#handshakes.delete(key);
+      if (other !== undefined && settings.revoked !== undefined) this.#watch(socket, other.serials);
+      handshake.onSecure(socket, settings.namesUser && socket.authorized ? other?.commonName : undefined);
+    }
+  }
+
+  #watch(socket: TLSSocket, serials: readonly bigint[]): void {
+    this.#revocable.set(socket, serials);
+    socket.once("close", () => this.#revocable.delete(socket));
+    // The list may have changed during its handshake.
+    this.#checked = undefined;
+  }
+
+  /** An agent keeps its connection for months, so a check at the handshake is not enough. */
+  async #endRevoked(): Promise<void> {
+    const credentials = await this.#options.files.current();
+    if (credentials === this.#checked) return;
+    this.#checked = credentials;
+    for (const [socket, serials] of this.#revocable) {
+      if (serials.some((serial) => credentials.revoked.has(serial)))
+        this.#refuse(socket, {
+          kind: "revoked",
+          reason: "its certificate was revoked while it was connected",
+        });
+    }
+  }
+
+  /** Without a failure nothing is logged: a probe of the port has only connected. */
+  #refuse(socket: Socket, failure: { readonly kind: string; readonly reason: string } | undefined): void {
+    const suppressed = failure && this.#logLimits.admit(failure.kind);
+    if (suppressed !== undefined)
+      this.#options.logger.warn(
+        { remote: socket.remoteAddress, reason: failure?.reason, suppressed },
+        "rejected connection",
+      );
+    socket.destroy();
+  }
+}
+
+function keyOf({ localAddress, remoteAddress, remotePort }: Socket): string {
+  return `${localAddress} ${remoteAddress} ${remotePort}`;
+}

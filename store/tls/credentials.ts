@@ -1,0 +1,112 @@
+import { statSync } from "node:fs";
+import { readFile } from "node:fs/promises";
+import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
+import { CodedError, errorMessage, unlessSystemError } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import { readNamedTlsFiles, readTlsFiles } from "../../base/tls-files.ts";
+import type { KeyPairPaths, NamedPath, TlsSettings } from "../../base/tls-settings.ts";
+
+/** The files of TLS as they were at one time. */
+export interface Credentials {
+  /** For a server. */
+  readonly serving: SecureContextOptions;
+  readonly dialing: SecureContext;
+  /** Serial numbers. */
+  readonly revoked: ReadonlySet<bigint>;
+}
+
+/**
+ * Keeps the certificates, authorities and revocations of one side. It reads all files again when one has changed. A certificate and
+ * its key are replaced one after the other, so files that do not fit leave the last good ones in use.
+ */
+export class CredentialFiles {
+  readonly settings: TlsSettings;
+  readonly #logger: Logger;
+  #stamp: string;
+  #current: Promise<Credentials>;
+
+  private constructor(settings: TlsSettings, logger: Logger) {
+    this.settings = settings;
+    this.#logger = logger;
+    this.#stamp = stampOf(settings);
+    this.#current = readCredentials(settings);
+  }
+
+  /** Throws CodedError ETLS, which names the flag and the file. */
+  static async open(settings: TlsSettings, logger: Logger): Promise<CredentialFiles> {
+    const files = new CredentialFiles(settings, logger);
+    await files.#current;
+    return files;
+  }
+
+  /** Returns the same object until a file changes. Never rejects. */
+  current(): Promise<Credentials> {
+    const stamp = stampOf(this.settings);
+    if (stamp !== this.#stamp) this.#current = this.#current.then((last) => this.#readAgain(last));
+    this.#stamp = stamp;
+    return this.#current;
+  }
+
+  async #readAgain(last: Credentials): Promise<Credentials> {
+    try {
+      const credentials = await readCredentials(this.settings);
+      this.#logger.info({ certificate: this.settings.own?.cert.path }, "changed TLS files are in use");
+      return credentials;
+    } catch (error) {
+      this.#logger.error(
+        { reason: errorMessage(error) },
+        "changed TLS files cannot be used; the earlier ones stay",
+      );
+      return last;
+    }
+  }
+}
+
+/** A stat follows links. So this also changes when Kubernetes points the link of a secret elsewhere. */
+function stampOf({ own, dialing, authorities, revoked }: TlsSettings): string {
+  const files = new Set([own?.cert, own?.key, dialing?.cert, dialing?.key, authorities, revoked]);
+  return [...files]
+    .map((file) => file && unlessSystemError(() => statSync(file.path, { throwIfNoEntry: false })))
+    .map((stats) => stats && `${stats.ino}:${stats.size}:${stats.ctimeMs}`)
+    .join(" ");
+}
+
+async function readCredentials(settings: TlsSettings): Promise<Credentials> {
+  const { own, dialing, authorities, revoked, minVersion, maxVersion, ciphers } = settings;
+  const needsAuthorities = settings.requiresCertificate || settings.selfSigned === undefined;
+  const readAuthorities = needsAuthorities ? readTlsFiles : readNamedTlsFiles;
+  const common = {
+    ...(await readAuthorities({ ca: authorities?.path }, ({ cause }) => unusable(authorities, cause))),
+    minVersion,
+    maxVersion,
+    ...(ciphers !== undefined && { ciphers }),
+    // As in Go, an intermediate authority may be the trusted one.
+    allowPartialTrustChain: true,
+  };
+  return {
+    serving: { ...common, ...(await readPair(own)) },
+    dialing: createSecureContext({ ...common, ...(await readPair(dialing)) }),
+    revoked: revoked === undefined ? new Set() : await readRevoked(revoked),
+  };
+}
+
+function readPair(pair: KeyPairPaths | undefined): Promise<SecureContextOptions> {
+  return readNamedTlsFiles({ cert: pair?.cert.path, key: pair?.key.path }, ({ name, cause }) =>
+    unusable(name === "key" ? pair?.key : pair?.cert, cause),
+  );
+}
+
+async function readRevoked(file: NamedPath): Promise<ReadonlySet<bigint>> {
+  const { revokedSerials } = await import("./x509.ts");
+  try {
+    return revokedSerials(await readFile(file.path));
+  } catch (error) {
+    throw unusable(file, error);
+  }
+}
+
+function unusable(file: NamedPath | undefined, cause: unknown): CodedError<"ETLS"> {
+  return new CodedError("ETLS", `Cannot use --${file?.flag} ${file?.path}: ${errorMessage(cause)}`, {
+    cause,
+  });
+}

@@ -1,0 +1,38 @@
+import type { Clock } from "../../base/clock.ts";
+import type { Logger } from "../../base/log.ts";
+import type { TlsSettings } from "../../base/tls-settings.ts";
+import { NodeTlsAcceptor } from "./acceptor.ts";
+import { CredentialFiles } from "./credentials.ts";
+import { tlsDialer } from "./dialer.ts";
+import type { TlsAcceptor, TlsDialer } from "./port.ts";
+import { ensureSelfSigned } from "./self-signed.ts";
+
+/** TLS towards clients, or towards members. */
+export interface TlsSide {
+  readonly dialer: TlsDialer;
+  /** Makes the acceptor of one port. `protocols` are for ALPN. */
+  acceptor(protocols: readonly string[]): TlsAcceptor;
+  /** Closes all acceptors. Idempotent. */
+  close(): void;
+}
+
+/** Reads the files, so that a bad one ends the start. Throws CodedError ETLS. */
+export async function openTlsSide(
+  settings: TlsSettings,
+  { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
+): Promise<TlsSide> {
+  await ensureSelfSigned(settings, clock.wallMs());
+  const files = await CredentialFiles.open(settings, logger);
+  const acceptors: TlsAcceptor[] = [];
+  return {
+    dialer: tlsDialer(files),
+    acceptor: (protocols) => {
+      const acceptor = new NodeTlsAcceptor({ files, protocols, clock, logger });
+      acceptors.push(acceptor);
+      return acceptor;
+    },
+    close: () => {
+      for (const acceptor of acceptors) acceptor.close();
+    },
+  };
+}
