@@ -9,6 +9,7 @@ import { onStopRequest } from "../base/stop-requests.ts";
 import { packageVersion } from "../base/version.ts";
 import { loadStoreConfig, type StoreCommand } from "../conf/load-store-config.ts";
 import { UsageError } from "../conf/store-command-line.ts";
+import { notifyReady } from "./notify-systemd.ts";
 import { idText } from "./raft/id-text.ts";
 import { type BoundAddress, StoreServer } from "./server/store-server.ts";
 import { ETCD_API_VERSION } from "./server/version.ts";
@@ -70,7 +71,10 @@ async function run({ settings, warnings }: Run): Promise<number> {
     const bound = await server.listen(settings);
     const end = Promise.race([stop, removed.promise.then(() => leaveCluster(logger))]);
     const isReady = await Promise.race([end, server.serving().then(() => true as const)]);
-    if (isReady === true) logReady(logger, bound, server);
+    if (isReady === true) {
+      logReady(logger, bound, server);
+      await notifyReady(process.env.NOTIFY_SOCKET, logger);
+    }
     await end;
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
