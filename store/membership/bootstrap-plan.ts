@@ -25,6 +25,9 @@ export interface BootstrapConfig {
   readonly learnersMax: number;
 }
 
+/** What the ids of a new cluster are made of. */
+export type NewClusterConfig = Omit<BootstrapConfig, "isNew" | "learnersMax">;
+
 export interface BootstrapPorts {
   readonly fetchMembers: FetchMembers;
   readonly lookup: Lookup;
@@ -40,7 +43,7 @@ export type BootstrapPlan =
   /** It has nothing, and waits for the leader to send it log or snapshot. `members`: whom it may hear from until then. */
   | ({ readonly kind: "join" } & BootstrapIdentity);
 
-interface BootstrapIdentity {
+export interface BootstrapIdentity {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   /** Ascending by id; this one is among them. */
@@ -60,20 +63,22 @@ export async function bootstrapPlan(
   return config.isNew ? newCluster(config, ports) : existingCluster(config, ports);
 }
 
-async function newCluster(config: BootstrapConfig, ports: BootstrapPorts): Promise<BootstrapPlan> {
+/** Checks the flags of a new cluster, and gives its ids. Throws CodedError EBOOTSTRAP with etcd's words. */
+export async function newIdentity(
+  config: NewClusterConfig,
+  ports: Omit<BootstrapPorts, "fetchMembers">,
+): Promise<BootstrapIdentity> {
   checkLocalName(config);
   await checkAdvertised(config, ports);
   checkDuplicateUrls(config.initialCluster);
   const members = firstMembers(config);
-  const own = ownId(config, members);
-  await refuseSecondBeginning(config, own, ports);
-  return {
-    kind: "new",
-    clusterId: clusterId(members.map(({ id }) => id)),
-    memberId: own,
-    members,
-    entries: bootstrapEntries(members),
-  };
+  return { clusterId: clusterId(members.map(({ id }) => id)), memberId: ownId(config, members), members };
+}
+
+async function newCluster(config: BootstrapConfig, ports: BootstrapPorts): Promise<BootstrapPlan> {
+  const identity = await newIdentity(config, ports);
+  await refuseSecondBeginning(config, identity.memberId, ports);
+  return { kind: "new", ...identity, entries: bootstrapEntries(identity.members) };
 }
 
 async function existingCluster(config: BootstrapConfig, ports: BootstrapPorts): Promise<BootstrapPlan> {
@@ -105,14 +110,14 @@ export function firstLog(config: BootstrapConfig): {
   return { clusterId: clusterId(members.map(({ id }) => id)), entries: bootstrapEntries(members) };
 }
 
-function firstMembers({ initialCluster, clusterToken }: BootstrapConfig): Member[] {
+function firstMembers({ initialCluster, clusterToken }: NewClusterConfig): Member[] {
   const members = Array.from(initialCluster, ([name, peerUrls]) => {
     return { id: memberId(peerUrls, clusterToken), name, peerUrls, clientUrls: [], isLearner: false };
   });
   return byId(members);
 }
 
-function ownId({ name }: BootstrapConfig, members: readonly Member[]): bigint {
+function ownId({ name }: NewClusterConfig, members: readonly Member[]): bigint {
   const own = members.find((member) => member.name === name);
   if (own === undefined)
     throw refusal(`couldn't find local name "${name}" in the initial cluster configuration`);

@@ -10,6 +10,8 @@ import type { Random } from "../../base/random.ts";
 import type { OpenedStateMachine } from "../apply/types.ts";
 import { LmdbBackend } from "../backend/lmdb-backend.ts";
 import type { Backend } from "../backend/port.ts";
+import { MEMBER_FOLDER } from "../backup/member-folder.ts";
+import { takeOverFromEtcd } from "../backup/take-over.ts";
 import type { Lessor } from "../lease/types.ts";
 import { type BootstrapConfig, type BootstrapPlan, firstLog } from "../membership/bootstrap-plan.ts";
 import { findMember, type Member } from "../membership/types.ts";
@@ -26,6 +28,7 @@ import { MemberPeers } from "./member-peers.ts";
 import { memberTransport } from "./member-transport.ts";
 import { openMemberReplica } from "./open-member-replica.ts";
 import { openMemberState } from "./open-member-state.ts";
+import { removeSnapshotCopies } from "./snapshot-stream.ts";
 
 /** One member with its data open: what services are built on. */
 export interface OpenedMember extends AsyncDisposable {
@@ -66,8 +69,8 @@ export interface MemberOptions {
 
 /**
  * Takes the data folder, opens backend, state and log in it and starts the member; a cluster of one is awaited until it
- * serves. The log is in `member/wal`, the backend in `member/db`, snapshots in `member/snap`. Throws CodedError: ELOCKED,
- * EFOLDER, EBOOTSTRAP, and what backend and log refuse with.
+ * serves. The log is in `member/wal`, the backend in `member/db`, snapshots in `member/snap`. A folder of etcd is taken
+ * over first. Throws CodedError: ELOCKED, EFOLDER, ETAKEOVER, EBOOTSTRAP, and what backend and log refuse with.
  */
 export async function openMember(options: MemberOptions): Promise<OpenedMember> {
   const lock = await takeFolder(options.dataFolder);
@@ -80,8 +83,10 @@ export async function openMember(options: MemberOptions): Promise<OpenedMember> 
 }
 
 async function openLocked(options: MemberOptions, lock: FolderLock): Promise<OpenedMember> {
-  const folder = join(options.dataFolder, "member");
+  await takeOverFromEtcd(options.dataFolder, options);
+  const folder = join(options.dataFolder, MEMBER_FOLDER);
   await mkdir(folder, { recursive: true, mode: 0o700 });
+  await removeSnapshotCopies(folder);
   const backend = await LmdbBackend.open(join(folder, "db"));
   try {
     const member = await startMember(options, { folder, backend });

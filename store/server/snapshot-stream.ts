@@ -1,24 +1,28 @@
 import { createHash } from "node:crypto";
-import { mkdtemp, open, rm } from "node:fs/promises";
+import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Backend } from "../backend/port.ts";
+import { type BoltBucket, type BoltLayout, boltPages, measureBolt } from "../backup/bolt-writer.ts";
+import { etcdBuckets } from "../backup/etcd-buckets.ts";
 import { SnapshotResponse } from "../proto/gen/rpc.ts";
 import type { CallContext } from "./service.ts";
 import { ETCD_MINOR_VERSION } from "./version.ts";
 
-/** A piece of the file in one message (etcd: 32 KiB). */
+/** A piece of the file in one message (etcd: 32 KiB). Other work has its turn after each. */
 const PIECE_BYTES = 32 * 1024;
+const COPY_PREFIX = "snapshot-";
 
-/** Where a snapshot comes from, and a folder on the same disk for the copy that is sent. */
+/** Where a snapshot comes from, and a folder on the same disk for the copy that it is read from. */
 export interface SnapshotSource {
-  readonly backend: Pick<Backend, "copy">;
+  readonly backend: Pick<Backend, "copy" | "openCopy">;
   readonly state: { flush(): Promise<void> };
   readonly folder: string;
 }
 
 /**
- * Sends a consistent copy of the backend file, then its SHA-256 (etcd rpc.proto SnapshotResponse). The copy is removed
- * however the call ends. The file has this store's format, not etcd's: `logstore` reads it, `etcdutl` does not.
+ * Sends the state as etcd would: a bbolt file, then its SHA-256 (etcd rpc.proto SnapshotResponse). The file is made on the way,
+ * from a consistent copy of the backend. The copy is removed however the call ends.
  */
 export async function streamSnapshot(
   source: SnapshotSource,
@@ -26,36 +30,62 @@ export async function streamSnapshot(
   { signal }: CallContext,
 ): Promise<void> {
   await source.state.flush();
-  const folder = await mkdtemp(join(source.folder, "snapshot-"));
-  try {
-    const path = join(folder, "db");
-    await source.backend.copy(path);
-    await sendFile(path, respond, signal);
-  } finally {
-    await rm(folder, { recursive: true, force: true });
+  await using held = new AsyncDisposableStack();
+  const folder = await mkdtemp(join(source.folder, COPY_PREFIX));
+  held.defer(() => rm(folder, { recursive: true, force: true }));
+  const path = join(folder, "db");
+  await source.backend.copy(path);
+  const copy = await source.backend.openCopy(path);
+  held.defer(() => copy.close());
+  const buckets = etcdBuckets(copy, ETCD_MINOR_VERSION);
+  const layout = await measure(buckets, signal);
+  const hash = createHash("sha256");
+  let remaining = layout.totalBytes;
+  for (const piece of piecesOf(boltPages(buckets, layout))) {
+    hash.update(piece);
+    remaining -= piece.length;
+    await respond(encodePiece(piece, remaining));
+    await nextTurn();
+    signal.throwIfAborted();
+  }
+  await respond(encodePiece(hash.digest(), 0));
+}
+
+/** Removes the copies that a crash left in `folder`. For the start, before any is made. */
+export async function removeSnapshotCopies(folder: string): Promise<void> {
+  for (const name of await readdir(folder)) {
+    if (name.startsWith(COPY_PREFIX) && name.length === COPY_PREFIX.length + 6) {
+      await rm(join(folder, name), { recursive: true, force: true });
+    }
   }
 }
 
-async function sendFile(
-  path: string,
-  respond: (message: Uint8Array) => Promise<void>,
-  signal: AbortSignal,
-): Promise<void> {
-  await using file = await open(path);
-  const hash = createHash("sha256");
-  let remaining = (await file.stat()).size;
-  const piece = Buffer.allocUnsafe(PIECE_BYTES);
-  while (remaining > 0) {
+async function measure(buckets: readonly BoltBucket[], signal: AbortSignal): Promise<BoltLayout> {
+  const steps = measureBolt(buckets);
+  for (let bytes = 0; ; ) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+    bytes += step.value;
+    if (bytes < PIECE_BYTES) continue;
+    bytes = 0;
+    await nextTurn();
     signal.throwIfAborted();
-    const { bytesRead } = await file.read(piece, 0, Math.min(PIECE_BYTES, remaining));
-    if (bytesRead === 0)
-      throw new Error(`Cannot send snapshot: ${remaining} bytes missing at the file's end`);
-    const blob = piece.subarray(0, bytesRead);
-    hash.update(blob);
-    remaining -= bytesRead;
-    await respond(encodePiece(blob, remaining));
   }
-  await respond(encodePiece(hash.digest(), 0));
+}
+
+/** The same bytes in pieces of one size. Each holds until the next one is asked for. */
+function* piecesOf(chunks: Iterable<Buffer>): Generator<Buffer, void> {
+  const piece = Buffer.allocUnsafe(PIECE_BYTES);
+  let filled = 0;
+  for (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; ) {
+      const copied = chunk.copy(piece, filled, at);
+      at += copied;
+      filled = (filled + copied) % PIECE_BYTES;
+      if (filled === 0) yield piece;
+    }
+  }
+  if (filled > 0) yield piece.subarray(0, filled);
 }
 
 function encodePiece(blob: Buffer, remainingBytes: number): Buffer {

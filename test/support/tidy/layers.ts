@@ -9,7 +9,7 @@ const STORE_STEPS: readonly (readonly string[])[] = [
   ["mvcc", "lease", "auth", "membership"],
   ["watch"],
   ["apply"],
-  ["peer"],
+  ["peer", "backup"],
   ["replica"],
   ["server"],
   ["."],
@@ -75,6 +75,12 @@ const PURE = [
   "store/lease/",
   "store/watch/",
   "store/apply/",
+  "store/backup/bolt-reader.ts",
+  "store/backup/bolt-writer.ts",
+  "store/backup/etcd-buckets.ts",
+  "store/backup/etcd-log.ts",
+  "store/backup/etcd-wal.ts",
+  "store/backup/import-content.ts",
   "logagent/framing/",
   "logagent/container/",
   "logagent/rules/",
@@ -211,8 +217,9 @@ function refused(from: Place, to: Place): string | undefined {
       if (to.top === "conf" || isStore(to, "client")) return undefined;
       return "logagent/ reaches the store only by store/client, and ctl/ not at all";
     case "ctl":
-      if (to.top === "conf" || isStore(to, "client") || isStore(to, "proto")) return undefined;
-      return "ctl/ imports base/, conf/, store/client/ and store/proto/";
+      if (to.top === "conf" || ["client", "proto", "backup"].some((inner) => isStore(to, inner)))
+        return undefined;
+      return "ctl/ imports base/, conf/, store/client/, store/proto/ and store/backup/";
     default:
       return `${from.top}/ is no folder that has a place among the layers`;
   }

@@ -1,0 +1,135 @@
+import {
+  type BoltMeta,
+  BUCKET_HEADER_BYTES,
+  decodeMeta,
+  META_BYTES,
+  META_PAGES,
+  PAGE_HEADER_BYTES,
+  readNumber,
+} from "./bolt-format.ts";
+import { decodeNode, type KeyBounds, type LeafElement } from "./bolt-node.ts";
+import type { Content } from "./content.ts";
+import { damaged } from "./damaged.ts";
+import type { ReadOnlyFile } from "./read-only-file.ts";
+
+/** bbolt takes the page size of the machine that made the file. */
+const PAGE_SIZES = [1024, 2048, 4096, 8192, 16_384, 32_768, 65_536];
+/** A node is read whole. It holds a few values, and etcd advises against requests above 10 MiB. */
+const NODE_BYTES_MAX = 256 * 1024 * 1024;
+/** A tree of this depth would have more pages than any disk. A page that leads back to itself ends here. */
+const DEPTH_MAX = 64;
+/** etcd has ten. */
+const BUCKETS_MAX = 1_000;
+const ALL_KEYS: KeyBounds = { from: undefined, to: undefined };
+
+interface Bolt {
+  readonly file: ReadOnlyFile;
+  readonly meta: BoltMeta;
+}
+
+/**
+ * Opens a bbolt file whose buckets hold no further buckets, as etcd's. A walk holds one node for each level in memory, and checks
+ * every page that it reads. Throws CodedError EDAMAGED, naming the file and the page.
+ */
+export async function openBolt(file: ReadOnlyFile): Promise<Content> {
+  const bolt = { file, meta: await readMeta(file) };
+  const buckets = await readBuckets(bolt);
+  return {
+    path: file.path,
+    buckets: [...buckets.keys()],
+    totalBytes: bolt.meta.pages * bolt.meta.pageBytes,
+    async *batches(name) {
+      const value = buckets.get(name);
+      if (value === undefined) return;
+      for await (const leaf of bucketLeaves(bolt, name, value)) {
+        if (leaf.some(({ isBucket }) => isBucket)) {
+          throw damaged(file.path, `bucket "${name}" holds a bucket, expected only keys and values`);
+        }
+        yield leaf;
+      }
+    },
+  };
+}
+
+/** One meta page may be torn by a crash. The other one then holds, as in bbolt. */
+async function readMeta(file: ReadOnlyFile): Promise<BoltMeta> {
+  const { path, bytes } = file;
+  if (bytes < META_BYTES) throw damaged(path, `it has ${bytes} bytes, expected a database of etcd`);
+  const first = decodeMeta(await file.read(0, META_BYTES));
+  let meta = typeof first === "string" ? undefined : first;
+  for (const at of meta === undefined ? PAGE_SIZES : [meta.pageBytes]) {
+    if (at + META_BYTES > bytes) break;
+    const second = decodeMeta(await file.read(at, META_BYTES));
+    if (typeof second === "string" || second.pageBytes !== at) continue;
+    if (meta === undefined || second.transaction > meta.transaction) meta = second;
+  }
+  if (meta === undefined) throw damaged(path, `it is no database of etcd, or damaged: page 0 has ${first}`);
+  if (!PAGE_SIZES.includes(meta.pageBytes)) {
+    throw damaged(path, `its pages have ${meta.pageBytes} bytes, expected one of ${PAGE_SIZES.join(", ")}`);
+  }
+  if (meta.pages * meta.pageBytes > bytes) {
+    throw damaged(path, `it is cut off after ${bytes} bytes, expected ${meta.pages * meta.pageBytes}`);
+  }
+  return meta;
+}
+
+async function readBuckets(bolt: Bolt): Promise<ReadonlyMap<string, Buffer>> {
+  const { path } = bolt.file;
+  const buckets = new Map<string, Buffer>();
+  for await (const leaf of leaves(bolt, { id: bolt.meta.root, depth: 1, bounds: ALL_KEYS })) {
+    for (const { key, value, isBucket } of leaf) {
+      const name = key.toString("latin1");
+      if (!isBucket || value.length < BUCKET_HEADER_BYTES) {
+        throw damaged(path, `${JSON.stringify(name)} in the list of buckets is a value, expected a bucket`);
+      }
+      if (buckets.size === BUCKETS_MAX) throw damaged(path, `it has more than ${BUCKETS_MAX} buckets`);
+      buckets.set(name, value);
+    }
+  }
+  return buckets;
+}
+
+/** A small bucket has no page. Its only leaf is in its value. */
+async function* bucketLeaves(
+  bolt: Bolt,
+  name: string,
+  value: Buffer,
+): AsyncGenerator<readonly LeafElement[]> {
+  const root = readNumber(value, 0);
+  if (root !== 0) return yield* leaves(bolt, { id: root, depth: 1, bounds: ALL_KEYS });
+  const inline = value.subarray(BUCKET_HEADER_BYTES);
+  const node = inline.length < PAGE_HEADER_BYTES ? undefined : decodeNode(inline, ALL_KEYS);
+  if (typeof node === "object" && node.kind === "leaf") return yield node.elements;
+  const found = typeof node === "string" ? node : "no leaf in its value, expected one";
+  throw damaged(bolt.file.path, `bucket "${name}" has ${found}`);
+}
+
+async function* leaves(
+  bolt: Bolt,
+  { id, depth, bounds }: { readonly id: number; readonly depth: number; readonly bounds: KeyBounds },
+): AsyncGenerator<readonly LeafElement[]> {
+  const { path } = bolt.file;
+  if (depth > DEPTH_MAX)
+    throw damaged(path, `page ${id} is at depth ${depth}, expected ${DEPTH_MAX} at most`);
+  const node = decodeNode(await readNode(bolt, id), bounds);
+  if (typeof node === "string") throw damaged(path, `page ${id} has ${node}`);
+  if (node.kind === "leaf") return yield node.elements;
+  for (const [i, { key, child }] of node.elements.entries()) {
+    const to = node.elements[i + 1]?.key ?? bounds.to;
+    yield* leaves(bolt, { id: child, depth: depth + 1, bounds: { from: key, to } });
+  }
+}
+
+async function readNode({ file, meta: { pages, pageBytes } }: Bolt, id: number): Promise<Buffer> {
+  if (id < META_PAGES || id >= pages) {
+    throw damaged(file.path, `a tree leads to page ${id}, expected ${META_PAGES} to ${pages - 1}`);
+  }
+  const page = await file.read(id * pageBytes, pageBytes);
+  const own = readNumber(page, 0);
+  if (own !== id) throw damaged(file.path, `page ${id} has the id ${own}, expected its own`);
+  const count = 1 + page.readUInt32LE(12);
+  const countMax = Math.min(pages - id, NODE_BYTES_MAX / pageBytes);
+  if (count > countMax)
+    throw damaged(file.path, `page ${id} spans ${count} pages, expected ${countMax} at most`);
+  return count === 1 ? page : file.read(id * pageBytes, count * pageBytes);
+}

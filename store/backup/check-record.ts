@@ -1,0 +1,78 @@
+import { asBuffer } from "../../base/as-buffer.ts";
+import { errorCode, errorMessage } from "../../base/errors.ts";
+import type { BackendPair } from "../backend/port.ts";
+import { decodeLease, encodeLeaseKey } from "../lease/lease-record.ts";
+import { decodeRevisionKey } from "../mvcc/revision.ts";
+import { KeyValue } from "../proto/gen/kv.ts";
+import { AlarmMember } from "../proto/gen/rpc.ts";
+import type { Content } from "./content.ts";
+import { damaged } from "./damaged.ts";
+
+/** A revision as a key, in hexadecimal: two numbers below 2^53, "_" between them, and "t" behind a deletion's. */
+const REVISION = /^00[01][0-9a-f]{13}5f00[01][0-9a-f]{13}(?:74)?$/;
+const KEY_BYTES_SHOWN = 40;
+
+type Source = Pick<Content, "path">;
+
+/** One record of the bucket `key`. */
+export interface Change {
+  readonly revision: number;
+  /** As latin1. */
+  readonly key: string;
+  readonly isDeletion: boolean;
+  readonly lease: bigint;
+}
+
+/** Reads a record of the bucket `key`. These checks throw CodedError EDAMAGED for what the store could not start with. */
+export function checkChange(source: Source, pair: BackendPair): Change {
+  const { main, tombstone } = checkRevision(source, pair.key);
+  const { key, modRevision, lease } = decoded(source, "key", pair, () => KeyValue.decode(pair.value));
+  // `--bump-revision` leaves an empty record.
+  if (!tombstone && pair.value.byteLength > 0 && modRevision !== main) {
+    throw damaged(
+      source.path,
+      `the record of revision ${main} names revision ${modRevision}, expected its own`,
+    );
+  }
+  return { revision: main, key: asBuffer(key).toString("latin1"), isDeletion: tombstone, lease };
+}
+
+export function checkRevision(source: Source, bytes: Uint8Array): ReturnType<typeof decodeRevisionKey> {
+  if (REVISION.test(asBuffer(bytes).toString("hex"))) return decodeRevisionKey(bytes);
+  throw damaged(source.path, `it has the bytes ${shown(bytes)}, expected a revision`);
+}
+
+/** Returns the id of the lease. */
+export function checkLease(source: Source, pair: BackendPair): bigint {
+  const { id } = decoded(source, "lease", pair, () => decodeLease(pair.value));
+  if (encodeLeaseKey(id).equals(pair.key)) return id;
+  throw damaged(
+    source.path,
+    `the record of lease ${shown(pair.key)} names lease ${id.toString(16)}, expected its own`,
+  );
+}
+
+export function checkAlarm(source: Source, pair: BackendPair): void {
+  decoded(source, "alarm", pair, () => AlarmMember.decode(pair.key));
+}
+
+function decoded<Message>(
+  source: Source,
+  bucket: string,
+  { key }: BackendPair,
+  decode: () => Message,
+): Message {
+  try {
+    return decode();
+  } catch (error) {
+    if (errorCode(error) !== "PROTO_MALFORMED") throw error;
+    throw damaged(
+      source.path,
+      `record ${shown(key)} of bucket "${bucket}" is damaged: ${errorMessage(error)}`,
+    );
+  }
+}
+
+function shown(bytes: Uint8Array): string {
+  return asBuffer(bytes).toString("hex", 0, KEY_BYTES_SHOWN);
+}

@@ -1,0 +1,114 @@
+import { CodedError } from "../../base/errors.ts";
+import { EMPTY_BYTES } from "../proto/binary-reader.ts";
+import { type Entry, type EntryId, type HardState, NONE } from "../raft/types.ts";
+import type { WalIdentity } from "../wal/wal.ts";
+import { RECORD_KIND, type WalRecord } from "./etcd-wal.ts";
+import type { LogPosition } from "./member-folder.ts";
+import { ProtoFields } from "./proto-fields.ts";
+
+/** Entries beyond the database wait in memory. etcd commits its database ten times a second, so there are few. */
+const TAIL_BYTES_MAX = 256 * 1024 * 1024;
+
+/** Fields of etcd's InternalRaftRequest. These two only say who asked. */
+const HEADER_FIELDS = [1, 100];
+/** Put, delete, transaction, compaction, grant, revoke and alarm. Our log has the same bytes for them. */
+const CLIENT_REQUESTS = [4, 5, 6, 7, 8, 9, 10];
+/** The same holds for a checkpoint of leases and for a member's attributes. These need no rights. */
+const MEMBER_REQUESTS = [11, 1301];
+/** Reads, a login, and etcd's own version: they change nothing that this store keeps. */
+const IDLE_REQUESTS = [3, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1302, 9900];
+
+/** Takes in the records of etcd's log in order, and keeps what lies beyond etcd's database. Throws CodedError EETCDLOG. */
+export class EtcdLog {
+  readonly #applied: EntryId;
+  #identity: WalIdentity | undefined;
+  #hardState: HardState = { term: 0, vote: NONE, commit: 0 };
+  #tail: Entry[] = [];
+  #tailBytes = 0;
+  /** Of the log's entry at the applied index, if it has one. */
+  #termThere: number | undefined;
+
+  /** `applied`: the last entry that the database holds. */
+  constructor(applied: EntryId) {
+    this.#applied = applied;
+  }
+
+  take({ kind, data }: WalRecord): void {
+    const fields = new ProtoFields(data);
+    if (kind === RECORD_KIND.metadata) {
+      this.#identity = { memberId: fields.id(1), clusterId: fields.id(2) };
+    } else if (kind === RECORD_KIND.state) {
+      this.#hardState = { term: fields.number(1), vote: fields.id(2), commit: fields.number(3) };
+    } else if (kind === RECORD_KIND.entry) {
+      this.#takeEntry(fields);
+    } else if (kind === RECORD_KIND.snapshot && fields.number(1) === this.#applied.index) {
+      // A snapshot from the leader takes the place of a log that differs from it (Raft §7).
+      if (this.#termThere !== undefined && this.#termThere !== fields.number(2)) this.#dropFrom(0);
+      this.#termThere = fields.number(2);
+    }
+  }
+
+  get identity(): WalIdentity {
+    if (this.#identity === undefined) throw refusal("its log does not name its member");
+    return this.#identity;
+  }
+
+  /** The entries keep index and term. So the members decide by Raft which of them are committed, as etcd would have. */
+  position(database: { readonly hasLogins: boolean }): LogPosition {
+    const applied = this.#applied;
+    const tail = this.#tail.filter(({ term }) => term >= applied.term);
+    const gap = tail.findIndex(({ index }, i) => index !== applied.index + 1 + i);
+    const last = applied.index + (gap === -1 ? tail.length : gap);
+    const { term, vote, commit } = this.#hardState;
+    if (gap !== -1 || commit > last) {
+      throw refusal(`its database ends at entry ${applied.index}, and its log lacks entry ${last + 1}`);
+    }
+    // etcd writes the hard state behind the entries, and may have ended between the two.
+    const newest = Math.max(term, tail.at(-1)?.term ?? applied.term);
+    return {
+      applied,
+      hardState: {
+        term: newest,
+        vote: newest === term ? vote : NONE,
+        commit: Math.max(commit, applied.index),
+      },
+      entries: tail.map((entry) => ownEntry(entry, database)),
+    };
+  }
+
+  /** An entry replaces the one at its index and all behind it (Raft §5.3). */
+  #takeEntry(fields: ProtoFields): void {
+    const [term, index] = [fields.number(2), fields.number(3)];
+    this.#dropFrom(index);
+    if (index === this.#applied.index) this.#termThere = term;
+    if (index <= this.#applied.index) return;
+    const data = Buffer.from(fields.bytes(4));
+    this.#tail.push({ kind: fields.number(1) === 0 ? "normal" : "confChange", term, index, data });
+    this.#tailBytes += data.length;
+    if (this.#tailBytes > TAIL_BYTES_MAX) {
+      throw refusal(`its log has more than ${TAIL_BYTES_MAX} bytes beyond its database`);
+    }
+  }
+
+  #dropFrom(index: number): void {
+    while ((this.#tail.at(-1)?.index ?? -1) >= index) this.#tailBytes -= this.#tail.pop()?.data.length ?? 0;
+  }
+}
+
+function ownEntry(entry: Entry, { hasLogins }: { readonly hasLogins: boolean }): Entry {
+  const beyond = `entry ${entry.index} of its log is not in its database yet`;
+  if (entry.kind === "confChange") throw refusal(`${beyond}, and changes the members`);
+  const requests = new ProtoFields(entry.data).present.filter((field) => !HEADER_FIELDS.includes(field));
+  if (requests.every((field) => IDLE_REQUESTS.includes(field))) return { ...entry, data: EMPTY_BYTES };
+  if (requests.every((field) => MEMBER_REQUESTS.includes(field))) return entry;
+  if (!requests.every((field) => CLIENT_REQUESTS.includes(field))) {
+    throw refusal(`${beyond}, and changes users, roles or something else that only etcd can apply`);
+  }
+  // Rights are checked when an entry is applied. Another verdict than etcd's would lose it, or set the members apart.
+  if (hasLogins) throw refusal(`${beyond}, and only etcd can judge the rights of its user`);
+  return entry;
+}
+
+function refusal(reason: string): CodedError {
+  return new CodedError("EETCDLOG", reason);
+}

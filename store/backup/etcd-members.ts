@@ -1,0 +1,54 @@
+import type { BackendPair } from "../backend/port.ts";
+import { byId, type Member } from "../membership/types.ts";
+import { idText } from "../raft/id-text.ts";
+import { type Content, readBucket } from "./content.ts";
+import { damaged } from "./damaged.ts";
+
+/** Who belongs to a cluster, and who did. */
+export interface Roster {
+  readonly members: readonly Member[];
+  readonly removed: ReadonlySet<bigint>;
+}
+
+/** A record of etcd's bucket `members`: the id in hexadecimal, and JSON. */
+export function etcdMemberPair({ id, name, peerUrls, clientUrls, isLearner }: Member): BackendPair {
+  const fields = JSON.stringify({
+    peerURLs: peerUrls,
+    ...(isLearner && { isLearner }),
+    ...(name !== "" && { name }),
+    ...(clientUrls.length > 0 && { clientURLs: clientUrls }),
+  });
+  // The id is a number with all its 64 bits.
+  return { key: Buffer.from(idText(id)), value: Buffer.from(`{"id":${id},${fields.slice(1)}`) };
+}
+
+/** Reads etcd's buckets `members` and `members_removed`. Throws CodedError EDAMAGED. */
+export async function readEtcdRoster(content: Content): Promise<Roster> {
+  const idOf = (key: string): bigint => {
+    if (/^[0-9a-f]{1,16}$/.test(key)) return BigInt(`0x${key}`);
+    throw damaged(content.path, `a member has the id ${JSON.stringify(key)}, expected hexadecimal digits`);
+  };
+  const members = Array.from(await readBucket(content, "members"), ([key, value]) => {
+    const member = parseMember(idOf(key), value.toString());
+    if (member !== undefined) return member;
+    throw damaged(content.path, `the record of member ${key} is not JSON with its name and URLs`);
+  });
+  const removed = await readBucket(content, "members_removed");
+  return { members: byId(members), removed: new Set(Array.from(removed.keys(), idOf)) };
+}
+
+function parseMember(id: bigint, text: string): Member | undefined {
+  let fields: Readonly<Record<string, unknown>>;
+  try {
+    fields = { ...JSON.parse(text) };
+  } catch {
+    return undefined;
+  }
+  const { name = "", peerURLs: peerUrls, clientURLs: clientUrls = [], isLearner } = fields;
+  if (typeof name !== "string" || !isTexts(peerUrls) || !isTexts(clientUrls)) return undefined;
+  return { id, name, peerUrls, clientUrls, isLearner: isLearner === true };
+}
+
+function isTexts(value: unknown): value is string[] {
+  return Array.isArray(value) && value.every((item) => typeof item === "string");
+}

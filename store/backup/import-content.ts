@@ -1,0 +1,135 @@
+import { CodedError } from "../../base/errors.ts";
+import { type Backend, type BackendPair, BUCKETS, type Bucket } from "../backend/port.ts";
+import { encodeLease, encodeLeaseKey } from "../lease/lease-record.ts";
+import { encodeRevisionKey } from "../mvcc/revision.ts";
+import { checkAlarm, checkChange, checkLease, checkRevision } from "./check-record.ts";
+import { type Content, readBucket } from "./content.ts";
+
+/** What is written waits in memory up to this, and is then committed. Small records count by their number. */
+const PENDING_BYTES_MAX = 8 * 1024 * 1024;
+const PENDING_PAIRS_MAX = 20_000;
+/** These tell of the cluster and of the log, which the caller knows. */
+const NOT_COPIED: readonly Bucket[] = ["meta", "members", "members_removed"];
+const SCHEDULED_KEY = "scheduledCompactRev";
+const COMPACTION_KEYS = [SCHEDULED_KEY, "finishedCompactRev"];
+/** The longest time to live that etcd grants. */
+const ENDLESS_TTL_SECONDS = 9_000_000_000;
+const EMPTY = Buffer.alloc(0);
+
+export interface ImportOptions {
+  /** Above 0: the revision goes up by this, and all before it counts as compacted. */
+  readonly bumpRevision: number;
+  readonly signal?: AbortSignal | undefined;
+  /** The buckets that the backend has. */
+  readonly buckets?: readonly Bucket[];
+}
+
+/**
+ * Copies keys with their history, leases, alarms, users and roles into an empty backend, and checks them on the way. Returns the
+ * revision. The caller commits. Throws CodedError: EDAMAGED, and ESNAPSHOT for content that this store can't serve.
+ */
+export async function importContent(
+  content: Content,
+  backend: Backend,
+  options: ImportOptions,
+): Promise<number> {
+  const { buckets = BUCKETS, bumpRevision, signal } = options;
+  await refuseUnknown(content, buckets);
+  const leases = new Set<bigint>();
+  /** Keys whose newest record so far names a lease that is not there. */
+  const orphans = new Map<string, bigint>();
+  let newest = 0;
+  const checks: Readonly<Record<string, (pair: BackendPair) => void>> = {
+    alarm: (pair) => checkAlarm(content, pair),
+    lease: (pair) => leases.add(checkLease(content, pair)),
+    key: (pair) => {
+      const { revision, key, lease } = checkChange(content, pair);
+      newest = revision;
+      if (lease === 0n || leases.has(lease)) orphans.delete(key);
+      else orphans.set(key, lease);
+    },
+  };
+  // The leases come before the keys.
+  for (const bucket of new Set<Bucket>(["lease", ...buckets])) {
+    if (!NOT_COPIED.includes(bucket)) await copyBucket({ content, backend, signal }, bucket, checks[bucket]);
+  }
+  // etcd keeps such keys for ever. Here every key needs its lease.
+  for (const id of new Set(orphans.values())) {
+    const lease = encodeLease({ id, ttlSeconds: ENDLESS_TTL_SECONDS, remainingSeconds: 0 });
+    backend.put("lease", encodeLeaseKey(id), lease);
+  }
+  const compacted = await copyCompaction(content, backend);
+  const revision = Math.max(newest, compacted);
+  if (bumpRevision > 0) return bump(backend, revision + bumpRevision);
+  // Before 3.5.16 etcd compacted the newest record away if it was a deletion. Here that record tells the revision.
+  if (compacted > Math.max(newest, 1)) backend.put("key", encodeRevisionKey(compacted, 0, true), EMPTY);
+  return Math.max(revision, 1);
+}
+
+/** Was `auth enable` in force? */
+export async function hasLogins(content: Content): Promise<boolean> {
+  return (await readBucket(content, "auth")).get("authEnabled")?.[0] === 1;
+}
+
+async function refuseUnknown(content: Content, buckets: readonly string[]): Promise<void> {
+  const refusal = (why: string) => new CodedError("ESNAPSHOT", `Cannot use ${content.path}: ${why}`);
+  if (!content.buckets.includes("key") || !content.buckets.includes("meta")) {
+    throw refusal(
+      `it has the buckets [${content.buckets.join(" ")}], expected those of etcd with "key" and "meta"`,
+    );
+  }
+  const version = (await readBucket(content, "meta")).get("storageVersion")?.toString() ?? "";
+  if (!/^(?:3\.[0-7]\.\d+)?$/.test(version)) {
+    throw refusal(`its storage version is ${JSON.stringify(version)}, expected 3.7 or older`);
+  }
+  if ((await hasLogins(content)) && !(buckets.includes("authUsers") && buckets.includes("authRoles"))) {
+    throw refusal(
+      "it has logins enabled, and this store has no users and roles. Everybody could read it. " +
+        "Run `etcdctl auth disable` on etcd first, if that is what you want",
+    );
+  }
+}
+
+async function copyBucket(
+  parts: { readonly content: Content; readonly backend: Backend; readonly signal: AbortSignal | undefined },
+  bucket: Bucket,
+  check: ((pair: BackendPair) => void) | undefined,
+): Promise<void> {
+  const { content, backend, signal } = parts;
+  let pendingPairs = 0;
+  for await (const batch of content.batches(bucket)) {
+    signal?.throwIfAborted();
+    for (const pair of batch) {
+      check?.(pair);
+      backend.put(bucket, pair.key, pair.value);
+    }
+    pendingPairs += batch.length;
+    if (backend.pendingBytes < PENDING_BYTES_MAX && pendingPairs < PENDING_PAIRS_MAX) continue;
+    await backend.commit();
+    pendingPairs = 0;
+  }
+}
+
+/** Returns the revision of the last compaction; 0: there was none. */
+async function copyCompaction(content: Content, backend: Backend): Promise<number> {
+  const meta = await readBucket(content, "meta");
+  let compacted = 0;
+  for (const key of COMPACTION_KEYS) {
+    const value = meta.get(key);
+    if (value === undefined) continue;
+    compacted = Math.max(compacted, checkRevision(content, value).main);
+    backend.put("meta", key, value);
+  }
+  return compacted;
+}
+
+/** The same two records as etcdutl writes, so that `hashkv` is the same after either restore. */
+function bump(backend: Backend, revision: number): number {
+  // Half of the exact numbers are left for the writes to come.
+  if (revision > 2 ** 52) {
+    throw new CodedError("ESNAPSHOT", `Cannot bump the revision to ${revision}: expected ${2 ** 52} at most`);
+  }
+  backend.put("key", encodeRevisionKey(revision, 0, false), EMPTY);
+  backend.put("meta", SCHEDULED_KEY, encodeRevisionKey(revision, 0, false));
+  return revision;
+}

@@ -1,0 +1,88 @@
+import { lookup } from "node:dns/promises";
+import { readdir, rm } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+import { pino } from "pino";
+import { CodedError, errorCode } from "../../base/errors.ts";
+import { lockFolder } from "../../base/folder-lock.ts";
+import { nodeDisk } from "../../base/node-disk.ts";
+import { systemRandom } from "../../base/random.ts";
+import { type BootstrapIdentity, type NewClusterConfig, newIdentity } from "../membership/bootstrap-plan.ts";
+import { MEMBER_FOLDER, restoredPosition, UNFINISHED_FOLDER, writeMemberFolder } from "./member-folder.ts";
+import { openSnapshotFile } from "./snapshot-file.ts";
+
+export interface RestoreOptions {
+  /** The snapshot. */
+  readonly path: string;
+  /** Absent or empty. */
+  readonly dataFolder: string;
+  /** The new cluster, and which of its members this one is. */
+  readonly cluster: NewClusterConfig;
+  readonly skipHashCheck: boolean;
+  /** Above 0: the revision goes up by this, and all before it counts as compacted. */
+  readonly bumpRevision: number;
+  readonly signal: AbortSignal;
+}
+
+export interface Restored extends BootstrapIdentity {
+  readonly revision: number;
+}
+
+/**
+ * Makes the data folder of one member of a new cluster from a snapshot. The folder has no member until all is durable, and is
+ * empty again after a failure. Throws CodedError.
+ */
+export async function restoreSnapshot(options: RestoreOptions): Promise<Restored> {
+  const { dataFolder, signal } = options;
+  const identity = await newIdentity(options.cluster, {
+    lookup: async (host) => (await lookup(host)).address,
+    signal,
+  });
+  await refuseFilled(dataFolder);
+  await using _lock = await lockFolder(dataFolder);
+  const unfinished = join(dataFolder, UNFINISHED_FOLDER);
+  try {
+    // From now on no store starts on this folder as if it were new.
+    await nodeDisk.makeFolder(unfinished);
+    const revision = await writeRestored(unfinished, identity, options);
+    await nodeDisk.rename(unfinished, join(dataFolder, MEMBER_FOLDER));
+    await nodeDisk.syncFolder(dataFolder);
+    await nodeDisk.syncFolder(dirname(resolve(dataFolder))).catch((error: unknown) => {
+      // A folder that may not be read was made by somebody else, and so was the data folder in it.
+      if (errorCode(error) !== "EACCES") throw error;
+    });
+    return { ...identity, revision };
+  } finally {
+    await rm(unfinished, { recursive: true, force: true });
+  }
+}
+
+async function writeRestored(
+  folder: string,
+  identity: BootstrapIdentity,
+  options: RestoreOptions,
+): Promise<number> {
+  const { path, skipHashCheck, bumpRevision, signal } = options;
+  const hash = skipHashCheck ? "ignored" : "required";
+  await using content = await openSnapshotFile(path, { hash, scratchFolder: folder, signal });
+  const { clusterId, memberId, members } = identity;
+  const member = {
+    content,
+    identity: { clusterId, memberId },
+    roster: { members, removed: new Set<bigint>() },
+    position: restoredPosition(members.length),
+    bumpRevision,
+    signal,
+  };
+  // A log that is new has nothing to warn of.
+  const logger = pino({ enabled: false });
+  return await writeMemberFolder(folder, member, { disk: nodeDisk, random: systemRandom, logger });
+}
+
+async function refuseFilled(folder: string): Promise<void> {
+  const isEmpty = await readdir(folder).then(
+    (names) => names.length === 0,
+    (error: unknown) => errorCode(error) === "ENOENT",
+  );
+  if (!isEmpty)
+    throw new CodedError("EFOLDER", `data-dir ${JSON.stringify(folder)} not empty or could not be read`);
+}

@@ -1,0 +1,107 @@
+import { createHash } from "node:crypto";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { CodedError } from "../../base/errors.ts";
+import { LmdbBackend } from "../backend/lmdb-backend.ts";
+import { BUCKETS } from "../backend/port.ts";
+import { readNumber } from "./bolt-format.ts";
+import { openBolt } from "./bolt-reader.ts";
+import { backendBatches, type Content } from "./content.ts";
+import { damaged } from "./damaged.ts";
+import { openReadOnly, type ReadOnlyFile } from "./read-only-file.ts";
+import { HASH_BYTES, hasHash } from "./snapshot-hash.ts";
+
+const READ_BYTES = 1024 * 1024;
+/** The first meta page of an LMDB file: where it has its magic number, its page size and its last page. */
+const LMDB = { magic: 0xbeefc0de, magicAt: 24, pageBytesAt: 48, lastPageAt: 144, headBytes: 152 } as const;
+
+export interface SnapshotFile extends Content, AsyncDisposable {}
+
+export interface SnapshotFileOptions {
+  /** What the SHA-256 at the file's end counts for. */
+  readonly hash: "required" | "checkedIfThere" | "ignored";
+  /** A file of the first release is opened as a copy, in a new folder in this one. */
+  readonly scratchFolder: string;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Opens a snapshot that a client saved: etcd's format, or the backend file that the first release sent. The file is only read.
+ * Throws CodedError: EDAMAGED, ESNAPSHOT, and the system's codes.
+ */
+export async function openSnapshotFile(path: string, options: SnapshotFileOptions): Promise<SnapshotFile> {
+  await using opened = new AsyncDisposableStack();
+  const whole = opened.use(await openReadOnly(path));
+  const file = hasHash(whole.bytes) ? { ...whole, bytes: whole.bytes - HASH_BYTES } : whole;
+  if (file === whole && options.hash === "required") {
+    throw new CodedError(
+      "ESNAPSHOT",
+      `snapshot missing hash but --skip-hash-check=false: ${path} is cut off, or was copied from a data folder`,
+    );
+  }
+  if (file !== whole && options.hash !== "ignored") await checkHash(file, options);
+  const content = (await isLmdb(file)) ? await openLmdb(file, options, opened) : await openBolt(file);
+  const held = opened.move();
+  return { ...content, [Symbol.asyncDispose]: () => held.disposeAsync() };
+}
+
+/** The hash is right behind `file`. */
+async function checkHash(file: ReadOnlyFile, options: SnapshotFileOptions): Promise<void> {
+  const hash = createHash("sha256");
+  for await (const chunk of chunksOf(file, options)) hash.update(chunk);
+  const found = hash.digest("hex");
+  const expected = (await file.read(file.bytes, HASH_BYTES)).toString("hex");
+  if (found !== expected)
+    throw damaged(file.path, `it is damaged: expected sha256 ${expected}, got ${found}`);
+}
+
+async function isLmdb(file: ReadOnlyFile): Promise<boolean> {
+  if (file.bytes < LMDB.headBytes) return false;
+  const head = await file.read(0, LMDB.headBytes);
+  return head.readUInt32LE(LMDB.magicAt) === LMDB.magic;
+}
+
+async function openLmdb(
+  file: ReadOnlyFile,
+  options: SnapshotFileOptions,
+  opened: AsyncDisposableStack,
+): Promise<Content> {
+  await refuseCutLmdb(file);
+  const folder = await mkdtemp(join(options.scratchFolder, "snapshot-"));
+  opened.defer(() => rm(folder, { recursive: true, force: true }));
+  const path = join(folder, "db");
+  await writeFile(path, chunksOf(file, options));
+  const backend = await LmdbBackend.open(path);
+  opened.defer(() => backend.close());
+  return {
+    path: file.path,
+    buckets: BUCKETS.toSorted(),
+    totalBytes: file.bytes,
+    async *batches(name) {
+      const bucket = BUCKETS.find((known) => known === name);
+      for (const batch of bucket === undefined ? [] : backendBatches(backend, bucket)) {
+        yield batch;
+        await nextTurn();
+      }
+    },
+  };
+}
+
+/** LMDB would crash on a page that is not there. */
+async function refuseCutLmdb(file: ReadOnlyFile): Promise<void> {
+  const first = await file.read(0, LMDB.headBytes);
+  const pageBytes = first.readUInt32LE(LMDB.pageBytesAt);
+  const second = await file.read(pageBytes, LMDB.headBytes);
+  const bytes =
+    (Math.max(...[first, second].map((meta) => readNumber(meta, LMDB.lastPageAt))) + 1) * pageBytes;
+  if (bytes > file.bytes)
+    throw damaged(file.path, `it is cut off after ${file.bytes} bytes, expected ${bytes}`);
+}
+
+async function* chunksOf(file: ReadOnlyFile, { signal }: SnapshotFileOptions): AsyncGenerator<Buffer> {
+  for (let at = 0; at < file.bytes; at += READ_BYTES) {
+    signal.throwIfAborted();
+    yield await file.read(at, Math.min(READ_BYTES, file.bytes - at));
+  }
+}
