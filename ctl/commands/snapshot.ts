@@ -1,0 +1,72 @@
+import { type Command, InvalidArgumentError } from "commander";
+import { countOption } from "../count-option.ts";
+import type { Session } from "../session.ts";
+import type { RestoreFlags } from "../snapshot/restore.ts";
+import { UsageError } from "../usage-error.ts";
+
+const DEFAULT_PEER_URL = "http://localhost:2380";
+
+/** `snapshot save`, as in etcdctl, and `snapshot status | restore`, as in etcdutl. Each is loaded when it is asked for. */
+export function addSnapshot(program: Command, session: Session): void {
+  const snapshot = program.command("snapshot").description("Saves, checks and restores backups");
+  snapshot
+    .command("save")
+    .description("Saves the state of one member into a file")
+    .usage("<filename>")
+    .argument("[filename...]")
+    .action(async (words: readonly string[]) => {
+      const path = onlyFile(words, "snapshot save expects one argument <filename>");
+      const { save } = await import("../snapshot/save.ts");
+      // A large state takes long. So the default of --command-timeout does not count.
+      const hasDeadline = () => program.getOptionValueSource("commandTimeout") !== "default";
+      await save(session, { path, hasDeadline });
+    });
+  snapshot
+    .command("status")
+    .description("Checks a snapshot, and prints its hash, revision, number of keys, size and version")
+    .usage("<filename>")
+    .argument("[filename...]")
+    .action(async (words: readonly string[]) => {
+      const path = onlyFile(words, "snapshot status requires exactly one argument");
+      await (await import("../snapshot/status.ts")).status(session, path);
+    });
+  snapshot
+    .command("restore")
+    .description("Makes the data folder for one member of a new cluster from a snapshot")
+    .usage("<filename> --data-dir <folder> [options]")
+    .argument("[filename...]")
+    .option("--data-dir <folder>", "the new data folder, absent or empty (default: <name>.etcd)", "")
+    .option("--name <name>", "the name of this member", "default")
+    .option("--initial-cluster <list>", "all members of the new cluster", `default=${DEFAULT_PEER_URL}`)
+    .option("--initial-cluster-token <token>", "goes into the ids of the new cluster", "etcd-cluster")
+    .option("--initial-advertise-peer-urls <list>", "where the others reach this member", DEFAULT_PEER_URL)
+    .option("--skip-hash-check", "ignore the SHA-256, which a file from a data folder does not have", false)
+    .option(
+      "--bump-revision <number>",
+      "raise the revision by this much; needs --mark-compacted",
+      unsigned,
+      0,
+    )
+    .option("--mark-compacted", "refuse reads and watches below the raised revision", false)
+    .option("--wal-dir <folder>", "only <data-dir>/member/wal: the store keeps its log there", "")
+    .option(
+      "--initial-memory-map-size <bytes>",
+      "has no effect; for scripts that were written for etcdutl",
+      unsigned,
+    )
+    .action(async (words: readonly string[], flags: RestoreFlags) => {
+      const path = onlyFile(words, "snapshot restore requires exactly one argument");
+      await (await import("../snapshot/restore.ts")).restore(session, path, flags);
+    });
+}
+
+function onlyFile([path, ...more]: readonly string[], complaint: string): string {
+  if (path === undefined || more.length > 0) throw new UsageError(complaint);
+  return path;
+}
+
+function unsigned(text: string): number {
+  const number = countOption(text);
+  if (number < 0) throw new InvalidArgumentError("expected 0 or more");
+  return number;
+}

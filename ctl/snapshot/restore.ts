@@ -1,0 +1,46 @@
+import { resolve } from "node:path";
+import { parseInitialCluster } from "../../conf/initial-cluster.ts";
+import { parseOwnPeerUrls } from "../../conf/peer-urls.ts";
+import { restoreSnapshot } from "../../store/backup/restore-snapshot.ts";
+import type { Session } from "../session.ts";
+import { CommandFailed, UsageError } from "../usage-error.ts";
+
+/** etcdutl's flags. */
+export interface RestoreFlags {
+  readonly dataDir: string;
+  readonly name: string;
+  readonly initialCluster: string;
+  readonly initialClusterToken: string;
+  readonly initialAdvertisePeerUrls: string;
+  readonly skipHashCheck: boolean;
+  readonly bumpRevision: number;
+  readonly markCompacted: boolean;
+  readonly walDir: string;
+}
+
+/** `snapshot restore`. Like etcdutl it prints nothing on stdout. */
+export async function restore({ io, signal }: Session, path: string, flags: RestoreFlags): Promise<void> {
+  const { name, bumpRevision, skipHashCheck, walDir } = flags;
+  if (bumpRevision > 0 !== flags.markCompacted) {
+    throw new UsageError("--mark-compacted required if --revision-bump > 0");
+  }
+  const dataFolder = flags.dataDir === "" ? `${name}.etcd` : flags.dataDir;
+  if (walDir !== "" && resolve(walDir) !== resolve(dataFolder, "member", "wal")) {
+    throw new UsageError(
+      `Cannot use --wal-dir ${walDir}: the store keeps its log in the data folder. Leave the flag out`,
+    );
+  }
+  const advertised = parseOwnPeerUrls(flags.initialAdvertisePeerUrls.split(","));
+  if ("problem" in advertised) throw new CommandFailed(advertised.problem);
+  const cluster = {
+    name,
+    advertisePeerUrls: advertised.urls,
+    initialCluster: parseInitialCluster(flags.initialCluster),
+    clusterToken: flags.initialClusterToken,
+  };
+  const restored = await restoreSnapshot({ path, dataFolder, cluster, skipHashCheck, bumpRevision, signal });
+  io.err(
+    `Restored revision ${restored.revision} into ${dataFolder}, ` +
+      `for member ${restored.memberId.toString(16)} of cluster ${restored.clusterId.toString(16)}\n`,
+  );
+}
