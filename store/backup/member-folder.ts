@@ -14,10 +14,6 @@ import type { Content } from "./content.ts";
 import type { Roster } from "./etcd-members.ts";
 import { type ImportOptions, importContent } from "./import-content.ts";
 
-/** In a data folder: a member's files, and the same while they are being made. */
-export const MEMBER_FOLDER = "member";
-export const UNFINISHED_FOLDER = "member.part";
-
 /** Of the log's first segments. The store goes on with segments of its own size. */
 const SEGMENT_BYTES = 1024 * 1024;
 

@@ -7,7 +7,8 @@ import { lockFolder } from "../../base/folder-lock.ts";
 import { nodeDisk } from "../../base/node-disk.ts";
 import { systemRandom } from "../../base/random.ts";
 import { type BootstrapIdentity, type NewClusterConfig, newIdentity } from "../membership/bootstrap-plan.ts";
-import { MEMBER_FOLDER, restoredPosition, UNFINISHED_FOLDER, writeMemberFolder } from "./member-folder.ts";
+import { MEMBER_FOLDER, UNFINISHED_FOLDER } from "./data-folder.ts";
+import { restoredPosition, writeMemberFolder } from "./member-folder.ts";
 import { openSnapshotFile } from "./snapshot-file.ts";
 
 export interface RestoreOptions {

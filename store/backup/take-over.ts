@@ -1,30 +1,9 @@
-import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Disk } from "../../base/disk.ts";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
-import { tryFlock } from "../../base/flock.ts";
-import { findMember } from "../membership/types.ts";
-import { idText } from "../raft/id-text.ts";
 import { readWalStart } from "../wal/open-log.ts";
-import { openBolt } from "./bolt-reader.ts";
-import { type Content, readBucket } from "./content.ts";
-import { EtcdLog } from "./etcd-log.ts";
-import { readEtcdRoster } from "./etcd-members.ts";
-import { EtcdWalReader } from "./etcd-wal.ts";
-import { hasLogins } from "./import-content.ts";
-import {
-  type FolderPorts,
-  MEMBER_FOLDER,
-  type NewMember,
-  restoredPosition,
-  UNFINISHED_FOLDER,
-  writeMemberFolder,
-} from "./member-folder.ts";
-import { openReadOnly } from "./read-only-file.ts";
-
-/** In a data folder: etcd's files after they were taken over, as they were. */
-const KEPT_FOLDER = "member.etcd";
-const WAL_NAME = /^[0-9a-f]{16}-[0-9a-f]{16}\.wal$/;
+import { KEPT_FOLDER, MEMBER_FOLDER, namesIn, rename, UNFINISHED_FOLDER } from "./data-folder.ts";
+import type { FolderPorts } from "./member-folder.ts";
 
 const LET_ETCD_FINISH =
   "Start etcd on this folder, wait until it is healthy, stop it with SIGTERM, and start logstore again. " +
@@ -58,7 +37,9 @@ export async function takeOverFromEtcd(dataFolder: string, ports: FolderPorts): 
         `${KEPT_FOLDER} is there from an earlier time. Move it out of the folder`,
       );
     }
-    await takeOver(dataFolder, ports);
+    // Other starts do not wait for the code that reads etcd's files.
+    const { convertEtcdFolder } = await import("./convert-etcd-folder.ts");
+    await convertEtcdFolder(dataFolder, ports);
   } catch (error) {
     const code = errorCode(error);
     if (code === undefined) throw error;
@@ -75,93 +56,4 @@ async function isOfEtcd(disk: Disk, folder: string): Promise<boolean> {
   // An etcd that was started on our folder by mistake leaves an empty database, which the start removes. Beside a log that is
   // not ours it may be the real one, so the start is refused before that.
   return (await readWalStart({ disk, folder: join(folder, "wal") })) === undefined;
-}
-
-async function takeOver(dataFolder: string, ports: FolderPorts): Promise<void> {
-  const { disk, logger } = ports;
-  const unfinished = join(dataFolder, UNFINISHED_FOLDER);
-  await using database = await openReadOnly(join(dataFolder, MEMBER_FOLDER, "snap", "db"));
-  // etcd locks its database for as long as it runs.
-  if ((await tryFlock(database.fd, "shared")).kind === "taken") {
-    throw new CodedError("ELOCKED", "etcd is running on it. Stop etcd first");
-  }
-  logger.info({ folder: dataFolder }, "taking over the data folder of etcd");
-  await rm(unfinished, { recursive: true, force: true });
-  const member = await readMember(await openBolt(database), join(dataFolder, MEMBER_FOLDER, "wal"), ports);
-  const revision = await writeMemberFolder(unfinished, member, ports).catch(async (error: unknown) => {
-    await rm(unfinished, { recursive: true, force: true });
-    throw error;
-  });
-  await disk.syncFolder(dataFolder);
-  await rename(disk, dataFolder, [MEMBER_FOLDER, KEPT_FOLDER]);
-  await rename(disk, dataFolder, [UNFINISHED_FOLDER, MEMBER_FOLDER]);
-  logger.info(
-    { revision, entriesFromLog: member.position.entries.length, kept: join(dataFolder, KEPT_FOLDER) },
-    "took over the data folder of etcd",
-  );
-}
-
-async function readMember(content: Content, walFolder: string, ports: FolderPorts): Promise<NewMember> {
-  const log = await readLog(content, walFolder, ports);
-  const { identity } = log;
-  const position = log.position({ hasLogins: await hasLogins(content) });
-  const roster = await readEtcdRoster(content);
-  if (findMember(roster.members, identity.memberId) === undefined) {
-    throw new CodedError(
-      "EETCDLOG",
-      `its log is of member ${idText(identity.memberId)}, which its database does not list`,
-    );
-  }
-  // The first leader has term 2. Without one the folder is as etcdutl restored it.
-  const isRestored = position.hardState.term === 1 && position.entries.length === 0;
-  const begin = isRestored ? restoredPosition(position.applied.index) : position;
-  return { content, identity, roster, position: begin, bumpRevision: 0 };
-}
-
-async function readLog(content: Content, folder: string, { disk, logger }: FolderPorts): Promise<EtcdLog> {
-  const names = (await namesIn(disk, folder)).filter((name) => WAL_NAME.test(name));
-  if (names.length === 0) {
-    throw new CodedError(
-      "ENOENT",
-      `there is no log in ${folder}. If etcd ran with --wal-dir, copy the files of that folder there. ` +
-        `If the log is lost, run \`logctl snapshot restore --skip-hash-check ${content.path}\` with a new --data-dir`,
-    );
-  }
-  const meta = await readBucket(content, "meta");
-  const [index = 0, term = 0] = ["consistent_index", "term"].map((key) => {
-    const value = meta.get(key);
-    return value?.length === 8 ? Number(value.readBigUInt64BE()) : 0;
-  });
-  if (![index, term].every((number) => number > 0 && Number.isSafeInteger(number))) {
-    throw new CodedError(
-      "EETCDLOG",
-      "its database does not say where it ends, as etcd 3.5 and newer do once they have run",
-    );
-  }
-  const log = new EtcdLog({ index, term });
-  const reader = new EtcdWalReader();
-  for (const name of names) {
-    await using file = await openReadOnly(join(folder, name));
-    for await (const record of reader.records(file, { isLast: name === names.at(-1) })) log.take(record);
-    if (reader.tornAt === undefined) continue;
-    logger.warn(
-      { path: file.path, offset: reader.tornAt },
-      "left out a torn record at the end of etcd's log",
-    );
-  }
-  return log;
-}
-
-async function rename(disk: Disk, folder: string, [from, to]: readonly [string, string]): Promise<void> {
-  await disk.rename(join(folder, from), join(folder, to));
-  await disk.syncFolder(folder);
-}
-
-async function namesIn(disk: Disk, folder: string): Promise<readonly string[]> {
-  try {
-    return await disk.list(folder);
-  } catch (error) {
-    if (errorCode(error) === "ENOENT") return [];
-    throw error;
-  }
 }

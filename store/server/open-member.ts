@@ -10,7 +10,7 @@ import type { Random } from "../../base/random.ts";
 import type { OpenedStateMachine } from "../apply/types.ts";
 import { LmdbBackend } from "../backend/lmdb-backend.ts";
 import type { Backend } from "../backend/port.ts";
-import { MEMBER_FOLDER } from "../backup/member-folder.ts";
+import { MEMBER_FOLDER } from "../backup/data-folder.ts";
 import { takeOverFromEtcd } from "../backup/take-over.ts";
 import type { Lessor } from "../lease/types.ts";
 import { type BootstrapConfig, type BootstrapPlan, firstLog } from "../membership/bootstrap-plan.ts";

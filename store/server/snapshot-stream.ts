@@ -11,7 +11,9 @@ import { ETCD_MINOR_VERSION } from "./version.ts";
 
 /** A piece of the file in one message (etcd: 32 KiB). Other work has its turn after each. */
 const PIECE_BYTES = 32 * 1024;
+/** mkdtemp() puts six characters behind it. */
 const COPY_PREFIX = "snapshot-";
+const COPY_NAME = /^snapshot-[0-9A-Za-z]{6}$/;
 
 /** Where a snapshot comes from, and a folder on the same disk for the copy that it is read from. */
 export interface SnapshotSource {
@@ -54,9 +56,7 @@ export async function streamSnapshot(
 /** Removes the copies that a crash left in `folder`. For the start, before any is made. */
 export async function removeSnapshotCopies(folder: string): Promise<void> {
   for (const name of await readdir(folder)) {
-    if (name.startsWith(COPY_PREFIX) && name.length === COPY_PREFIX.length + 6) {
-      await rm(join(folder, name), { recursive: true, force: true });
-    }
+    if (COPY_NAME.test(name)) await rm(join(folder, name), { recursive: true, force: true });
   }
 }
 

@@ -1,0 +1,93 @@
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { CodedError } from "../../base/errors.ts";
+import { tryFlock } from "../../base/flock.ts";
+import { findMember } from "../membership/types.ts";
+import { idText } from "../raft/id-text.ts";
+import { openBolt } from "./bolt-reader.ts";
+import { type Content, readBucket } from "./content.ts";
+import { KEPT_FOLDER, MEMBER_FOLDER, namesIn, rename, UNFINISHED_FOLDER } from "./data-folder.ts";
+import { EtcdLog } from "./etcd-log.ts";
+import { readEtcdRoster } from "./etcd-members.ts";
+import { EtcdWalReader } from "./etcd-wal.ts";
+import { hasLogins } from "./import-content.ts";
+import { type FolderPorts, type NewMember, restoredPosition, writeMemberFolder } from "./member-folder.ts";
+import { openReadOnly } from "./read-only-file.ts";
+
+const WAL_NAME = /^[0-9a-f]{16}-[0-9a-f]{16}\.wal$/;
+
+/** The three steps of take-over.ts, for a folder that is etcd's. Throws CodedError with the reason alone. */
+export async function convertEtcdFolder(dataFolder: string, ports: FolderPorts): Promise<void> {
+  const { disk, logger } = ports;
+  const unfinished = join(dataFolder, UNFINISHED_FOLDER);
+  await using database = await openReadOnly(join(dataFolder, MEMBER_FOLDER, "snap", "db"));
+  // etcd locks its database for as long as it runs.
+  if ((await tryFlock(database.fd, "shared")).kind === "taken") {
+    throw new CodedError("ELOCKED", "etcd is running on it. Stop etcd first");
+  }
+  logger.info({ folder: dataFolder }, "taking over the data folder of etcd");
+  await rm(unfinished, { recursive: true, force: true });
+  const member = await readMember(await openBolt(database), join(dataFolder, MEMBER_FOLDER, "wal"), ports);
+  const revision = await writeMemberFolder(unfinished, member, ports).catch(async (error: unknown) => {
+    await rm(unfinished, { recursive: true, force: true });
+    throw error;
+  });
+  await disk.syncFolder(dataFolder);
+  await rename(disk, dataFolder, [MEMBER_FOLDER, KEPT_FOLDER]);
+  await rename(disk, dataFolder, [UNFINISHED_FOLDER, MEMBER_FOLDER]);
+  logger.info(
+    { revision, entriesFromLog: member.position.entries.length, kept: join(dataFolder, KEPT_FOLDER) },
+    "took over the data folder of etcd",
+  );
+}
+
+async function readMember(content: Content, walFolder: string, ports: FolderPorts): Promise<NewMember> {
+  const log = await readLog(content, walFolder, ports);
+  const { identity } = log;
+  const position = log.position({ hasLogins: await hasLogins(content) });
+  const roster = await readEtcdRoster(content);
+  if (findMember(roster.members, identity.memberId) === undefined) {
+    throw new CodedError(
+      "EETCDLOG",
+      `its log is of member ${idText(identity.memberId)}, which its database does not list`,
+    );
+  }
+  // The first leader has term 2. Without one the folder is as etcdutl restored it.
+  const isRestored = position.hardState.term === 1 && position.entries.length === 0;
+  const begin = isRestored ? restoredPosition(position.applied.index) : position;
+  return { content, identity, roster, position: begin, bumpRevision: 0 };
+}
+
+async function readLog(content: Content, folder: string, { disk, logger }: FolderPorts): Promise<EtcdLog> {
+  const names = (await namesIn(disk, folder)).filter((name) => WAL_NAME.test(name));
+  if (names.length === 0) {
+    throw new CodedError(
+      "ENOENT",
+      `there is no log in ${folder}. If etcd ran with --wal-dir, copy the files of that folder there. ` +
+        `If the log is lost, run \`logctl snapshot restore --skip-hash-check ${content.path}\` with a new --data-dir`,
+    );
+  }
+  const meta = await readBucket(content, "meta");
+  const [index = 0, term = 0] = ["consistent_index", "term"].map((key) => {
+    const value = meta.get(key);
+    return value?.length === 8 ? Number(value.readBigUInt64BE()) : 0;
+  });
+  if (![index, term].every((number) => number > 0 && Number.isSafeInteger(number))) {
+    throw new CodedError(
+      "EETCDLOG",
+      "its database does not say where it ends, as etcd 3.5 and newer do once they have run",
+    );
+  }
+  const log = new EtcdLog({ index, term });
+  const reader = new EtcdWalReader();
+  for (const name of names) {
+    await using file = await openReadOnly(join(folder, name));
+    for await (const record of reader.records(file, { isLast: name === names.at(-1) })) log.take(record);
+    if (reader.tornAt === undefined) continue;
+    logger.warn(
+      { path: file.path, offset: reader.tornAt },
+      "left out a torn record at the end of etcd's log",
+    );
+  }
+  return log;
+}
