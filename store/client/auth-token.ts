@@ -3,8 +3,10 @@ import type { Connection } from "./connection.ts";
 import { type Failure, failureOf, isTokenOutdated } from "./failure.ts";
 import { METHODS } from "./method.ts";
 
-/** A user of the store and the password. */
-export interface Credentials {
+/** A user of the store and the password, or a token that somebody else has fetched. */
+export type Credentials = Login | { readonly token: string };
+
+interface Login {
   readonly user: string;
   readonly password: string;
 }
@@ -35,13 +37,15 @@ export class AuthToken {
     readonly timeoutMs: number;
     readonly signal: AbortSignal;
   }): Promise<Token> {
+    if ("token" in this.#credentials) return { text: this.#credentials.token, isFresh: false };
     const isFresh = this.#token === undefined;
-    this.#token ??= await this.#fetch(options);
+    this.#token ??= await this.#fetch(this.#credentials, options);
     return { text: this.#token, isFresh };
   }
 
   /** A try with `token` has failed. Forgets the token if another one may help, and returns whether that is so. */
   forget(token: Token, failure: Failure): boolean {
+    if ("token" in this.#credentials) return false;
     // etcd does not refuse a token from another history. It waits for the Raft index in that token, and answers nothing.
     const mayBeForeign = failure.transient && !failure.answered;
     // The store may have got users since it said that it has none.
@@ -55,12 +59,14 @@ export class AuthToken {
     return true;
   }
 
-  async #fetch(options: {
-    readonly connection: Connection;
-    readonly timeoutMs: number;
-    readonly signal: AbortSignal;
-  }): Promise<string> {
-    const { user, password } = this.#credentials;
+  async #fetch(
+    { user, password }: Login,
+    options: {
+      readonly connection: Connection;
+      readonly timeoutMs: number;
+      readonly signal: AbortSignal;
+    },
+  ): Promise<string> {
     const call = { ...options, metadata: new Metadata() };
     try {
       return (await options.connection.unary(METHODS.authenticate, { name: user, password }, call)).token;

@@ -4,10 +4,11 @@ import { CodedError } from "../../base/errors.ts";
 import { type Random, systemRandom } from "../../base/random.ts";
 import { type ClientLimits, clientLimits } from "../../conf/client-config.ts";
 import { AlarmRequest_AlarmAction, AlarmType } from "../proto/gen/rpc.ts";
+import { AuthCalls } from "./auth-calls.ts";
 import { AuthToken, type Credentials } from "./auth-token.ts";
 import { type CallContext, type CallPlan, callUnary } from "./call.ts";
 import { ClusterCalls } from "./cluster-calls.ts";
-import type { Connection, TlsOptions, TlsSource } from "./connection.ts";
+import type { Connection, MessageLimits, TlsOptions, TlsSource } from "./connection.ts";
 import { Connections } from "./connections.ts";
 import {
   alarmsResult,
@@ -33,6 +34,7 @@ import type {
   RangeOptions,
   Transaction,
 } from "./operations.ts";
+import { rangeInPieces } from "./range-stream.ts";
 import type {
   Alarm,
   AlarmsResult,
@@ -55,9 +57,10 @@ import type { ConnectionState, WatchItem, WatchOptions } from "./types.ts";
 import { watch } from "./watch.ts";
 
 export interface StoreClientOptions {
-  /** `http://host:port`, `https://host:port` or `host:port`; at least one. */
+  /** `http://host:port`, `https://host:port`, `host:port` or `unix://path`; at least one. */
   readonly endpoints: readonly string[];
   readonly limits?: Partial<ClientLimits>;
+  readonly messageLimits?: MessageLimits;
   readonly tls?: TlsOptions | TlsSource;
   readonly credentials?: Credentials;
   readonly clock?: Clock;
@@ -73,10 +76,13 @@ export interface StoreClientOptions {
 export class StoreClient implements Disposable {
   /** Who belongs to the cluster, and who leads. */
   readonly cluster: ClusterCalls;
+  /** Users, roles, and whether the store asks for a login. */
+  readonly auth: AuthCalls;
   readonly #context: CallContext;
 
   private constructor(context: CallContext) {
     this.cluster = new ClusterCalls(context);
+    this.auth = new AuthCalls(context);
     this.#context = context;
   }
 
@@ -90,6 +96,7 @@ export class StoreClient implements Disposable {
     const connections = new Connections({
       endpoints: options.endpoints.map(parseEndpoint),
       limits,
+      messageLimits: options.messageLimits ?? {},
       tls: options.tls ?? {},
       random,
       onState: onConnectionState,
@@ -111,6 +118,12 @@ export class StoreClient implements Disposable {
   async range(key: Bytes, options: CallOptions & RangeOptions): Promise<RangeResult> {
     const plan = { what: `read key ${shown(key)}`, repeatable: true, signal: options.signal };
     return rangeResult(await this.#unary(METHODS.range, rangeRequest(key, options), plan));
+  }
+
+  /** As {@link range}. The store sends the answer in pieces, and so needs less memory for it. */
+  async rangeStream(key: Bytes, options: CallOptions & RangeOptions): Promise<RangeResult> {
+    const plan = { what: `read key ${shown(key)}`, repeatable: true, signal: options.signal };
+    return rangeResult(await rangeInPieces(this.#context, rangeRequest(key, options), plan));
   }
 
   async put(key: Bytes, value: Bytes, options: CallOptions & PutOptions): Promise<PutResult> {
@@ -222,6 +235,14 @@ export class StoreClient implements Disposable {
         plan,
       );
       return { header: headerOf(answer), hash, compactRevision, hashRevision };
+    });
+  }
+
+  /** One member gives back the room of what was compacted. It is not asked again: it may still be at work. */
+  defragment(endpoint: string, options: CallOptions): Promise<void> {
+    return this.#at(endpoint, async (connection) => {
+      const plan = { what: "defragment the member", repeatable: false, signal: options.signal, connection };
+      await this.#unary(METHODS.defragment, {}, plan);
     });
   }
 

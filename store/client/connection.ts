@@ -30,6 +30,12 @@ export interface TlsOptions {
 /** Asked anew for each connection, so that files that were renewed or mended are used; may throw. */
 export type TlsSource = () => Promise<TlsOptions>;
 
+/** The largest message in each direction. Absent or 0: the limit of etcd's own client. */
+export interface MessageLimits {
+  readonly sendBytesMax?: number;
+  readonly receiveBytesMax?: number;
+}
+
 /** Messages to the store, in bytes; etcd takes no larger ones (`--max-request-bytes` and its allowance). */
 const SEND_BYTES_MAX = 2 * 1024 * 1024;
 /** Answers, in bytes: what etcd's own client takes. */
@@ -181,8 +187,11 @@ export class Connection {
   }
 
   async #open(): Promise<Client> {
-    const { limits } = this.#options;
-    const client = new Client(this.endpoint.address, await this.#credentials(), channelOptions(limits));
+    const client = new Client(
+      this.endpoint.address,
+      await this.#credentials(),
+      channelOptions(this.#options),
+    );
     if (this.#closed) client.close();
     this.#client = client;
     return client;
@@ -207,15 +216,16 @@ export class Connection {
 
 interface ConnectionOptions {
   readonly limits: ClientLimits;
+  readonly messageLimits?: MessageLimits;
   readonly tls: TlsOptions | TlsSource;
 }
 
-function channelOptions(limits: ClientLimits): ChannelOptions {
+function channelOptions({ limits, messageLimits }: ConnectionOptions): ChannelOptions {
   return {
     "grpc.keepalive_time_ms": limits.keepAliveTimeMs,
     "grpc.keepalive_timeout_ms": limits.keepAliveTimeoutMs,
-    "grpc.max_send_message_length": SEND_BYTES_MAX,
-    "grpc.max_receive_message_length": RECEIVE_BYTES_MAX,
+    "grpc.max_send_message_length": messageLimits?.sendBytesMax || SEND_BYTES_MAX,
+    "grpc.max_receive_message_length": messageLimits?.receiveBytesMax || RECEIVE_BYTES_MAX,
     "grpc.client_idle_timeout_ms": CHANNEL_IDLE_MS,
     // A pool shared with other channels would carry one endpoint's back-off over to a new connection.
     "grpc.use_local_subchannel_pool": 1,

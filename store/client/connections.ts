@@ -1,7 +1,7 @@
 import type { Random } from "../../base/random.ts";
 import type { ClientLimits } from "../../conf/client-config.ts";
 import { ClientError } from "./client-error.ts";
-import { Connection, type TlsOptions, type TlsSource } from "./connection.ts";
+import { Connection, type MessageLimits, type TlsOptions, type TlsSource } from "./connection.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { TransportTrouble } from "./failure.ts";
 import type { ConnectionState } from "./types.ts";
@@ -9,6 +9,7 @@ import type { ConnectionState } from "./types.ts";
 export interface ConnectionsOptions {
   readonly endpoints: readonly Endpoint[];
   readonly limits: ClientLimits;
+  readonly messageLimits?: MessageLimits;
   readonly tls: TlsOptions | TlsSource;
   readonly random: Random;
   readonly onState: (state: ConnectionState) => void;

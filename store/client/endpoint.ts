@@ -4,16 +4,20 @@ import { CodedError } from "../../base/errors.ts";
 export interface Endpoint {
   /** As the user wrote it; logs and messages show this. */
   readonly text: string;
-  /** "host:port", an IPv6 address in brackets. */
+  /** "host:port", an IPv6 address in brackets; or "unix:path". */
   readonly address: string;
   readonly tls: boolean;
 }
 
 /**
- * Reads `host:port`, `http://host:port` or `https://host:port`. Throws CodedError "EINVAL" that says what is wrong with
- * it; nothing is resolved or connected.
+ * Reads `host:port`, `http://host:port`, `https://host:port`, `unix://path` or `unix:path`. Throws CodedError "EINVAL" that
+ * says what is wrong with it; nothing is resolved or connected.
  */
 export function parseEndpoint(text: string): Endpoint {
+  // `unix:2379` is a host with that name, and its port.
+  const socket = /^unix:(?!\d+$)(?:\/\/)?(.*)$/s.exec(text.trim())?.[1];
+  if (socket === "") throw invalid(text, "no path, expected unix://path");
+  if (socket !== undefined) return { text, address: `unix:${socket}`, tls: false };
   const [, scheme = "", rest = ""] = /^(?:([a-z+]+):\/\/)?(.*)$/is.exec(text.trim()) ?? [];
   const known = ["", "http", "https"];
   if (!known.includes(scheme.toLowerCase())) {

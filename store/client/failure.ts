@@ -38,6 +38,8 @@ const NOT_SENT = /^(No connection established|Name resolution failed|Channel clo
 /** etcd's words for a request without (good) credentials; it does not always use the status code of its own for them. */
 const NOT_AUTHENTICATED = /^etcdserver: (invalid auth token|user name is empty|authentication failed)/;
 
+const PERMISSION_DENIED = "etcdserver: permission denied";
+
 /** Users or roles have changed since the token was given. An older etcd has the second wording. */
 const OUTDATED_TOKEN = /^(etcdserver: revision of auth store is old|auth: revision in header is old)/;
 
@@ -86,6 +88,9 @@ function isServiceError(error: unknown): error is ServiceError {
 }
 
 function codeOf(error: ServiceError, detail: string): ClientErrorCode {
+  // Callers renew a token, or take a "no", by these two codes, whatever name the store's table has for the words.
+  if (isNotAuthenticated(detail)) return "Unauthenticated";
+  if (detail === PERMISSION_DENIED) return "Rejected";
   const known = CODE_BY_TEXT.get(detail);
   if (known !== undefined) return known;
   switch (error.code) {
@@ -96,7 +101,7 @@ function codeOf(error: ServiceError, detail: string): ClientErrorCode {
     case GRPC_CODE.unauthenticated:
       return "Unauthenticated";
     default:
-      return isNotAuthenticated(detail) ? "Unauthenticated" : "Rejected";
+      return "Rejected";
   }
 }
 

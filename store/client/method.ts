@@ -6,6 +6,8 @@ import {
   AuthenticateResponse,
   CompactionRequest,
   CompactionResponse,
+  DefragmentRequest,
+  DefragmentResponse,
   DeleteRangeRequest,
   DeleteRangeResponse,
   HashKVRequest,
@@ -36,6 +38,7 @@ import {
   PutResponse,
   RangeRequest,
   RangeResponse,
+  RangeStreamResponse,
   StatusRequest,
   StatusResponse,
   TxnRequest,
@@ -59,7 +62,8 @@ interface Decoder<T> {
   decode(bytes: Uint8Array): T;
 }
 
-function method<Request, Response>(
+/** `path`: "/package.Service/Method". */
+export function method<Request, Response>(
   path: string,
   request: Encoder<Request>,
   response: Decoder<Response>,
@@ -74,6 +78,7 @@ function method<Request, Response>(
 /** The methods that the client calls (rpc.proto). */
 export const METHODS = {
   range: method("/etcdserverpb.KV/Range", RangeRequest, RangeResponse),
+  rangeStream: method("/etcdserverpb.KV/RangeStream", RangeRequest, RangeStreamResponse),
   put: method("/etcdserverpb.KV/Put", PutRequest, PutResponse),
   deleteRange: method("/etcdserverpb.KV/DeleteRange", DeleteRangeRequest, DeleteRangeResponse),
   txn: method("/etcdserverpb.KV/Txn", TxnRequest, TxnResponse),
@@ -97,5 +102,6 @@ export const METHODS = {
   alarm: method("/etcdserverpb.Maintenance/Alarm", AlarmRequest, AlarmResponse),
   status: method("/etcdserverpb.Maintenance/Status", StatusRequest, StatusResponse),
   hashKv: method("/etcdserverpb.Maintenance/HashKV", HashKVRequest, HashKVResponse),
+  defragment: method("/etcdserverpb.Maintenance/Defragment", DefragmentRequest, DefragmentResponse),
   authenticate: method("/etcdserverpb.Auth/Authenticate", AuthenticateRequest, AuthenticateResponse),
 } as const;

@@ -131,3 +131,34 @@ export interface HashKvResult {
   readonly compactRevision: number;
   readonly hashRevision: number;
 }
+
+/** The answer to a change of users or roles. */
+export interface AuthChangeResult {
+  readonly header: Header;
+}
+
+export interface AuthStatusResult {
+  readonly header: Header;
+  readonly enabled: boolean;
+  /** Grows with each change of users or roles. */
+  readonly authRevision: number;
+}
+
+/** Of users, or of roles. */
+export interface NamesResult {
+  readonly header: Header;
+  readonly names: readonly string[];
+}
+
+/** What a role may do with the keys in [key, rangeEnd) (auth.proto Permission). */
+export interface Permission {
+  readonly type: "READ" | "WRITE" | "READWRITE";
+  readonly key: Buffer;
+  /** Empty: the one key. "\0": no end. */
+  readonly rangeEnd: Buffer;
+}
+
+export interface RoleResult {
+  readonly header: Header;
+  readonly permissions: readonly Permission[];
+}

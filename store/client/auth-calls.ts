@@ -1,0 +1,167 @@
+import { Permission_Type } from "../proto/gen/auth.ts";
+import type { ResponseHeader } from "../proto/gen/rpc.ts";
+import { AUTH_METHODS } from "./auth-methods.ts";
+import { type CallContext, type CallPlan, callUnary } from "./call.ts";
+import { headerOf } from "./decode-results.ts";
+import type { Method } from "./method.ts";
+import type { CallOptions } from "./operations.ts";
+import type { AuthChangeResult, AuthStatusResult, NamesResult, Permission, RoleResult } from "./results.ts";
+
+/** By their number in auth.proto. */
+const PERMISSION_TYPES = ["READ", "WRITE", "READWRITE"] as const;
+
+interface UserAndRole {
+  readonly user: string;
+  readonly role: string;
+}
+
+/** Users and roles (rpc.proto Auth). No change is sent a second time when its answer got lost. */
+export class AuthCalls {
+  readonly #context: CallContext;
+
+  constructor(context: CallContext) {
+    this.#context = context;
+  }
+
+  /** The store asks for a login from now on. It refuses unless the user root has the role root. */
+  enable(options: CallOptions): Promise<AuthChangeResult> {
+    return this.#change(AUTH_METHODS.enable, {}, once("turn logins on", options));
+  }
+
+  disable(options: CallOptions): Promise<AuthChangeResult> {
+    return this.#change(AUTH_METHODS.disable, {}, once("turn logins off", options));
+  }
+
+  async status(options: CallOptions): Promise<AuthStatusResult> {
+    const plan = read("whether logins are on", options);
+    const answer = await callUnary(this.#context, AUTH_METHODS.status, {}, plan);
+    return { ...answer, header: headerOf(answer) };
+  }
+
+  /** Without a password the user can log in only by a certificate. */
+  userAdd(
+    name: string,
+    options: CallOptions & { readonly password: string | undefined },
+  ): Promise<AuthChangeResult> {
+    const { password } = options;
+    const request = {
+      name,
+      password: password ?? "",
+      hashedPassword: "",
+      options: { noPassword: password === undefined },
+    };
+    return this.#change(AUTH_METHODS.userAdd, request, once(`add user ${name}`, options));
+  }
+
+  userDelete(name: string, options: CallOptions): Promise<AuthChangeResult> {
+    return this.#change(AUTH_METHODS.userDelete, { name }, once(`delete user ${name}`, options));
+  }
+
+  userChangePassword(
+    name: string,
+    options: CallOptions & { readonly password: string },
+  ): Promise<AuthChangeResult> {
+    const request = { name, password: options.password, hashedPassword: "" };
+    return this.#change(
+      AUTH_METHODS.userChangePassword,
+      request,
+      once(`change the password of user ${name}`, options),
+    );
+  }
+
+  userGrantRole({ user, role }: UserAndRole, options: CallOptions): Promise<AuthChangeResult> {
+    return this.#change(
+      AUTH_METHODS.userGrantRole,
+      { user, role },
+      once(`grant role ${role} to user ${user}`, options),
+    );
+  }
+
+  userRevokeRole({ user, role }: UserAndRole, options: CallOptions): Promise<AuthChangeResult> {
+    const plan = once(`revoke role ${role} from user ${user}`, options);
+    return this.#change(AUTH_METHODS.userRevokeRole, { name: user, role }, plan);
+  }
+
+  /** The roles of a user. */
+  async userGet(name: string, options: CallOptions): Promise<NamesResult> {
+    const answer = await callUnary(
+      this.#context,
+      AUTH_METHODS.userGet,
+      { name },
+      read(`user ${name}`, options),
+    );
+    return { header: headerOf(answer), names: answer.roles };
+  }
+
+  async userList(options: CallOptions): Promise<NamesResult> {
+    const answer = await callUnary(this.#context, AUTH_METHODS.userList, {}, read("the users", options));
+    return { header: headerOf(answer), names: answer.users };
+  }
+
+  roleAdd(name: string, options: CallOptions): Promise<AuthChangeResult> {
+    return this.#change(AUTH_METHODS.roleAdd, { name }, once(`add role ${name}`, options));
+  }
+
+  roleDelete(role: string, options: CallOptions): Promise<AuthChangeResult> {
+    return this.#change(AUTH_METHODS.roleDelete, { role }, once(`delete role ${role}`, options));
+  }
+
+  /** Replaces a permission that has the same range. */
+  roleGrantPermission(
+    name: string,
+    { type, key, rangeEnd }: Permission,
+    options: CallOptions,
+  ): Promise<AuthChangeResult> {
+    const request = { name, perm: { permType: Permission_Type[type], key, rangeEnd } };
+    return this.#change(
+      AUTH_METHODS.roleGrantPermission,
+      request,
+      once(`grant a permission to role ${name}`, options),
+    );
+  }
+
+  roleRevokePermission(
+    role: string,
+    { key, rangeEnd }: Omit<Permission, "type">,
+    options: CallOptions,
+  ): Promise<AuthChangeResult> {
+    const plan = once(`revoke a permission from role ${role}`, options);
+    return this.#change(AUTH_METHODS.roleRevokePermission, { role, key, rangeEnd }, plan);
+  }
+
+  async roleGet(role: string, options: CallOptions): Promise<RoleResult> {
+    const answer = await callUnary(
+      this.#context,
+      AUTH_METHODS.roleGet,
+      { role },
+      read(`role ${role}`, options),
+    );
+    const permissions = answer.perm.map(({ permType, key, rangeEnd }) => ({
+      type: PERMISSION_TYPES[permType],
+      key,
+      rangeEnd,
+    }));
+    return { header: headerOf(answer), permissions };
+  }
+
+  async roleList(options: CallOptions): Promise<NamesResult> {
+    const answer = await callUnary(this.#context, AUTH_METHODS.roleList, {}, read("the roles", options));
+    return { header: headerOf(answer), names: answer.roles };
+  }
+
+  async #change<Request>(
+    method: Method<Request, { readonly header: ResponseHeader | undefined }>,
+    request: Request,
+    plan: CallPlan,
+  ): Promise<AuthChangeResult> {
+    return { header: headerOf(await callUnary(this.#context, method, request, plan)) };
+  }
+}
+
+function once(what: string, { signal }: CallOptions): CallPlan {
+  return { what, repeatable: false, signal };
+}
+
+function read(what: string, { signal }: CallOptions): CallPlan {
+  return { what: `read ${what}`, repeatable: true, signal };
+}

@@ -1,0 +1,44 @@
+import type { RangeRequest, RangeResponse, RangeStreamResponse } from "../proto/gen/rpc.ts";
+import { type CallContext, type CallPlan, callWithRetries, type Try } from "./call.ts";
+import { TransportTrouble } from "./failure.ts";
+import { METHODS } from "./method.ts";
+
+/** Reads a range by RangeStream, and joins the pieces. A stream that breaks is read again from its start. */
+export function rangeInPieces(
+  context: CallContext,
+  request: RangeRequest,
+  plan: CallPlan,
+): Promise<RangeResponse> {
+  return callWithRetries(context, plan, (attempt) => read(attempt, request));
+}
+
+async function read(
+  { connection, metadata, signal, timeoutMs }: Try,
+  request: RangeRequest,
+): Promise<RangeResponse> {
+  signal.throwIfAborted();
+  const call = connection.stream(METHODS.rangeStream, metadata);
+  // An error after the iteration was left is the answer to our own cancel.
+  call.on("error", () => undefined);
+  const cancel = () => call.cancel();
+  signal.addEventListener("abort", cancel, { once: true });
+  const timer = setTimeout(
+    () => call.destroy(new TransportTrouble("no answer in time", { left: true })),
+    timeoutMs,
+  );
+  try {
+    call.end(request);
+    const pieces: RangeResponse[] = [];
+    for await (const { rangeResponse } of call as AsyncIterable<RangeStreamResponse>) {
+      if (rangeResponse !== undefined) pieces.push(rangeResponse);
+    }
+    const last = pieces.at(-1);
+    if (last?.header === undefined)
+      throw new TransportTrouble("the store ended the stream before its last piece", { left: true });
+    return { ...last, kvs: pieces.flatMap((piece) => piece.kvs) };
+  } finally {
+    clearTimeout(timer);
+    signal.removeEventListener("abort", cancel);
+    cancel();
+  }
+}
