@@ -1,31 +1,51 @@
 import type { Command, Option } from "commander";
+import { findOption } from "./flags.ts";
 import { parseBoolean } from "./go-text.ts";
 import { UsageError } from "./usage-error.ts";
+import { splitVerbs } from "./verb-names.ts";
 
-/**
- * Arranges a command line written for etcdctl for commander: `--flag=true` and `--flag=false` of flags that take no value
- * become the flag, or nothing; what follows `--` on a `watch` is not for us to read. Throws UsageError for another value.
- */
-export function arrangeArguments(program: Command, argv: readonly string[]): string[] {
-  const separator = argv.indexOf("--");
-  const ours = separator < 0 ? argv : argv.slice(0, separator);
-  const literal = separator < 0 || isWatch(argv) ? [] : argv.slice(separator);
-  const booleans = new Set(booleanFlags(program));
-  const opposites = new Set(program.options.filter((option) => option.negate).map((option) => option.long));
-  const arranged = ours.flatMap((word) => {
-    const [, flag = "", value = ""] = /^(--[a-z-]+)=(.*)$/s.exec(word) ?? [];
-    if (!booleans.has(flag)) return [word];
-    if (readFlag(flag, value)) return [flag];
-    const opposite = flag.replace("--", "--no-");
-    return opposites.has(opposite) ? [opposite] : [];
-  });
-  return [...arranged, ...literal];
+export interface Arranged {
+  /** For commander. */
+  readonly words: readonly string[];
+  /** What follows `--` on a `watch`: the command to run for each event. */
+  readonly execArgs: readonly string[];
 }
 
-/** The command to run for each event: what follows `--` on a `watch`. */
-export function watchExecArgs(argv: readonly string[]): readonly string[] {
-  const separator = argv.indexOf("--");
-  return separator < 0 || !isWatch(argv) ? [] : argv.slice(separator + 1);
+/**
+ * Arranges a command line written for etcdctl for commander. The verbs come first, with their full names. `--flag=true` and
+ * `--flag=false` become the flag, or its opposite. Several `--endpoints` become one. Throws UsageError.
+ */
+export function arrangeArguments(program: Command, argv: readonly string[]): Arranged {
+  const { command, verbs, rest } = splitVerbs(program, argv);
+  const left = [...rest];
+  let words = [...verbs];
+  const endpoints: string[] = [];
+  while (left.length > 0 && left[0] !== "--") {
+    const word = left.shift() ?? "";
+    const [, flag = word, attached] = /^(--[a-z-]+|-[a-z])=(.*)$/s.exec(word) ?? [];
+    const option = findOption(command, flag);
+    const value = attached ?? (option?.required ? left.shift() : undefined);
+    if (option === undefined || value === undefined) words.push(word);
+    else if (option.isBoolean()) words = withBoolean(words, { command, option, isOn: readFlag(flag, value) });
+    else if (option.long === "--endpoints") endpoints.push(value);
+    // In one word, so that a value which looks like a global flag is not taken for one.
+    else words.push(`${option.long}=${value}`);
+  }
+  if (endpoints.length > 0) words.splice(verbs.length, 0, `--endpoints=${endpoints.join(",")}`);
+  return verbs[0] === "watch"
+    ? { words, execArgs: left.slice(1) }
+    : { words: [...words, ...left], execArgs: [] };
+}
+
+/** What is said last of a flag holds. */
+function withBoolean(
+  words: readonly string[],
+  { command, option, isOn }: { readonly command: Command; readonly option: Option; readonly isOn: boolean },
+): string[] {
+  const others = words.filter((word) => word !== option.long && word !== option.short);
+  if (isOn) return [...others, `--${option.name()}`];
+  const opposite = `--no-${option.name()}`;
+  return findOption(command, opposite)?.negate ? [...others, opposite] : others;
 }
 
 function readFlag(flag: string, value: string): boolean {
@@ -35,17 +55,4 @@ function readFlag(flag: string, value: string): boolean {
     if (!(error instanceof UsageError)) throw error;
     throw new UsageError(`invalid argument ${JSON.stringify(value)} for "${flag}" flag: ${error.message}`);
   }
-}
-
-function isWatch(argv: readonly string[]): boolean {
-  const verb = argv.indexOf("watch");
-  const separator = argv.indexOf("--");
-  return verb >= 0 && verb < separator;
-}
-
-function booleanFlags(command: Command): string[] {
-  const own = command.options
-    .filter((option: Option) => option.isBoolean())
-    .map((option) => option.long ?? "");
-  return [...own, ...command.commands.flatMap(booleanFlags)];
 }

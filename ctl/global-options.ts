@@ -1,7 +1,8 @@
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import type { StoreClientOptions } from "../store/client/client.ts";
 import { tellMistypedVariables, valueOfVariable, variableOf } from "./environment.ts";
-import { formatDuration, parseDuration } from "./go-text.ts";
+import { addOpposites } from "./flags.ts";
+import { formatDuration, parseCount, parseDuration } from "./go-text.ts";
 import type { Io } from "./io.ts";
 import { tlsOptions } from "./tls-options.ts";
 import { UsageError } from "./usage-error.ts";
@@ -23,6 +24,9 @@ export interface GlobalOptions {
   readonly key: string;
   readonly user: string;
   readonly password: string;
+  readonly authJwtToken: string;
+  readonly maxRequestBytes: string;
+  readonly maxRecvBytes: string;
 }
 
 /** etcd cuts off a client that asks more often than its limit; Go's clients ask no more often than this. */
@@ -34,7 +38,7 @@ const BACKOFF_MAX_MS = 500;
 export function addGlobalOptions(program: Command): void {
   program
     .option("--endpoints <list>", "gRPC endpoints, separated by commas", "127.0.0.1:2379")
-    .option("-w, --write-out <format>", "output format (fields, json, simple, table)", "simple")
+    .option("-w, --write-out <format>", "output format (fields, json, protobuf, simple, table)", "simple")
     .option("--hex", "print byte strings and ids in hexadecimal", false)
     .option("--debug", "tell on stderr how the connection fares", false)
     .option("--dial-timeout <duration>", "time to reach one endpoint", "2s")
@@ -50,12 +54,13 @@ export function addGlobalOptions(program: Command): void {
     .option("--cacert <file>", "verify the store's certificate with this CA bundle", "")
     .option("--cert <file>", "the client's TLS certificate", "")
     .option("--key <file>", "the client's TLS key", "")
-    .option("--user <name[:password]>", "sign in as this user", "")
-    .option("--password <password>", "the user's password", "");
-  // `--hex=false` (see arrangeArguments) must win over ETCDCTL_HEX=true.
-  for (const option of program.options.filter((one) => one.isBoolean())) {
-    program.addOption(new Option(option.long?.replace("--", "--no-") ?? "").hideHelp());
-  }
+    .option("--user <name[:password]>", "sign in as this user; a password that is not given is asked for", "")
+    .option("--password <password>", "the user's password", "")
+    .option("--auth-jwt-token <token>", "sign in with this token, in place of a user", "")
+    .option("--max-request-bytes <n>", "the largest request that is sent; 2 MiB if not given", "")
+    .option("--max-recv-bytes <n>", "the largest answer that is taken; 2 GiB if not given", "");
+  // `--hex=false` must win over ETCDCTL_HEX=true.
+  addOpposites(program);
 }
 
 /**
@@ -76,11 +81,18 @@ export function readGlobalOptions(program: Command, io: Io): GlobalOptions {
   return program.opts<GlobalOptions>();
 }
 
+/** Whose options they are: of the store, or of the destination of a mirror. */
+export interface StoreSide {
+  /** What its flags begin with. */
+  readonly flagPrefix: "--" | "--dest-";
+  readonly askPassword: () => Promise<string>;
+}
+
 /** What the store's client is made with. Throws UsageError for values that make no sense. */
-export async function clientOptions(options: GlobalOptions): Promise<StoreClientOptions> {
+export async function clientOptions(options: GlobalOptions, side: StoreSide): Promise<StoreClientOptions> {
   const commandMs = duration(options, "commandTimeout");
-  const tls = await tlsOptions(options);
-  const credentials = credentialsOf(options);
+  const tls = await tlsOptions(options, side.flagPrefix);
+  const credentials = await credentialsOf(options, side);
   return {
     endpoints: endpointList(options),
     limits: {
@@ -90,6 +102,10 @@ export async function clientOptions(options: GlobalOptions): Promise<StoreClient
       backoffMaxMs: BACKOFF_MAX_MS,
       keepAliveTimeMs: Math.max(KEEP_ALIVE_MIN_MS, duration(options, "keepaliveTime")),
       keepAliveTimeoutMs: duration(options, "keepaliveTimeout"),
+    },
+    messageLimits: {
+      sendBytesMax: bytesOf(options.maxRequestBytes, "--max-request-bytes"),
+      receiveBytesMax: bytesOf(options.maxRecvBytes, "--max-recv-bytes"),
     },
     tls,
     ...(credentials === undefined ? {} : { credentials }),
@@ -102,7 +118,7 @@ export function endpointList(options: GlobalOptions): string[] {
   const list = options.endpoints.split(",").map((endpoint) => endpoint.trim());
   return list
     .filter((endpoint) => endpoint !== "")
-    .map((endpoint) => (secure && !endpoint.includes("://") ? `https://${endpoint}` : endpoint));
+    .map((endpoint) => (secure && !/:\/\/|^unix:\D/.test(endpoint) ? `https://${endpoint}` : endpoint));
 }
 
 const DURATIONS = ["dialTimeout", "commandTimeout", "keepaliveTime", "keepaliveTimeout"] as const;
@@ -127,12 +143,32 @@ function durationOf(text: string, where: string): number {
   }
 }
 
-function credentialsOf(options: GlobalOptions): StoreClientOptions["credentials"] {
+/** 0: not given. */
+function bytesOf(text: string, flag: string): number {
+  if (!/^\d*$/.test(text)) {
+    throw new UsageError(
+      `invalid argument ${JSON.stringify(text)} for "${flag}" flag: expected a number of bytes`,
+    );
+  }
+  return text === "" ? 0 : parseCount(text);
+}
+
+async function credentialsOf(
+  options: GlobalOptions,
+  { flagPrefix, askPassword }: StoreSide,
+): Promise<StoreClientOptions["credentials"]> {
+  if (options.authJwtToken !== "") {
+    // gRPC would refuse it as a header, and its error would show the token.
+    if (/[^ -~]/.test(options.authJwtToken))
+      throw new UsageError("--auth-jwt-token has characters that no token has");
+    return { token: options.authJwtToken };
+  }
   if (options.user === "") return undefined;
   if (options.password !== "") return { user: options.user, password: options.password };
   const [user = "", ...rest] = options.user.split(":");
-  if (rest.length === 0) {
-    throw new UsageError(`--user ${user} has no password, expected --user ${user}:PASSWORD or --password`);
-  }
-  return { user, password: rest.join(":") };
+  if (rest.length > 0) return { user, password: rest.join(":") };
+  const password = await askPassword();
+  if (password !== "") return { user, password };
+  const named = `${flagPrefix}user ${user}`;
+  throw new UsageError(`${named} has no password, expected ${named}:PASSWORD or ${flagPrefix}password`);
 }

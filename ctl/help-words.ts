@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { subCommand } from "./verb-names.ts";
 
 const HELP_WORDS = ["help", "--help", "-h"];
 
@@ -18,8 +19,8 @@ export function arrangeHelp(program: Command, argv: readonly string[]): readonly
       asked = true;
       continue;
     }
-    verbs.push(name);
-    const next = command.commands.find((one) => one.name() === name);
+    const next = subCommand(command, name);
+    verbs.push(next?.name() ?? name);
     if (next === undefined) return verbs;
     command = next;
   }

@@ -1,6 +1,7 @@
 import { errorCode, errorMessage } from "../base/errors.ts";
 import { onStopRequest } from "../base/stop-requests.ts";
 import { untilAborted } from "../base/until-aborted.ts";
+import { hideTyping } from "./hide-typing.ts";
 import { Interrupted } from "./interrupted.ts";
 
 /** Where a command reads from and writes to, so that it can run inside another program. */
@@ -12,6 +13,8 @@ export interface Io {
   readonly input: AsyncIterable<Uint8Array>;
   /** A person looks at the output: what is too long for a screen may be cut. */
   readonly isTerminal: boolean;
+  /** Keeps what a person types off the screen, until the result is disposed of. Absent: nobody types. */
+  readonly hideTyping?: () => Disposable | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Aborted when a person or a supervisor wants the command to end: then the reason is {@link Interrupted}. */
   readonly signal: AbortSignal;
@@ -38,6 +41,7 @@ export function processIo(): Io & Disposable {
       return process.stdin;
     },
     isTerminal: process.stdout.isTTY === true,
+    hideTyping,
     env: process.env,
     signal: ending.signal,
     [Symbol.dispose]: () => {

@@ -1,5 +1,5 @@
 import { CommanderError } from "commander";
-import { arrangeArguments, watchExecArgs } from "./arguments.ts";
+import { arrangeArguments } from "./arguments.ts";
 import { arrangeHelp } from "./help-words.ts";
 import { Interrupted } from "./interrupted.ts";
 import { type Io, processIo } from "./io.ts";
@@ -34,10 +34,13 @@ async function runInProcess(
 /** {@link main} with input and output of the caller's. */
 export async function run(argv: readonly string[], io: Io): Promise<number> {
   const program = createProgram(io);
-  using session = new Session(program, io, watchExecArgs(argv));
+  using session = new Session(program, io);
   try {
     await addVerbs(program, session, argv);
-    await program.parseAsync(arrangeHelp(program, arrangeArguments(program, argv)), { from: "user" });
+    const { words, execArgs } = arrangeArguments(program, argv);
+    session.execArgs = execArgs;
+    program.hook("preAction", () => session.loadFormat());
+    await program.parseAsync(arrangeHelp(program, words), { from: "user" });
     return session.exitCode;
   } catch (error) {
     return exitCodeOf(error, session);

@@ -1,9 +1,9 @@
 import { Command, Help, type Option } from "commander";
-import { arrangeArguments } from "./arguments.ts";
 import { versionText } from "./commands/version.ts";
 import { addGlobalOptions } from "./global-options.ts";
 import type { Io } from "./io.ts";
 import type { Session } from "./session.ts";
+import { fullName, verbIndex } from "./verb-names.ts";
 
 type AddVerb = (program: Command, session: Session) => void;
 
@@ -20,7 +20,17 @@ const VERBS: Readonly<Record<string, () => Promise<AddVerb>>> = {
   "move-leader": async () => (await import("./commands/move-leader.ts")).addMoveLeader,
   endpoint: async () => (await import("./commands/endpoint.ts")).addEndpoint,
   alarm: async () => (await import("./commands/alarm.ts")).addAlarm,
+  defrag: async () => (await import("./commands/defrag.ts")).addDefrag,
+  lock: async () => (await import("./commands/lock.ts")).addLock,
+  elect: async () => (await import("./commands/elect.ts")).addElect,
+  auth: async () => (await import("./commands/auth.ts")).addAuth,
+  user: async () => (await import("./commands/user.ts")).addUser,
+  role: async () => (await import("./commands/role.ts")).addRole,
+  "make-mirror": async () => (await import("./commands/make-mirror.ts")).addMakeMirror,
   agents: async () => (await import("./commands/agents.ts")).addAgents,
+  fleet: async () => (await import("./commands/fleet.ts")).addFleet,
+  completion: async () => (await import("./commands/completion.ts")).addCompletion,
+  options: async () => (await import("./commands/options.ts")).addOptions,
   version: async () => (await import("./commands/version.ts")).addVersion,
 };
 
@@ -42,8 +52,10 @@ export function createProgram(io: Io): Command {
 
 /** Adds the verb that `argv` names, or all of them where it names none: for the help, and to find the nearest. */
 export async function addVerbs(program: Command, session: Session, argv: readonly string[]): Promise<void> {
-  const [name = ""] = program.parseOptions(arrangeArguments(program, argv)).operands;
-  const named = Object.hasOwn(VERBS, name) ? VERBS[name] : undefined;
+  const names = Object.keys(VERBS);
+  const name = fullName(argv[verbIndex(program, argv, names)] ?? "", names);
+  // Completion offers every verb.
+  const named = name === undefined || name === "completion" ? undefined : VERBS[name];
   const loading = named === undefined ? Object.values(VERBS) : [named];
   for (const addVerb of await Promise.all(loading.map((load) => load()))) addVerb(program, session);
 }

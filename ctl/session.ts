@@ -1,20 +1,26 @@
 import type { Command } from "commander";
-import type { StoreClient } from "../store/client/client.ts";
+import type { StoreClient, StoreClientOptions } from "../store/client/client.ts";
 import { fieldsFormat } from "./format/fields.ts";
 import { FORMATS, type Format, type FormatName, type FormatOptions } from "./format/format.ts";
 import { jsonFormat } from "./format/json.ts";
 import { simpleFormat } from "./format/simple.ts";
 import { tableFormat } from "./format/table.ts";
 import { clientOptions, type GlobalOptions, readGlobalOptions } from "./global-options.ts";
-import { type Io, inputOf } from "./io.ts";
+import type { Io } from "./io.ts";
+import { askPassword } from "./password.ts";
+import { SharedInput } from "./shared-input.ts";
 import { UsageError } from "./usage-error.ts";
 
 /** What the verbs of one run share: the options of the whole program, the client and the way results are written. */
 export class Session implements Disposable {
   readonly io: Io;
+  /** Standard input. */
+  readonly input: SharedInput;
   /** What follows `--` on a command line of `watch`: a command to run for each event. */
-  readonly execArgs: readonly string[];
+  execArgs: readonly string[] = [];
   readonly #program: Command;
+  #clientOptions: Promise<StoreClientOptions> | undefined;
+  #protobuf: Partial<Format> = {};
   #options: GlobalOptions | undefined;
   #isOver = false;
   #clients: StoreClient[] = [];
@@ -23,10 +29,13 @@ export class Session implements Disposable {
   /** The verb has no end of its own (`watch`): a signal that ends it is no failure. */
   endsWhenStopped = false;
 
-  constructor(program: Command, io: Io, execArgs: readonly string[] = []) {
+  /** The verb's output is meant for a file. Otherwise a prompt goes to stdout, as etcdctl's does. */
+  promptsOnStderr = false;
+
+  constructor(program: Command, io: Io) {
     this.#program = program;
     this.io = io;
-    this.execArgs = execArgs;
+    this.input = new SharedInput(io);
   }
 
   /** Of the whole program; to be read once the command line is parsed. */
@@ -37,11 +46,6 @@ export class Session implements Disposable {
 
   get signal(): AbortSignal {
     return this.io.signal;
-  }
-
-  /** Standard input; see {@link inputOf}. */
-  get input(): AsyncIterable<Uint8Array> {
-    return inputOf(this.io);
   }
 
   get formatName(): FormatName {
@@ -58,6 +62,13 @@ export class Session implements Disposable {
     return { out, hex: this.options.hex, isTerminal };
   }
 
+  /** Runs before a verb. Loads the format `protobuf` if it may be asked for: it needs the code of all messages. */
+  async loadFormat(): Promise<void> {
+    const asked = [this.#program.getOptionValue("writeOut"), this.io.env.ETCDCTL_WRITE_OUT];
+    if (!asked.join().includes("protobuf")) return;
+    this.#protobuf = (await import("./format/protobuf.ts")).protobufFormat(this.io);
+  }
+
   /** The writer of one kind of result. Asked for before anything is done: some formats have none for it. */
   writer<Kind extends keyof Format>(kind: Kind): Format[Kind] {
     const writer = this.#format()[kind];
@@ -67,13 +78,22 @@ export class Session implements Disposable {
 
   /** A client for all the endpoints, or for one. Closed with the session. */
   async client(endpoint?: string): Promise<StoreClient> {
-    const options = await clientOptions(this.options);
+    // A password is asked for once, however many clients there are.
+    this.#clientOptions ??= clientOptions(this.options, {
+      flagPrefix: "--",
+      askPassword: () => askPassword(this, "Password: "),
+    });
+    const options = await this.#clientOptions;
+    return this.clientWith(endpoint === undefined ? options : { ...options, endpoints: [endpoint] });
+  }
+
+  /** A client of any store. Closed with the session. */
+  async clientWith(options: StoreClientOptions): Promise<StoreClient> {
     const { debug } = this.options;
     // By far the largest part of the program: wrong usage is told without it.
     const { StoreClient } = await import("../store/client/client.ts");
     const client = StoreClient.create({
       ...options,
-      ...(endpoint === undefined ? {} : { endpoints: [endpoint] }),
       onConnectionState: (state) => {
         if (debug) this.io.err(`${JSON.stringify(state)}\n`);
       },
@@ -103,6 +123,8 @@ export class Session implements Disposable {
         return fieldsFormat(options);
       case "table":
         return tableFormat(options);
+      case "protobuf":
+        return this.#protobuf;
       default:
         return name satisfies never;
     }

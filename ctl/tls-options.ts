@@ -3,13 +3,17 @@ import type { StoreClientOptions } from "../store/client/client.ts";
 import type { GlobalOptions } from "./global-options.ts";
 import { UsageError } from "./usage-error.ts";
 
-const FLAGS = { ca: "--cacert", cert: "--cert", key: "--key" } as const;
+const FLAGS = { ca: "cacert", cert: "cert", key: "key" } as const;
 
 /** The files that the flags name, read. Throws UsageError for one that cannot be used. */
-export async function tlsOptions(options: GlobalOptions): Promise<NonNullable<StoreClientOptions["tls"]>> {
+export async function tlsOptions(
+  options: GlobalOptions,
+  flagPrefix: string,
+): Promise<NonNullable<StoreClientOptions["tls"]>> {
   const { cacert, cert, key, insecureSkipTlsVerify: skipVerify } = options;
   if ((cert === "") !== (key === "")) {
-    throw new UsageError(`--cert and --key go together, got only ${cert === "" ? "--key" : "--cert"}`);
+    const given = `${flagPrefix}${cert === "" ? "key" : "cert"}`;
+    throw new UsageError(`${flagPrefix}cert and ${flagPrefix}key go together, got only ${given}`);
   }
   const read = async () => {
     // Most stores have no TLS, and its part of Node takes a while to load.
@@ -17,7 +21,8 @@ export async function tlsOptions(options: GlobalOptions): Promise<NonNullable<St
     const paths = { ca: cacert || undefined, cert: cert || undefined, key: key || undefined };
     const files = await readTlsFiles(
       withGrpcAuthorities(paths),
-      ({ name, path, cause }) => new UsageError(`cannot read ${FLAGS[name]} ${path}: ${errorMessage(cause)}`),
+      ({ name, path, cause }) =>
+        new UsageError(`cannot read ${flagPrefix}${FLAGS[name]} ${path}: ${errorMessage(cause)}`),
     );
     return { ...files, skipVerify };
   };

@@ -3,8 +3,8 @@ import { systemClock } from "../../base/clock.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ClientError } from "../../store/client/client-error.ts";
 import { countOption } from "../count-option.ts";
+import { endpointsOf } from "../endpoints-of.ts";
 import type { EndpointHash, EndpointHealth, EndpointStatus } from "../format/format.ts";
-import { endpointList } from "../global-options.ts";
 import { printedCause } from "../printed-error.ts";
 import type { Session } from "../session.ts";
 import { CommandFailed } from "../usage-error.ts";
@@ -116,11 +116,4 @@ async function failureOf(act: () => Promise<unknown>): Promise<ClientError | und
     if (error instanceof ClientError) return error;
     throw error;
   }
-}
-
-async function endpointsOf(session: Session, command: Command): Promise<string[]> {
-  if (!command.opts<{ readonly cluster: boolean }>().cluster) return endpointList(session.options);
-  const client = await session.client();
-  const { members } = await client.memberList({ signal: session.signal });
-  return members.flatMap((member) => member.clientUrls);
 }

@@ -24,9 +24,13 @@ interface GetFlags {
 
 /** `get [options] <key> [range_end]` */
 export function addGet(program: Command, session: Session): void {
-  const command = describeGet(program.command("get"));
+  const command = describeGet(program.command("get")).option(
+    "--stream",
+    "let the store send the answer in pieces",
+    false,
+  );
   command.action(async (key: string | undefined, rangeEnd: string | undefined) => {
-    const flags = command.opts<GetFlags>();
+    const flags = command.opts<GetFlags & { readonly stream: boolean }>();
     const request = getRequest([key, rangeEnd], flags);
     if (flags.countOnly && session.formatName !== "fields") {
       throw new UsageError("--count-only is only for `--write-out=fields`");
@@ -36,7 +40,10 @@ export function addGet(program: Command, session: Session): void {
     }
     const write = session.writer("get");
     const client = await session.client();
-    const result = await client.range(request.key, { ...request.options, signal: session.signal });
+    const options = { ...request.options, signal: session.signal };
+    const result = await (flags.stream
+      ? client.rangeStream(request.key, options)
+      : client.range(request.key, options));
     write(result, { valueOnly: flags.printValueOnly });
     if (result.count === 0) tellNearMiss(session, request);
   });

@@ -24,6 +24,8 @@ export function addTxn(program: Command, session: Session): void {
     const { interactive, force } = command.opts<TxnFlags>();
     const prompt = (text: string) => interactive && session.io.out(`${text}\n`);
     const write = session.writer("txn");
+    // A password that is asked for comes before the transaction in the input.
+    const client = await session.client();
     const lines = readLines(session.input);
     prompt("compares:");
     const compare = (await readPart(lines, "compares")).map(parseCompare);
@@ -31,7 +33,6 @@ export function addTxn(program: Command, session: Session): void {
     const success = await operations(await readPart(lines, "success requests"));
     prompt("failure requests (get, put, del):");
     const failure = await operations(await readPart(lines, "failure requests"));
-    const client = await session.client();
     for (const operation of force ? [] : [...success, ...failure]) {
       if (operation.kind !== "put") continue;
       const value = typeof operation.value === "string" ? Buffer.from(operation.value) : operation.value;

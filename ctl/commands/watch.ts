@@ -71,6 +71,8 @@ function watchWanted(
 
 /** Each line starts a watch beside those that run; ends with the input, as etcdctl does. */
 async function watchLines(session: Session): Promise<void> {
+  // A password that is asked for comes before the first watch in the input.
+  await session.client();
   const failed = Promise.withResolvers<never>();
   const read = async () => {
     for await (const line of readLines(session.input)) {

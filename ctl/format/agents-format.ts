@@ -1,4 +1,5 @@
 import type { AgentReport } from "../fleet/report.ts";
+import { UsageError } from "../usage-error.ts";
 import { agentFields, agentJson, agentRows } from "./agent-rows.ts";
 import { fieldsWriter } from "./fields-writer.ts";
 import type { FormatName, FormatOptions } from "./format.ts";
@@ -20,6 +21,8 @@ export function agentsWriter(name: FormatName, options: FormatOptions): AgentsWr
       return (list) => options.out(`${goJson(list.map(agentJson))}\n`);
     case "fields":
       return writeFields(options);
+    case "protobuf":
+      throw new UsageError("protobuf not supported as output format");
     default:
       return name satisfies never;
   }

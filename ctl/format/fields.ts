@@ -1,4 +1,4 @@
-import { formatDuration } from "../go-text.ts";
+import { formatDuration, goQuote } from "../go-text.ts";
 import { type FieldsWriter, fieldsWriter } from "./fields-writer.ts";
 import type { EndpointHash, EndpointStatus, Format, FormatOptions } from "./format.ts";
 import { writeResponse } from "./txn-responses.ts";
@@ -6,8 +6,11 @@ import { writeResponse } from "./txn-responses.ts";
 type KeyFormat = Pick<Format, "get" | "put" | "del" | "txn" | "watch">;
 type LeaseFormat = Pick<Format, "grant" | "revoke" | "keepAlive" | "timeToLive" | "leases">;
 
-/** Changes of the members have no form in etcdctl's either. */
-type FieldsFormat = Omit<Format, "memberAdd" | "memberChanged" | "moveLeader">;
+/** These have no form in etcdctl's either. */
+type FieldsFormat = Omit<
+  Format,
+  "memberAdd" | "memberChanged" | "moveLeader" | "authStatus" | "userGet" | "userList"
+>;
 
 /** `fields`: a `"Name" : value` on each line. */
 export function fieldsFormat(options: FormatOptions): FieldsFormat {
@@ -16,6 +19,7 @@ export function fieldsFormat(options: FormatOptions): FieldsFormat {
   const format: FieldsFormat = {
     ...keyFields(writer, () => format),
     ...leaseFields(writer),
+    ...roleFields(writer, options),
     memberList: (result) => {
       head(result.header);
       for (const member of result.members) {
@@ -111,6 +115,28 @@ function leaseFields({ field, text, head, leaseId }: FieldsWriter): LeaseFormat 
     leases: (result) => {
       head(result.header);
       for (const id of result.ids) field("ID", leaseId(id));
+    },
+  };
+}
+
+function roleFields(
+  { field, text, head }: FieldsWriter,
+  { out }: FormatOptions,
+): Pick<Format, "authChanged" | "roleGet" | "roleList"> {
+  return {
+    authChanged: (result) => head(result.header),
+    roleGet: (_, result) => {
+      head(result.header);
+      for (const { type, key, rangeEnd } of result.permissions) {
+        // etcdctl has a second blank here.
+        field("PermType", ` ${type}`);
+        text("Key", key);
+        text("RangeEnd", rangeEnd);
+      }
+    },
+    roleList: (result) => {
+      head(result.header);
+      out(`"Roles" :${result.names.map((name) => ` ${goQuote(Buffer.from(name))}`).join("")}\n`);
     },
   };
 }

@@ -1,5 +1,7 @@
 import type {
   AlarmsResult,
+  AuthChangeResult,
+  AuthStatusResult,
   DeleteResult,
   HashKvResult,
   LeaseGrantResult,
@@ -9,8 +11,10 @@ import type {
   LeaseTimeToLiveResult,
   MemberAddResult,
   MemberListResult,
+  NamesResult,
   PutResult,
   RangeResult,
+  RoleResult,
   StatusResult,
   TxnResult,
 } from "../../store/client/results.ts";
@@ -45,11 +49,11 @@ export interface EndpointHash {
 /** What was done to a member, in etcdctl's words. */
 export type MemberChanged = "removed from" | "updated in" | "promoted in";
 
-export const FORMATS = ["simple", "json", "fields", "table"] as const;
+export const FORMATS = ["simple", "json", "fields", "table", "protobuf"] as const;
 export type FormatName = (typeof FORMATS)[number];
 
 /** One way to write results, byte for byte as etcdctl does where it has the verb. */
-export interface Format {
+export interface Format extends AuthFormat {
   get(result: RangeResult, options: { readonly valueOnly: boolean }): void;
   put(result: PutResult): void;
   del(result: DeleteResult): void;
@@ -70,6 +74,17 @@ export interface Format {
   endpointHealth(list: readonly EndpointHealth[]): void;
   endpointStatus(list: readonly EndpointStatus[]): void;
   endpointHash(list: readonly EndpointHash[]): void;
+}
+
+/** The results of `auth`, `user` and `role`. */
+export interface AuthFormat {
+  authStatus(result: AuthStatusResult): void;
+  /** `sentence`: what was done, for people. The other formats have only the header. */
+  authChanged(result: AuthChangeResult, sentence: string | Uint8Array): void;
+  userGet(name: string, roles: NamesResult): void;
+  userList(result: NamesResult): void;
+  roleGet(name: string, result: RoleResult): void;
+  roleList(result: NamesResult): void;
 }
 
 export interface FormatOptions {

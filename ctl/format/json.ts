@@ -4,6 +4,7 @@ import type {
   MemberInfo,
   MemberListResult,
   OperationResult,
+  Permission,
   PutResult,
   RangeResult,
   StatusResult,
@@ -11,7 +12,7 @@ import type {
 } from "../../store/client/results.ts";
 import type { Header, KeyValue, WatchEvent } from "../../store/client/types.ts";
 import { formatDuration } from "../go-text.ts";
-import type { Format, FormatOptions } from "./format.ts";
+import type { AuthFormat, Format, FormatOptions } from "./format.ts";
 import { goJson, type Json, omitEmpty } from "./go-json.ts";
 
 type JsonObject = { readonly [name: string]: Json };
@@ -20,6 +21,7 @@ type JsonObject = { readonly [name: string]: Json };
 export function jsonFormat(options: FormatOptions): Format {
   const write = (value: Json) => options.out(`${goJson(value)}\n`);
   return {
+    ...authJson(write),
     get: (result) => write(rangeJson(result)),
     put: (result) => write(putJson(result)),
     del: (result) => write(deleteJson(result)),
@@ -89,6 +91,25 @@ export function jsonFormat(options: FormatOptions): Format {
         ),
       ),
   };
+}
+
+function authJson(write: (value: Json) => void): AuthFormat {
+  const answer = (header: Header, fields: JsonObject = {}) =>
+    write({ header: headerJson(header), ...omitEmpty(fields) });
+  return {
+    authStatus: ({ header, enabled, authRevision }) => answer(header, { enabled, authRevision }),
+    authChanged: ({ header }) => answer(header),
+    userGet: (_, { header, names }) => answer(header, { roles: names }),
+    userList: ({ header, names }) => answer(header, { users: names }),
+    roleGet: (_, { header, permissions }) => answer(header, { perm: permissions.map(permissionJson) }),
+    roleList: ({ header, names }) => answer(header, { roles: names }),
+  };
+}
+
+const PERMISSION_NUMBER = { READ: 0, WRITE: 1, READWRITE: 2 } as const;
+
+function permissionJson({ type, key, rangeEnd }: Permission): Json {
+  return omitEmpty({ permType: PERMISSION_NUMBER[type], key, range_end: rangeEnd });
 }
 
 /** Go writes a list that nothing was ever put into as null. */

@@ -2,6 +2,7 @@ import type { KeyValue } from "../../store/client/types.ts";
 import { formatDuration, goQuote } from "../go-text.ts";
 import { type Format, type FormatOptions, leaseHex } from "./format.ts";
 import { hashRows, memberRows, type Rows, statusRows } from "./rows.ts";
+import { simpleAuth } from "./simple-auth.ts";
 import { writeResponse } from "./txn-responses.ts";
 
 /** `simple`, for people and for scripts: keys and values as the bytes they are. */
@@ -59,6 +60,7 @@ export function simpleFormat(options: FormatOptions & { readonly err: (text: str
     },
     memberList: (result) => rows(memberRows(result)),
     ...memberChanges(options),
+    ...simpleAuth(options),
     alarms: (result) => {
       for (const alarm of result.alarms) out(`memberID:${alarm.memberId} alarm:${alarm.type}\n`);
     },

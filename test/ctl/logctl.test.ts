@@ -149,7 +149,7 @@ suite("logctl", () => {
     [["get", "a", "b", "c"], /^Error: .*too many arguments.*\n$/],
     [
       ["get", "a", "-w", "yaml"],
-      /^Error: unsupported output format "yaml", expected one of simple, json, fields, table\n$/,
+      /^Error: unsupported output format "yaml", expected one of simple, json, fields, table, protobuf\n$/,
     ],
     [
       ["get", "a", "--dial-timeout", "5"],
@@ -164,10 +164,12 @@ suite("logctl", () => {
       ["get", "a", "--endpoints", "localhost"],
       /^Error: Cannot use store endpoint "localhost": expected host:port/,
     ],
+    [["get", "a", "--max-recv-bytes", "1k"], /"--max-recv-bytes" flag: expected a number of bytes\n$/],
     [
-      ["get", "a", "--user", "root"],
-      /^Error: --user root has no password, expected --user root:PASSWORD or --password\n$/,
+      ["get", "a", "--auth-jwt-token", "a\nb"],
+      /^Error: --auth-jwt-token has characters that no token has\n$/,
     ],
+    [["get", "a", "--endpoints", "unix://"], /no path, expected unix:\/\/path\n$/],
     [["get", "a", "--cacert", "/no/such/file"], /^Error: cannot read --cacert \/no\/such\/file: ENOENT/],
     [["get", "a", "--key", "package.json"], /^Error: --cert and --key go together, got only --key\n$/],
   ];

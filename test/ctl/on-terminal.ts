@@ -7,14 +7,14 @@ export interface TerminalResult {
   readonly output: string;
 }
 
-/** Node has no pseudo-terminals, and Python has. Types `keys` once `ready` is on the screen. */
+/** Node has no pseudo-terminals, and Python has. Types the `keys` of each turn once its `ready` is on the screen. */
 const PROGRAM = `
 import json, os, pty, sys
-ready, keys, *command = sys.argv[1:]
+turns, command = json.loads(sys.argv[1]), sys.argv[2:]
 pid, screen = pty.fork()
 if pid == 0:
     os.execvp(command[0], command)
-output, typed = b"", False
+output, seen = b"", 0
 while True:
     try:
         chunk = os.read(screen, 4096)
@@ -23,9 +23,9 @@ while True:
     if not chunk:
         break
     output += chunk
-    if not typed and ready.encode() in output:
-        os.write(screen, keys.encode())
-        typed = True
+    if turns and turns[0]["ready"].encode() in output[seen:]:
+        os.write(screen, turns.pop(0)["keys"].encode())
+        seen = len(output)
 _, status = os.waitpid(pid, 0)
 code = 128 + os.WTERMSIG(status) if os.WIFSIGNALED(status) else os.WEXITSTATUS(status)
 print(json.dumps({"code": code, "output": output.decode()}))
@@ -34,15 +34,13 @@ print(json.dumps({"code": code, "output": output.decode()}))
 /** Runs logctl on a terminal of its own, with a person at it who types `keys` (`"\x03"`: Ctrl-C) when they see `ready`. */
 export async function logctlOnTerminal(
   args: readonly string[],
-  person: { readonly ready: string; readonly keys: string },
+  ...turns: readonly { readonly ready: string; readonly keys: string }[]
 ): Promise<TerminalResult> {
   const bin = path.resolve(import.meta.dirname, "../../ctl/bin.js");
-  const { ready, keys } = person;
   const { code, stdout, stderr } = await run("python3", [
     "-c",
     PROGRAM,
-    ready,
-    keys,
+    JSON.stringify(turns),
     process.execPath,
     bin,
     ...args,

@@ -1,0 +1,43 @@
+import type { Command } from "commander";
+import { ClientError } from "../../store/client/client-error.ts";
+import { verbWithArguments } from "../exact-arguments.ts";
+import type { Session } from "../session.ts";
+
+const NO_ROOT_ROLE = "etcdserver: root user does not have root role";
+
+/** `auth enable | disable | status` */
+export function addAuth(program: Command, session: Session): void {
+  const auth = program.command("auth").description("Turns logins on or off");
+  const verb = (name: string, description: string) =>
+    verbWithArguments(auth, {
+      name,
+      description,
+      takes: [],
+      otherwise: `auth ${name} command does not accept any arguments`,
+    });
+  verb("enable", "Makes the store ask for a login; the user root must be there").action(() =>
+    enable(session),
+  );
+  verb("disable", "Lets everybody in").action(async () => {
+    await (await session.client()).auth.disable(session);
+    session.io.out("Authentication Disabled\n");
+  });
+  verb("status", "Tells whether the store asks for a login").action(async () => {
+    const write = session.writer("authStatus");
+    write(await (await session.client()).auth.status(session));
+  });
+}
+
+/** Gives the user root its role, if it lacks it. */
+async function enable(session: Session): Promise<void> {
+  const { auth } = await session.client();
+  try {
+    await auth.enable(session);
+  } catch (error) {
+    if (!(error instanceof ClientError) || error.detail !== NO_ROOT_ROLE) throw error;
+    await auth.roleAdd("root", session);
+    await auth.userGrantRole({ user: "root", role: "root" }, session);
+    await auth.enable(session);
+  }
+  session.io.out("Authentication Enabled\n");
+}

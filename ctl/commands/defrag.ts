@@ -1,0 +1,32 @@
+import type { Command } from "commander";
+import { systemClock } from "../../base/clock.ts";
+import { ClientError } from "../../store/client/client-error.ts";
+import { endpointsOf } from "../endpoints-of.ts";
+import { formatDuration } from "../go-text.ts";
+import { printedCause } from "../printed-error.ts";
+import type { Session } from "../session.ts";
+
+/** `defrag [--cluster]`: one member after another, so that the others serve meanwhile. */
+export function addDefrag(program: Command, session: Session): void {
+  const command = program
+    .command("defrag")
+    .description("Makes members give back the room of compacted keys")
+    .option("--cluster", "all endpoints of the member list", false);
+  command.action(async () => {
+    for (const endpoint of await endpointsOf(session, command)) await defragment(session, endpoint);
+  });
+}
+
+async function defragment(session: Session, endpoint: string): Promise<void> {
+  const client = await session.client(endpoint);
+  const startMs = systemClock.monotonicMs();
+  const took = () => `took ${formatDuration(systemClock.monotonicMs() - startMs)}`;
+  try {
+    await client.defragment(endpoint, session);
+    session.io.out(`Finished defragmenting etcd member[${endpoint}]. ${took()}\n`);
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    session.io.err(`Failed to defragment etcd member[${endpoint}]. ${took()}. (${printedCause(error)})\n`);
+    session.exitCode = 1;
+  }
+}

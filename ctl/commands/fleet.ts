@@ -1,0 +1,105 @@
+import { randomBytes } from "node:crypto";
+import path from "node:path";
+import type { Command } from "commander";
+import { stringify } from "yaml";
+import { flagWithNo } from "../flags.ts";
+import { configKeyOf, statusKeyOf } from "../fleet/agent-key.ts";
+import { type Enrolled, enroll } from "../fleet/enroll.ts";
+import { endpointList } from "../global-options.ts";
+import type { Session } from "../session.ts";
+import { UsageError } from "../usage-error.ts";
+
+interface EnrollFlags {
+  readonly ip: string;
+  readonly prefix: string;
+  readonly name?: string;
+  readonly noPassword: boolean;
+  readonly newPassword: boolean;
+}
+
+const DEFAULT_PREFIX = "/logagent";
+/** What an agent takes as its `ip`. */
+const IDENTITY = /^[A-Za-z0-9][A-Za-z0-9._:-]{0,252}$/;
+/** In hexadecimal they stay below the 72 bytes that bcrypt reads. */
+const PASSWORD_BYTES = 24;
+
+/** `fleet enroll --ip IP` */
+export function addFleet(program: Command, session: Session): void {
+  const command = program
+    .command("fleet")
+    .description("Sets up the agents' logins")
+    .command("enroll")
+    .description(
+      "Makes a user and a role with the least rights of one agent, and prints what goes into its agent.yaml",
+    )
+    .requiredOption("--ip <identity>", "the agent's address or name")
+    .option("--prefix <key>", "where the agents' keys are", DEFAULT_PREFIX)
+    .option("--name <user>", "the user's name, if it is not logagent-<identity>")
+    .addOption(
+      flagWithNo("--no-password", "the agent logs in by a certificate whose common name is the user's"),
+    )
+    .option("--new-password", "replace the password of an agent that is enrolled already", false);
+  command.action(async () => {
+    const flags = command.opts<EnrollFlags>();
+    check(flags, session);
+    session.promptsOnStderr = true;
+    const { auth } = await session.client();
+    const role = `logagent-${flags.ip}`;
+    const user = flags.name ?? role;
+    const configKey = configKeyOf(flags.prefix.replace(/\/+$/, ""), flags.ip);
+    const password = flags.noPassword ? undefined : randomBytes(PASSWORD_BYTES).toString("hex");
+    const { enabled } = await auth.status(session);
+    const enrolled = await enroll(
+      auth,
+      { user, role, configKey, password, replacesUser: flags.newPassword },
+      session,
+    );
+    const login = flags.noPassword ? {} : { username: user, ...(enrolled.isUserNew ? { password } : {}) };
+    const config = { ip: flags.ip, store: { ...placeOf(session), ...keysOf(flags), ...login } };
+    session.io.out(session.formatName === "json" ? `${JSON.stringify(config)}\n` : stringify(config));
+    for (const note of notes(flags, { ...enrolled, user, role, enabled })) session.io.err(`${note}\n`);
+  });
+}
+
+function check({ ip, name, noPassword, newPassword }: EnrollFlags, { formatName }: Session): void {
+  if (!IDENTITY.test(ip) || ip.toLowerCase() === "auto") {
+    throw new UsageError(
+      `--ip ${JSON.stringify(ip)} is no identity, expected the agent's address, or a name of a-z A-Z 0-9 . _ : -`,
+    );
+  }
+  if (name === "" || name === "root")
+    throw new UsageError(`--name "${name}" is no name for an agent's user, expected one of its own`);
+  if (noPassword && newPassword)
+    throw new UsageError("--no-password and --new-password exclude each other, choose one");
+  if (formatName !== "simple" && formatName !== "json")
+    throw new UsageError(`${formatName} not supported as output format`);
+}
+
+/** Where this command has reached the store. The certificate of whoever runs it is not the agent's, and is left out. */
+function placeOf({ options }: Session): object {
+  const endpoints = endpointList(options).map((one) => (one.includes("://") ? one : `http://${one}`));
+  return { endpoints, ...(options.cacert === "" ? {} : { tls: { ca: path.resolve(options.cacert) } }) };
+}
+
+function keysOf(flags: EnrollFlags): object {
+  const prefix = flags.prefix.replace(/\/+$/, "");
+  const key = configKeyOf(prefix, "%s");
+  return prefix === DEFAULT_PREFIX ? {} : { key, statusKey: statusKeyOf(key) };
+}
+
+function* notes(
+  flags: EnrollFlags,
+  facts: Enrolled & { readonly user: string; readonly role: string; readonly enabled: boolean },
+): Generator<string> {
+  const { user, role } = facts;
+  if (flags.noPassword)
+    yield `Note: set store.tls.cert and store.tls.key to a certificate with the common name ${user}`;
+  if (!facts.isUserNew)
+    yield `Note: user ${user} was there already, and logs in as before; --new-password gives it a new password`;
+  if (facts.hasOtherPermissions)
+    yield `Warning: role ${role} has more permissions than the agent needs; logctl role get ${role} shows them`;
+  if (facts.otherRoles.length > 0)
+    yield `Warning: user ${user} has other roles too: ${facts.otherRoles.join(", ")}`;
+  if (!facts.enabled)
+    yield "Warning: the store asks nobody for a login; logctl user add root, then logctl auth enable, change that";
+}

@@ -1,0 +1,51 @@
+import type { Command } from "commander";
+import { runCommand } from "../concurrency/run-command.ts";
+import { DEFAULT_TTL_SECONDS, holdUntilStopped, type Turn, takeTurn } from "../concurrency/take-turn.ts";
+import { countOption } from "../count-option.ts";
+import type { Session } from "../session.ts";
+import { UsageError } from "../usage-error.ts";
+
+const TTL_SECONDS = 10;
+const EXPIRED = "session expired";
+
+/** `lock [--ttl n] <name> [command arg …]` */
+export function addLock(program: Command, session: Session): void {
+  const command = program
+    .command("lock")
+    .description("Takes a lock, and holds it until it is stopped or until a command has ended")
+    .argument("[lockname]")
+    .argument("[command...]", "put -- before it if it has flags")
+    .option(
+      "--ttl <seconds>",
+      "the lock is free so long after its holder has died",
+      countOption,
+      TTL_SECONDS,
+    );
+  command.action(async (name: string | undefined, words: readonly string[]) => {
+    if (name === undefined)
+      throw new UsageError("lock takes a lock name argument and an optional command to execute");
+    const { ttl } = command.opts<{ readonly ttl: number }>();
+    const ttlSeconds = ttl > 0 ? ttl : DEFAULT_TTL_SECONDS;
+    const candidate = { name, value: "", ttlSeconds, whenLost: "mutex: session is expired" };
+    if (words.length > 0) return takeTurn(session, candidate, (turn) => runWhileHeld(session, turn, words));
+    const write = session.writer("get");
+    await takeTurn(session, candidate, (turn) => {
+      write(turn.own, { valueOnly: false });
+      return holdUntilStopped(session, turn, EXPIRED);
+    });
+  });
+}
+
+/** A signal to logctl does not end this: the lock must outlast the command. */
+async function runWhileHeld(session: Session, { own, lost }: Turn, words: readonly string[]): Promise<void> {
+  const env = {
+    ...session.io.env,
+    ETCD_LOCK_KEY: own.kvs[0]?.key.toString(),
+    ETCD_LOCK_REV: String(own.header.revision),
+  };
+  const ended = await runCommand(words, { env, stop: lost });
+  const failure = lost.aborted ? { exitCode: 1, message: EXPIRED } : ended;
+  if (failure === undefined) return;
+  session.io.err(`Error: ${failure.message}\n`);
+  session.exitCode = failure.exitCode;
+}

@@ -1,0 +1,103 @@
+import type { Command } from "commander";
+import type { StoreClient } from "../../store/client/client.ts";
+import { countOption } from "../count-option.ts";
+import { verbWithArguments } from "../exact-arguments.ts";
+import { addOpposites, flagWithNo } from "../flags.ts";
+import { clientOptions } from "../global-options.ts";
+import { runMirror } from "../mirror/mirror.ts";
+import { askPassword } from "../password.ts";
+import type { Session } from "../session.ts";
+import { UsageError } from "../usage-error.ts";
+
+interface MirrorFlags {
+  readonly prefix: string;
+  readonly rev: number;
+  readonly maxTxnOps: number;
+  readonly destPrefix: string;
+  readonly noDestPrefix: boolean;
+  readonly destCert: string;
+  readonly destKey: string;
+  readonly destCacert: string;
+  readonly destInsecureTransport: boolean;
+  readonly destUser: string;
+  readonly destPassword: string;
+}
+
+/** What a store takes in one transaction, unless it was started with another `--max-txn-ops`. */
+const TXN_OPERATIONS_MAX = 128;
+/** So often the number of copied keys is printed. */
+const COUNT_EVERY_MS = 30_000;
+
+/** `make-mirror [options] <destination>` */
+export function addMakeMirror(program: Command, session: Session): void {
+  const command = verbWithArguments(program, {
+    name: "make-mirror",
+    description: "Copies keys to another store, and then each change of them",
+    takes: ["destination"],
+    otherwise: "make-mirror takes one destination argument",
+  }).option("--dest-insecure-transport", "no TLS where the destination names no scheme", true);
+  addOpposites(command);
+  command
+    .option("--prefix <key>", "only keys that start with this", "")
+    .option("--rev <n>", "only the changes from this revision on", countOption, 0)
+    .option("--max-txn-ops <n>", "operations in one transaction at most", countOption, TXN_OPERATIONS_MAX)
+    .option("--dest-prefix <key>", "takes the place of the prefix at the destination", "")
+    .addOption(flagWithNo("--no-dest-prefix", "leave the prefix out at the destination"))
+    .option("--dest-cacert <file>", "verify the destination's certificate with this CA bundle", "")
+    .option("--dest-cert <file>", "the client's TLS certificate for the destination", "")
+    .option("--dest-key <file>", "its key", "")
+    .option("--dest-user <name[:password]>", "sign in at the destination as this user", "")
+    .option("--dest-password <password>", "that user's password", "")
+    .action((endpoint: string) => mirror(session, endpoint, command.opts<MirrorFlags>()));
+}
+
+async function mirror(session: Session, endpoint: string, flags: MirrorFlags): Promise<void> {
+  if (flags.noDestPrefix && flags.destPrefix !== "") {
+    throw new UsageError("`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one");
+  }
+  if (flags.maxTxnOps < 0)
+    throw new UsageError(
+      `invalid argument "${flags.maxTxnOps}" for "--max-txn-ops" flag: expected 0 or more`,
+    );
+  session.endsWhenStopped = true;
+  const { io, signal } = session;
+  const destination = await destinationClient(session, endpoint, flags);
+  const source = await session.client();
+  let copied = 0;
+  using _counter = setInterval(() => io.out(`${copied}\n`), COUNT_EVERY_MS);
+  await runMirror({
+    source,
+    destination,
+    prefix: Buffer.from(flags.prefix),
+    destinationPrefix: Buffer.from(flags.noDestPrefix ? "" : flags.destPrefix || flags.prefix),
+    startRevision: flags.rev,
+    operationsMax: flags.maxTxnOps || TXN_OPERATIONS_MAX,
+    signal,
+    onCopied: (keys) => {
+      copied += keys;
+    },
+    onTrouble: (error) => io.err(`Warning: ${error.message}; trying again\n`),
+  });
+}
+
+/** It shares the times and sizes with the source, and nothing that proves or checks an identity. */
+async function destinationClient(
+  session: Session,
+  endpoint: string,
+  flags: MirrorFlags,
+): Promise<StoreClient> {
+  const options = {
+    ...session.options,
+    endpoints: endpoint,
+    insecureTransport: flags.destInsecureTransport,
+    insecureSkipTlsVerify: false,
+    cacert: flags.destCacert,
+    cert: flags.destCert,
+    key: flags.destKey,
+    user: flags.destUser,
+    password: flags.destPassword,
+    authJwtToken: "",
+  };
+  const ask = () => askPassword(session, "Destination Password: ");
+  return session.clientWith(await clientOptions(options, { flagPrefix: "--dest-", askPassword: ask }));
+}

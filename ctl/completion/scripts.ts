@@ -1,0 +1,40 @@
+/**
+ * What each shell loads. A script knows no verb: at each Tab it runs `logctl completion --offers -- WORD…`, which prints a word,
+ * a tab and a description on each line. Where there is no offer, the shell offers files.
+ */
+export const SCRIPTS: Readonly<Record<string, string>> = {
+  bash: `# Completion of logctl for bash. Load it with: source <(logctl completion bash)
+_logctl() {
+  local words offer rest
+  # bash also splits words at "=" and ":", so the line is split here.
+  local line=\${COMP_LINE:0:COMP_POINT}
+  read -r -a words <<< "$line"
+  [[ $line == *[[:space:]] ]] && words+=("")
+  COMPREPLY=()
+  while IFS=$'\\t' read -r offer rest; do
+    COMPREPLY+=("\${offer#*=}")
+  done < <("$1" completion --offers -- "\${words[@]:1}" 2>/dev/null)
+}
+complete -o default -F _logctl logctl
+`,
+  zsh: `#compdef logctl
+# Completion of logctl for zsh. Load it after compinit with: source <(logctl completion zsh)
+_logctl() {
+  local -a offers
+  offers=(\${(f)"$(\${words[1]} completion --offers -- "\${(@)words[2,CURRENT]}" 2>/dev/null)"})
+  offers=("\${(@)offers/$'\\t'/:}")
+  if [[ -n $offers ]]; then _describe logctl offers; else _files; fi
+}
+if [[ $funcstack[1] == _logctl ]]; then _logctl "$@"; else compdef _logctl logctl; fi
+`,
+  fish: `# Completion of logctl for fish. Load it with: logctl completion fish | source
+function __logctl_offers
+    set -l words (commandline -opc)
+    set -l begun (commandline -ct)
+    set -g __logctl_found ($words[1] completion --offers -- $words[2..] "$begun" 2>/dev/null)
+    test -n "$__logctl_found"
+end
+complete -c logctl -e
+complete -c logctl -n __logctl_offers -f -a '$__logctl_found'
+`,
+};

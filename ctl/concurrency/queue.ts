@@ -1,0 +1,104 @@
+import type { StoreClient } from "../../store/client/client.ts";
+import type { CallOptions } from "../../store/client/operations.ts";
+import type { RangeResult } from "../../store/client/results.ts";
+import type { Header, KeyValue } from "../../store/client/types.ts";
+import { persist } from "../persist.ts";
+
+/**
+ * A lock and an election are the same queue, in the form that all clients of etcd share. Each one who waits has a key
+ * `<name>/<lease in hexadecimal>` under its lease. The key that was created first holds the lock, or leads.
+ */
+export interface Queue {
+  readonly client: StoreClient;
+  readonly name: string;
+}
+
+/** Joins the queue, and waits for all who came before. Returns the own key as it is then: without it, the lease was lost. */
+export async function waitForTurn(
+  { client, name }: Queue,
+  { lease, value, signal }: CallOptions & { readonly lease: bigint; readonly value: string },
+): Promise<RangeResult> {
+  const key = `${name}/${lease.toString(16)}`;
+  const { header } = await persist(() => client.put(key, value, { lease, signal }), { signal });
+  const before = {
+    prefix: true,
+    sortTarget: "create",
+    sortOrder: "descend",
+    limit: 1,
+    maxCreateRevision: header.revision - 1,
+    signal,
+  } as const;
+  for (;;) {
+    const found = await persist(() => client.range(`${name}/`, before), { signal });
+    const [last] = found.kvs;
+    if (last === undefined) return persist(() => client.range(key, { signal }), { signal });
+    // Each one watches only the key before its own, so a release wakes one and not all.
+    const watch = client.watch({
+      key: last.key,
+      startRevision: found.header.revision + 1,
+      filters: ["noput"],
+      signal,
+    });
+    for await (const item of watch) if (item.kind === "events") break;
+  }
+}
+
+/** A leader's key, and the header of the answer that told of it. */
+export interface Leader {
+  readonly header: Header;
+  readonly kv: KeyValue;
+}
+
+/** Yields the leader, each new value of its key, and each later leader. Ends only by throwing. */
+export async function* leaders(queue: Queue, { signal }: CallOptions): AsyncGenerator<Leader, never> {
+  const { client, name } = queue;
+  const first = { prefix: true, sortTarget: "create", sortOrder: "ascend", limit: 1, signal } as const;
+  // A store that is away at the start is an error, as for every verb.
+  let found = await client.range(`${name}/`, first);
+  for (;;) {
+    const { header, kvs } = found;
+    const leader =
+      kvs[0] === undefined ? await nextCandidate(queue, header.revision, { signal }) : { header, kv: kvs[0] };
+    if (leader !== undefined) yield* valuesOf(client, leader, { signal });
+    found = await persist(() => client.range(`${name}/`, first), { signal });
+  }
+}
+
+/** The first to join a queue that was empty at `revision`. Undefined: the history since then is compacted. */
+async function nextCandidate(
+  { client, name }: Queue,
+  revision: number,
+  { signal }: CallOptions,
+): Promise<Leader | undefined> {
+  const watch = client.watch({
+    key: `${name}/`,
+    prefix: true,
+    startRevision: revision + 1,
+    filters: ["nodelete"],
+    signal,
+  });
+  for await (const item of watch) {
+    const kv = item.kind === "events" ? item.events[0]?.kv : undefined;
+    if (kv !== undefined) return { header: { ...item.header, revision: kv.modRevision }, kv };
+  }
+  return undefined;
+}
+
+/** Ends when the leader's key is deleted, or its history is compacted. */
+async function* valuesOf(
+  client: StoreClient,
+  leader: Leader,
+  { signal }: CallOptions,
+): AsyncGenerator<Leader, void> {
+  yield leader;
+  for await (const item of client.watch({
+    key: leader.kv.key,
+    startRevision: leader.header.revision + 1,
+    signal,
+  })) {
+    for (const { type, kv } of item.kind === "events" ? item.events : []) {
+      if (type === "delete") return;
+      yield { header: item.header, kv };
+    }
+  }
+}

@@ -1,0 +1,55 @@
+import { spawn } from "node:child_process";
+import { errorCode } from "../../base/errors.ts";
+
+/** How a command has failed: the exit code to pass on, and Go's words for it. */
+export interface CommandFailure {
+  readonly exitCode: number;
+  readonly message: string;
+}
+
+/** What etcdctl ends with when a signal has ended the command. */
+const SIGNALED = 255;
+const SIGNAL_WORDS: Readonly<Partial<Record<NodeJS.Signals, string>>> = {
+  SIGHUP: "hangup",
+  SIGINT: "interrupt",
+  SIGQUIT: "quit",
+  SIGABRT: "aborted",
+  SIGKILL: "killed",
+  SIGSEGV: "segmentation fault",
+  SIGPIPE: "broken pipe",
+  SIGALRM: "alarm clock",
+  SIGTERM: "terminated",
+};
+const START_WORDS: Readonly<Record<string, string>> = {
+  ENOENT: "no such file or directory",
+  EACCES: "permission denied",
+};
+
+/**
+ * Runs a command to its end. It writes to this process's own output, and has no input. When `stop` is aborted it gets SIGTERM,
+ * and is still waited for. Undefined: it has succeeded.
+ */
+export function runCommand(
+  [command = "", ...args]: readonly string[],
+  { env, stop }: { readonly env: NodeJS.ProcessEnv; readonly stop: AbortSignal },
+): Promise<CommandFailure | undefined> {
+  if (command === "") return Promise.resolve({ exitCode: 1, message: "exec: no command" });
+  const child = spawn(command, args, { env, stdio: ["ignore", "inherit", "inherit"] });
+  const terminate = () => child.kill("SIGTERM");
+  stop.addEventListener("abort", terminate, { once: true });
+  return new Promise<CommandFailure | undefined>((resolve) => {
+    child.once("error", (error) => resolve({ exitCode: 1, message: startProblem(command, error) }));
+    child.once("exit", (code, signal) => {
+      if (signal !== null)
+        resolve({ exitCode: SIGNALED, message: `signal: ${SIGNAL_WORDS[signal] ?? signal}` });
+      else resolve(code === 0 ? undefined : { exitCode: code ?? 1, message: `exit status ${code}` });
+    });
+  }).finally(() => stop.removeEventListener("abort", terminate));
+}
+
+function startProblem(command: string, error: Error): string {
+  const words = START_WORDS[errorCode(error) ?? ""];
+  if (words !== undefined && !command.includes("/"))
+    return `exec: ${JSON.stringify(command)}: executable file not found in $PATH`;
+  return `fork/exec ${command}: ${words ?? error.message}`;
+}
