@@ -77,8 +77,14 @@ function check({ ip, name, noPassword, newPassword }: EnrollFlags, { formatName 
 
 /** Where this command has reached the store. The certificate of whoever runs it is not the agent's, and is left out. */
 function placeOf({ options }: Session): object {
-  const endpoints = endpointList(options).map((one) => (one.includes("://") ? one : `http://${one}`));
-  return { endpoints, ...(options.cacert === "" ? {} : { tls: { ca: path.resolve(options.cacert) } }) };
+  const endpoints = endpointList(options)
+    // An agent takes no Unix socket.
+    .filter((one) => !/^unix:\D/.test(one))
+    .map((one) => (one.includes("://") ? one : `http://${one}`));
+  return {
+    ...(endpoints.length === 0 ? {} : { endpoints }),
+    ...(options.cacert === "" ? {} : { tls: { ca: path.resolve(options.cacert) } }),
+  };
 }
 
 function keysOf(flags: EnrollFlags): object {

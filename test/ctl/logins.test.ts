@@ -39,6 +39,11 @@ suite("logctl reaches an etcd, and logs in", () => {
     }
   });
 
+  test("fleet enroll gives an agent no Unix socket", async () => {
+    const { stdout } = await logctl(["fleet", "enroll", "--ip=a", `--endpoints=unix://${socket}`]);
+    assert.match(stdout.toString(), /^ip: a\nstore:\n {2}username: logagent-a\n {2}password: \S{48,}\n$/);
+  });
+
   test("within the sizes that the flags name", async () => {
     assert.match(
       await said("put", "large", "x".repeat(200), "--max-request-bytes=100"),

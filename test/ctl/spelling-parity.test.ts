@@ -22,6 +22,7 @@ const TOUR: Readonly<Record<string, readonly Step[]>> = {
     "-w json get a",
     "--write-out=json get a",
     "--rev 2 get a",
+    "get a --rev 0x2",
     "--limit=1 --prefix=true get ''",
     "get '' --prefix --keys-only --keys-only=false",
     "get '' --prefix=T --keys-only=0 --keys-only",
