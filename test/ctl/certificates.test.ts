@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Certificates } from "../support/certificates.ts";
 import { startEtcd } from "../support/etcd.ts";
-import { eventually, freePort, temporaryFolder } from "../support/process.ts";
+import { eventually, freePort, runBin, temporaryFolder } from "../support/process.ts";
 import { startLogctl } from "./in-background.ts";
 import { logctl } from "./run-logctl.ts";
 
@@ -31,7 +31,16 @@ test("logctl logs in by a certificate: as root, as an enrolled agent, and at a m
     const { stdout, stderr } = await logctl([...line.split(" "), ...flags(who)], { endpoint: address });
     return `${stdout}${stderr}`;
   };
-  assert.equal(await said(root, "user add root --no-password"), "User root created\n");
+  // As a process: Node's own warnings would show on its stderr.
+  const added = await runBin("logctl", [
+    "user",
+    "add",
+    "root",
+    "--no-password",
+    `--endpoints=${address}`,
+    ...flags(root),
+  ]);
+  assert.deepEqual(added, { code: 0, stdout: "User root created\n", stderr: "" });
   assert.equal(await said(root, "auth enable"), "Authentication Enabled\n");
   assert.ok((await said(root, "defrag")).startsWith(`Finished defragmenting etcd member[${address}]. `));
 
