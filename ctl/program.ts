@@ -20,6 +20,7 @@ const VERBS: Readonly<Record<string, () => Promise<AddVerb>>> = {
   "move-leader": async () => (await import("./commands/move-leader.ts")).addMoveLeader,
   endpoint: async () => (await import("./commands/endpoint.ts")).addEndpoint,
   alarm: async () => (await import("./commands/alarm.ts")).addAlarm,
+  snapshot: async () => (await import("./commands/snapshot.ts")).addSnapshot,
   defrag: async () => (await import("./commands/defrag.ts")).addDefrag,
   lock: async () => (await import("./commands/lock.ts")).addLock,
   elect: async () => (await import("./commands/elect.ts")).addElect,

@@ -28,6 +28,7 @@ export async function fetchSnapshot<Result>(
   const connections = new Connections({
     endpoints: options.endpoints.map(parseEndpoint),
     limits,
+    messageLimits: options.messageLimits ?? {},
     tls: options.tls ?? {},
     random: systemRandom,
     onState: () => undefined,

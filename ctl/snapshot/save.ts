@@ -8,16 +8,21 @@ import { HASH_BYTES, hasHash } from "../../store/backup/snapshot-hash.ts";
 import type { SnapshotResponse } from "../../store/proto/gen/rpc.ts";
 import { clientOptions } from "../global-options.ts";
 import { parseDuration } from "../go-text.ts";
+import { askPassword } from "../password.ts";
 import type { Session } from "../session.ts";
 import { CommandFailed } from "../usage-error.ts";
 import { fetchSnapshot } from "./fetch-snapshot.ts";
 
 /** `snapshot save`. The file gets its name when it is whole, checked and synced. Until then an older one of that name stays. */
 export async function save(
-  { io, options, signal }: Session,
+  session: Session,
   { path, hasDeadline }: { readonly path: string; readonly hasDeadline: () => boolean },
 ): Promise<void> {
-  const client = await clientOptions(options);
+  const { io, options, signal } = session;
+  const client = await clientOptions(options, {
+    flagPrefix: "--",
+    askPassword: () => askPassword(session, "Password: "),
+  });
   if (client.endpoints.length !== 1) {
     throw new CommandFailed(
       `snapshot must be requested to one selected node, not multiple [${client.endpoints.join(" ")}]`,
