@@ -1,21 +1,20 @@
 import { open as openFile, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
-import { type Database, open, type RootDatabase } from "lmdb";
 import { asBuffer } from "../../base/as-buffer.ts";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
 import { nodeDisk } from "../../base/node-disk.ts";
 import { checkFormatVersion } from "./format.ts";
-import { BUCKET_ENCODING, copyLent } from "./lmdb-encoding.ts";
+import { copyLent } from "./lmdb-encoding.ts";
+import { type LmdbBucket, LmdbEnvironment, lockFileOf } from "./lmdb-environment.ts";
 import { checkLmdbFile } from "./lmdb-file.ts";
+import { LmdbRewrite, removeRewrite } from "./lmdb-rewrite.ts";
 import { Overlay } from "./overlay.ts";
 import { type Backend, type BackendKey, type BackendPair, BUCKETS, type Bucket } from "./port.ts";
+import { diskFreeBytes, type FreeBytes } from "./reserved-file.ts";
 import type { WriteLayer } from "./write-layer.ts";
 
-/** A key is bytes, or the same as a latin1 string. Keys that are read are bytes. */
-type Bytes = Database<Buffer, Buffer | string>;
-
-const BINARY = { keyEncoding: "binary", encoding: "binary", cache: false } as const;
+const REPLACED = "a snapshot takes its place";
 
 /**
  * The backend in an LMDB file, a bucket a sub-database. LMDB shows a write only once its transaction is committed; until
@@ -25,8 +24,13 @@ export class LmdbBackend implements Backend {
   readonly #path: string;
   readonly #overlay = new Overlay();
   readonly #copies = new Set<Promise<void>>();
-  #env: RootDatabase<Buffer, Buffer>;
-  #buckets: ReadonlyMap<Bucket, Bytes>;
+  readonly #freeBytes: FreeBytes;
+  #env: LmdbEnvironment;
+  #rewrite: LmdbRewrite | undefined;
+  /** The last defragmentation that was asked for, and the one that has not begun yet. */
+  #defragmented: Promise<unknown> = Promise.resolve();
+  #nextDefragment: Promise<void> | undefined;
+  #stopDefragment = new AbortController();
   #commits: Promise<void> = Promise.resolve();
   #isInstalling = false;
   /** The environment is closed: LMDB would not say so, but crash. */
@@ -36,20 +40,21 @@ export class LmdbBackend implements Backend {
   #size: { readonly totalBytes: number; readonly inUseBytes: number };
   #closed: Promise<void> | undefined;
 
-  private constructor(path: string, env: RootDatabase<Buffer, Buffer>) {
+  private constructor(path: string, env: LmdbEnvironment, freeBytes: FreeBytes) {
     this.#path = path;
     this.#env = env;
-    this.#buckets = openBuckets(env);
-    this.#size = this.#measure();
+    this.#freeBytes = freeBytes;
+    this.#size = env.measure();
   }
 
   /**
    * Opens the file, or makes it; its folder must exist and belong to this process alone (base/folder-lock.ts). Throws
    * CodedError: EFORMAT for a file that is not ours or of a newer version, ENOENT, EACCES, EOPEN.
    */
-  static async open(path: string): Promise<LmdbBackend> {
+  static async open(path: string, freeBytes: FreeBytes = diskFreeBytes): Promise<LmdbBackend> {
     await checkLmdbFile(path);
-    const backend = new LmdbBackend(path, openEnvironment(path));
+    await removeRewrite(path);
+    const backend = new LmdbBackend(path, LmdbEnvironment.open(path), freeBytes);
     try {
       checkFormatVersion(backend, path);
       await backend.commit();
@@ -105,7 +110,7 @@ export class LmdbBackend implements Backend {
     }
     this.#requireOpen();
     // A read transaction in a thread of libuv's: LMDB gives it the last commit, and lets writers go on.
-    const copying = this.#env.backup(path, true);
+    const copying = this.#env.root.backup(path, true);
     this.#copies.add(copying);
     await copying.finally(() => this.#copies.delete(copying));
   }
@@ -122,6 +127,7 @@ export class LmdbBackend implements Backend {
     this.#requireOpen();
     this.#isInstalling = true;
     this.#overlay.forget();
+    await this.#endDefragment(REPLACED);
     await this.#commits;
     await Promise.allSettled(this.#copies);
     // While somebody holds it, giving back the blocks of the old file is not this thread's work.
@@ -136,12 +142,24 @@ export class LmdbBackend implements Backend {
     } finally {
       await old.close();
     }
-    this.#env = openEnvironment(this.#path);
-    this.#buckets = openBuckets(this.#env);
+    this.#env = LmdbEnvironment.open(this.#path);
     this.#isInstalling = false;
     this.#isDetached = false;
     checkFormatVersion(this, this.#path);
-    this.#size = this.#measure();
+    this.#size = this.#env.measure();
+  }
+
+  async defragment(): Promise<void> {
+    if (this.#isInstalling) throw this.#notDefragmented(new CodedError("ECANCELED", REPLACED));
+    this.#requireOpen();
+    const { signal } = this.#stopDefragment;
+    // One that is under way has passed by what was deleted since it began.
+    this.#nextDefragment ??= this.#defragmented.then(() => {
+      this.#nextDefragment = undefined;
+      return this.#defragment(signal).catch((error: unknown) => Promise.reject(this.#notDefragmented(error)));
+    });
+    this.#defragmented = Promise.allSettled([this.#nextDefragment]);
+    return this.#nextDefragment;
   }
 
   close(): Promise<void> {
@@ -151,12 +169,56 @@ export class LmdbBackend implements Backend {
 
   async #close(): Promise<void> {
     try {
+      await this.#endDefragment("the member stops");
       await this.#commits;
       await Promise.allSettled(this.#copies);
     } finally {
       await this.#env.close();
       if (this.#isCopy) await rm(lockFileOf(this.#path), { force: true });
     }
+  }
+
+  async #defragment(signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    // While somebody holds it, giving back the blocks of the old file is not this thread's work.
+    await using _held = await openFile(this.#path);
+    const old = this.#env;
+    const rewrite = await LmdbRewrite.begin(this.#path, old, this.#freeBytes);
+    this.#rewrite = rewrite;
+    try {
+      await rewrite.copy(this.#size.totalBytes, { signal });
+      // Later commits wait behind the rest of the copy. Their writes are read from the overlay meanwhile.
+      const before = this.#commits;
+      const finished = before.then(() => rewrite.finish({ signal }));
+      this.#commits = finished.then(
+        (env) => this.#switchTo(env),
+        () => before,
+      );
+      await Promise.all([finished, this.#commits]);
+    } finally {
+      this.#rewrite = undefined;
+      if (this.#env !== old) await Promise.allSettled(this.#copies).then(() => old.close());
+      await rewrite.close();
+    }
+  }
+
+  /** A rejection is that of a commit: nobody knows which of the two files a crash would leave. */
+  async #switchTo(env: LmdbEnvironment): Promise<void> {
+    this.#env = env;
+    this.#size = env.measure();
+    this.#rewrite = undefined;
+    await nodeDisk.syncFolder(dirname(this.#path));
+  }
+
+  async #endDefragment(reason: string): Promise<void> {
+    this.#stopDefragment.abort(new CodedError("ECANCELED", reason));
+    await this.#defragmented;
+    this.#stopDefragment = new AbortController();
+  }
+
+  #notDefragmented(cause: unknown): CodedError {
+    const message = `Cannot defragment backend ${this.#path}: ${errorMessage(cause)}`;
+    return new CodedError(errorCode(cause) ?? "EIO", message, { cause });
   }
 
   #requireOpen(): void {
@@ -166,7 +228,8 @@ export class LmdbBackend implements Backend {
   async #write(layer: WriteLayer): Promise<void> {
     if (!layer.isEmpty) {
       await this.#writeInOneTransaction(layer);
-      this.#size = this.#measure();
+      this.#size = this.#env.measure();
+      this.#rewrite?.follow(layer);
     }
     this.#overlay.drop(layer);
   }
@@ -189,64 +252,10 @@ export class LmdbBackend implements Backend {
     }
   }
 
-  #bucket(bucket: Bucket): Bytes {
+  #bucket(bucket: Bucket): LmdbBucket {
     if (this.#isDetached) invariant(false, "nothing is read while a file is installed");
-    return this.#buckets.get(bucket) as Bytes;
+    return this.#env.bucket(bucket);
   }
-
-  #measure(): { readonly totalBytes: number; readonly inUseBytes: number } {
-    const root = this.#env.getStats() as EnvironmentStats;
-    const trees: TreeStats[] = [root, root.free];
-    for (const bucket of this.#buckets.values()) trees.push(bucket.getStats() as TreeStats);
-    let pages = META_PAGES;
-    for (const tree of trees) pages += tree.treeBranchPageCount + tree.treeLeafPageCount + tree.overflowPages;
-    return {
-      totalBytes: (root.lastPageNumber + 1) * root.pageSize,
-      inUseBytes: pages * root.pageSize,
-    };
-  }
-}
-
-const META_PAGES = 2;
-
-interface TreeStats {
-  readonly treeBranchPageCount: number;
-  readonly treeLeafPageCount: number;
-  readonly overflowPages: number;
-}
-
-interface EnvironmentStats extends TreeStats {
-  readonly pageSize: number;
-  readonly lastPageNumber: number;
-  readonly free: TreeStats;
-}
-
-function openEnvironment(path: string): RootDatabase<Buffer, Buffer> {
-  try {
-    return open<Buffer, Buffer>({
-      path,
-      noSubdir: true,
-      maxDbs: BUCKETS.length,
-      // A commit's promise means "synced"; with overlapping syncs it would only mean "visible".
-      overlappingSync: false,
-      ...BINARY,
-    });
-  } catch (error) {
-    throw new CodedError("EOPEN", `Cannot open backend ${path}: ${errorMessage(error)}`, { cause: error });
-  }
-}
-
-function openBuckets(env: RootDatabase<Buffer, Buffer>): ReadonlyMap<Bucket, Bytes> {
-  return new Map(
-    BUCKETS.map((bucket) => [
-      bucket,
-      env.openDB<Buffer, Buffer | string>({ name: bucket, ...BUCKET_ENCODING }),
-    ]),
-  );
-}
-
-function lockFileOf(path: string): string {
-  return `${path}-lock`;
 }
 
 async function exists(path: string): Promise<boolean> {

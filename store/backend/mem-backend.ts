@@ -127,6 +127,12 @@ export class MemBackend implements Backend {
     this.#state = "open";
   }
 
+  /** A deletion frees its memory at its commit, so nothing is left to give back. */
+  async defragment(): Promise<void> {
+    this.#assertOpen();
+    await this.#commits;
+  }
+
   async close(): Promise<void> {
     if (this.#state !== "open") return;
     this.#state = "closing";

@@ -48,6 +48,12 @@ export interface Backend {
    * final: the process has to end.
    */
   install(path: string): Promise<void>;
+  /**
+   * Gives the disk back what the committed content does not need. Reads, writes and commits go on meanwhile, and a crash loses
+   * no commit. Rejects with a CodedError, after which the backend works as before: ENOSPC, ECANCELED when it is closed or a file
+   * is installed, or another error of the disk.
+   */
+  defragment(): Promise<void>;
   /** Waits for commits and copies under way, and closes; what no commit has taken is forgotten. Idempotent. */
   close(): Promise<void>;
 }

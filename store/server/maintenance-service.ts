@@ -1,6 +1,9 @@
+import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
+import { untilAborted } from "../../base/until-aborted.ts";
+import type { Backend } from "../backend/port.ts";
 import { findMember } from "../membership/types.ts";
-import { StoreError } from "../proto/errors.ts";
+import { GRPC_CODE, StoreError } from "../proto/errors.ts";
 import {
   type AlarmMember,
   AlarmRequest,
@@ -21,13 +24,14 @@ import { downgrade } from "./downgrade.ts";
 import type { KvHashes } from "./kv-hashes.ts";
 import type { Proposals } from "./proposals.ts";
 import type { ResponseHeaders } from "./response-header.ts";
-import type { CallContext, Handler, ServiceTable } from "./service.ts";
+import { type CallContext, CallError, type Handler, type ServiceTable } from "./service.ts";
 import { type SnapshotSource, streamSnapshot } from "./snapshot-stream.ts";
 import type { Turns } from "./turns.ts";
 import { ETCD_API_VERSION, ETCD_MINOR_VERSION } from "./version.ts";
 
 export interface MaintenanceServiceOptions {
   readonly replica: Replica;
+  readonly member: { readonly backend: Pick<Backend, "defragment"> };
   readonly proposals: Proposals;
   readonly headers: ResponseHeaders;
   readonly turns: Turns;
@@ -49,7 +53,10 @@ export function maintenanceService(options: MaintenanceServiceOptions): ServiceT
       "/etcdserverpb.Maintenance/HashKV",
       { kind: "unary", call: (bytes, context) => hashKv(options, bytes, context) },
     ],
-    ["/etcdserverpb.Maintenance/Defragment", { kind: "unary", call: () => defragment(options) }],
+    [
+      "/etcdserverpb.Maintenance/Defragment",
+      { kind: "unary", call: (_, context) => defragment(options, context) },
+    ],
     [
       "/etcdserverpb.Maintenance/Snapshot",
       {
@@ -137,10 +144,26 @@ async function hash(
   return headers.before(revision, HashResponse.encode({ header: undefined, hash: value }).finish());
 }
 
-/** The backend reuses its free pages by itself: there is nothing to defragment, and what is applied is made durable. */
-async function defragment({ replica }: MaintenanceServiceOptions): Promise<Buffer> {
-  await replica.state.flush();
+/** Of this member alone. As in etcd, the work goes on when its client has stopped waiting. */
+async function defragment(options: MaintenanceServiceOptions, { signal }: CallContext): Promise<Buffer> {
+  await untilAborted(giveSpaceBack(options), { signal });
   return Buffer.alloc(0);
+}
+
+async function giveSpaceBack({ replica, member, logger }: MaintenanceServiceOptions): Promise<void> {
+  // A compaction is answered before its records are gone, and it is their space that the caller wants.
+  await replica.compacted({ signal: new AbortController().signal });
+  await replica.state.flush();
+  const { totalBytes: bytesBefore, inUseBytes } = replica.state.size();
+  logger.info({ bytes: bytesBefore, inUseBytes }, "starting defragment");
+  try {
+    await member.backend.defragment();
+  } catch (error) {
+    // The client may be gone, so the log has the outcome too.
+    logger.warn({ reason: errorMessage(error) }, "failed to defragment");
+    throw new CallError(GRPC_CODE.unknown, errorMessage(error));
+  }
+  logger.info({ bytes: replica.state.size().totalBytes, bytesBefore }, "finished defragment");
 }
 
 /** Only the leader is asked to go; its answer has no header (etcd v3rpc/maintenance.go). */

@@ -166,6 +166,17 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         assert.ok(after.inUseBytes < full.inUseBytes / 2, `in use shrank to ${after.inUseBytes}`);
       }));
 
+    it("defragment() keeps what is committed and what is not, and leaves no file", () =>
+      inBackend(async (backend, place) => {
+        backend.put("key", bytes("a"), bytes("1"));
+        await backend.commit();
+        backend.put("key", bytes("b"), bytes("2"));
+        await backend.defragment();
+        assert.deepEqual([read(backend, "key", "a"), read(backend, "key", "b")], ["1", "2"]);
+        assert.equal(backend.pendingBytes, 2);
+        assert.deepEqual(await place.copyNames(), []);
+      }));
+
     it("copy() makes a file that opens with what was committed, and refuses to overwrite one", () =>
       inBackend(async (backend, place) => {
         backend.put("key", bytes("a"), bytes("1"));
