@@ -18,6 +18,8 @@ export const FRAME_TYPE = {
   call: 11,
   callAnswer: 12,
   messagePart: 13,
+  /** Only to a dialler that has offered it: the first release ends the connection. */
+  dialBack: 14,
 } as const;
 export type FrameType = (typeof FRAME_TYPE)[keyof typeof FRAME_TYPE];
 

@@ -16,7 +16,10 @@ const MAGIC = Buffer.from("logspeer", "latin1");
  * does so before it knows the cluster's id, or its own; the ids of its hello are 0.
  */
 export type ConnectionKind = "messages" | "snapshot" | "call";
-const KINDS: readonly ConnectionKind[] = ["messages", "snapshot", "call"];
+/** Codes on the wire are the places in this list. */
+export const CONNECTION_KINDS: readonly ConnectionKind[] = ["messages", "snapshot", "call"];
+/** Added to the kind's code in the hello of a connection that is dialled back. */
+const DIAL_BACK_BIT = 0x80;
 
 /** What a dialler says first. */
 export interface Hello {
@@ -27,10 +30,21 @@ export interface Hello {
   readonly to: bigint;
   /** Where `from` listens, for a member that has not heard of it yet. */
   readonly peerUrls: readonly string[];
+  /** The listener has asked for this connection. Behind the handshake the two change roles. */
+  readonly isDialBack?: true;
 }
 
 /** Why a member does not talk with one that dialled it. Codes on the wire are the places in this list. */
-const REFUSALS = ["malformed", "version", "cluster", "removed", "unknown", "target", "busy"] as const;
+const REFUSALS = [
+  "malformed",
+  "version",
+  "cluster",
+  "removed",
+  "unknown",
+  "target",
+  "busy",
+  "unasked",
+] as const;
 export type Refusal = (typeof REFUSALS)[number];
 
 /** What a listener answers. */
@@ -45,7 +59,7 @@ export interface Answer {
 export function encodeHello(hello: Hello): Buffer {
   return encodeFrame(FRAME_TYPE.hello, (target) => {
     writeStart(target);
-    target.uint8(KINDS.indexOf(hello.kind));
+    target.uint8(CONNECTION_KINDS.indexOf(hello.kind) | (hello.isDialBack ? DIAL_BACK_BIT : 0));
     target.uint64(hello.clusterId);
     target.uint64(hello.from);
     target.uint64(hello.to);
@@ -66,7 +80,7 @@ export function decodeHello(frame: Frame): Hello {
     );
   }
   const kindCode = source.uint8();
-  const kind = KINDS[kindCode];
+  const kind = CONNECTION_KINDS[kindCode & ~DIAL_BACK_BIT];
   if (kind === undefined) throw source.malformed(`no kind of connection has the code ${kindCode}`);
   const hello = { kind, clusterId: source.uint64(), from: source.uint64(), to: source.uint64() };
   const count = source.uint8();
@@ -75,7 +89,7 @@ export function decodeHello(frame: Frame): Hello {
   }
   const peerUrls = Array.from({ length: count }, () => source.string());
   source.end();
-  return { ...hello, peerUrls };
+  return kindCode & DIAL_BACK_BIT ? { ...hello, peerUrls, isDialBack: true } : { ...hello, peerUrls };
 }
 
 export function encodeAnswer(answer: Omit<Answer, "version">): Buffer {
@@ -135,6 +149,8 @@ function refusalText(reason: Refusal, answer: Answer, hello: Hello): string {
       );
     case "busy":
       return `peer ${peer} is taking a snapshot from this member already`;
+    case "unasked":
+      return `peer ${peer} does not wait to be dialled back`;
     default:
       return reason satisfies never;
   }

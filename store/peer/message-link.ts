@@ -1,5 +1,7 @@
+import { decodeDialBack, OFFERING_PING } from "./dial-back.ts";
 import { encodeFrame, FRAME_TYPE, type Frame } from "./frame.ts";
 import type { FrameChannel } from "./frame-channel.ts";
+import type { ConnectionKind } from "./handshake.ts";
 import { Outbox } from "./outbox.ts";
 import type { PeerContext } from "./peer-context.ts";
 import type { PeerCounters } from "./peer-counters.ts";
@@ -9,8 +11,8 @@ import { SilenceWatch } from "./silence-watch.ts";
 const PING = encodeFrame(FRAME_TYPE.ping);
 
 /**
- * One standing connection to a peer, on which messages leave. Nothing but answers to pings comes back on it; when those
- * stay out it is closed.
+ * One standing connection to a peer, on which messages leave. Answers to pings come back on it, and requests to dial back;
+ * when nothing comes it is closed.
  */
 export class MessageLink {
   readonly outbox: Outbox;
@@ -19,15 +21,17 @@ export class MessageLink {
   readonly ended: Promise<Error>;
   readonly #context: PeerContext;
   readonly #counters: PeerCounters;
+  readonly #onDialBack: ((kind: ConnectionKind) => void) | undefined;
   #pingedAtMs: number | undefined;
 
-  /** `onRoom`: see {@link Outbox}. */
+  /** `onRoom`: see {@link Outbox}. With `onDialBack` the peer is told that it may ask for connections. */
   constructor(
     channel: FrameChannel,
     options: {
       readonly context: PeerContext;
       readonly counters: PeerCounters;
       readonly onRoom: () => void;
+      readonly onDialBack: ((kind: ConnectionKind) => void) | undefined;
     },
   ) {
     const { context, counters } = options;
@@ -35,11 +39,12 @@ export class MessageLink {
     this.channel = channel;
     this.#context = context;
     this.#counters = counters;
+    this.#onDialBack = options.onDialBack;
     this.outbox = new Outbox(channel, { limits, later, counters, onRoom: options.onRoom });
     const watch = new SilenceWatch(() => channel.readings, {
       intervalMs: limits.pingIntervalMs,
       silentLooksMax: limits.silentLooksMax,
-      onLook: () => this.#ping(),
+      onLook: () => this.#ping(PING),
       onSilent: () => channel.destroy(this.#silence()),
     });
     counters.activeConnections += 1;
@@ -50,20 +55,24 @@ export class MessageLink {
       return reason;
     });
     channel.consume((frame) => this.#receive(frame));
-    this.#ping();
+    this.#ping(this.#onDialBack === undefined ? PING : OFFERING_PING);
   }
 
   get isActive(): boolean {
     return this.channel.failure === undefined;
   }
 
-  #ping(): void {
+  #ping(frame: Buffer): void {
     if (this.#pingedAtMs !== undefined) return;
     this.#pingedAtMs = this.#context.clock.monotonicMs();
-    this.channel.write(PING);
+    this.channel.write(frame);
   }
 
   #receive(frame: Frame): void {
+    if (frame.type === FRAME_TYPE.dialBack && this.#onDialBack !== undefined) {
+      this.#onDialBack(decodeDialBack(frame));
+      return;
+    }
     if (frame.type !== FRAME_TYPE.pong) {
       throw new PeerError(
         "EPEERFRAME",

@@ -1,4 +1,5 @@
 import { idText } from "../raft/id-text.ts";
+import { offersDialBack } from "./dial-back.ts";
 import { encodeFrame, FRAME_TYPE } from "./frame.ts";
 import type { FrameChannel } from "./frame-channel.ts";
 import { MessageAssembler } from "./message-assembler.ts";
@@ -12,12 +13,12 @@ const PONG = encodeFrame(FRAME_TYPE.pong);
 
 /**
  * Gives what a peer sends on its connection to the member, until the connection is gone: the peer's own messages to this
- * member, and nothing else. Resolves with the reason.
+ * member, and nothing else. Resolves with the reason. `onOffer`: the peer dials back when it is asked to on this connection.
  */
 export async function receiveMessages(
   channel: FrameChannel,
   from: bigint,
-  options: { readonly context: PeerContext; readonly counters: PeerCounters },
+  options: { readonly context: PeerContext; readonly counters: PeerCounters; readonly onOffer: () => void },
 ): Promise<Error> {
   const { context, counters } = options;
   const { pingIntervalMs, silentLooksMax, unreadPongBytesMax } = context.limits;
@@ -37,6 +38,7 @@ export async function receiveMessages(
       switch (frame.type) {
         case FRAME_TYPE.ping:
           if (channel.waitingBytes < unreadPongBytesMax) channel.write(PONG);
+          if (offersDialBack(frame)) options.onOffer();
           return;
         case FRAME_TYPE.message:
           return take(frame.body);

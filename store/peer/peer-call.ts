@@ -40,21 +40,36 @@ export interface PeerCallOptions extends DialOptions {
  * (EPEERTOOLARGE: the question), with the signal's reason, or with a CodedError whose code and words are the member's
  * (EPEERTOOLARGE: its answer).
  */
-export async function callPeer(url: string, call: PeerCall, options: PeerCallOptions): Promise<Buffer> {
+export function callPeer(url: string, call: PeerCall, options: PeerCallOptions): Promise<Buffer> {
+  return callOver({ name: url, open: (signal) => dialForCall(url, { ...options, signal }) }, call, options);
+}
+
+/** Whom a call goes to. `name` is for errors. */
+export interface Callee {
+  readonly name: string;
+  open(signal: AbortSignal): Promise<FrameChannel>;
+}
+
+/** {@link callPeer} on a connection that `callee` makes. */
+export async function callOver(callee: Callee, call: PeerCall, options: PeerCallOptions): Promise<Buffer> {
   const { timeoutMs: ms } = options;
   const questionBytes = Buffer.byteLength(call.method) + call.body.byteLength;
   if (questionBytes > QUESTION_BYTES_MAX) {
     throw new PeerError(
       "EPEERTOOLARGE",
-      `Cannot ask ${url}: the question has ${questionBytes} bytes, expected at most ${QUESTION_BYTES_MAX}`,
+      `Cannot ask ${callee.name}: the question has ${questionBytes} bytes, expected at most ${QUESTION_BYTES_MAX}`,
     );
   }
-  const lateText = `Cannot ask ${url}: no answer within ${ms} ms`;
-  return withDeadline((signal) => ask(url, call, { ...options, signal }), { ...options, ms, lateText });
+  const lateText = `Cannot ask ${callee.name}: no answer within ${ms} ms`;
+  return withDeadline((signal) => ask(callee, call, signal), { ...options, ms, lateText });
 }
 
-async function ask(url: string, call: PeerCall, { signal, later, tls }: PeerCallOptions): Promise<Buffer> {
-  const channel = await openChannel(
+/** Connects for one call. Rejects as {@link openChannel} does. */
+export function dialForCall(
+  url: string,
+  { signal, later, tls }: Omit<PeerCallOptions, "timeoutMs">,
+): Promise<FrameChannel> {
+  return openChannel(
     url,
     // It asks before it knows whom it talks with, or what its own id is.
     { kind: "call", clusterId: 0n, from: 0n, to: 0n, peerUrls: [] },
@@ -66,6 +81,10 @@ async function ask(url: string, call: PeerCall, { signal, later, tls }: PeerCall
       signal,
     },
   );
+}
+
+async function ask(callee: Callee, call: PeerCall, signal: AbortSignal): Promise<Buffer> {
+  const channel = await callee.open(signal);
   const release = channel.destroyOn(signal);
   try {
     channel.write(encodeCall(call));

@@ -4,8 +4,10 @@ import { errorMessage } from "../../base/errors.ts";
 import { LogLimits } from "../../base/log-limits.ts";
 import { idText } from "../raft/id-text.ts";
 import type { Message } from "../raft/message.ts";
+import { type DialBack, isPeersOwnWord } from "./dial-back.ts";
 import { dialPeer } from "./dial-peer.ts";
-import { PeerRefusal, type Refusal } from "./handshake.ts";
+import type { FrameChannel } from "./frame-channel.ts";
+import { type ConnectionKind, PeerRefusal, type Refusal } from "./handshake.ts";
 import { MessageLink } from "./message-link.ts";
 import type { PeerContext } from "./peer-context.ts";
 import type { PeerCounters } from "./peer-counters.ts";
@@ -19,16 +21,31 @@ interface Attempt {
   readonly error: unknown;
 }
 
-/** The way to one peer, for messages: a connection that this member dials, and dials again whenever it is lost. */
+/** What a connection shares with the others of its peer. */
+interface PeerParts {
+  readonly counters: PeerCounters;
+  readonly dialBack: DialBack;
+  /** The peer asks for a connection. It was reached at `url`. */
+  readonly onDialBack: (kind: ConnectionKind, url: string) => void;
+}
+
+/**
+ * The way to one peer, for messages: a connection that this member dials, and dials again whenever it is lost. When no URL of the
+ * peer answers, the peer is asked to dial back.
+ */
 export class PeerConnection {
   readonly #id: bigint;
   readonly #context: PeerContext;
   readonly #counters: PeerCounters;
+  readonly #parts: PeerParts;
   readonly #stopping = new AbortController();
   readonly #logLimits: LogLimits;
   #urls: readonly string[];
   #urlTurn = 0;
+  /** Dials in a row that have failed. */
+  #failedDials = 0;
   #link: MessageLink | undefined;
+  #linkedAtMs = 0;
   /** The member knows that the peer is unreachable. */
   #isTold = false;
   #resting = new AbortController();
@@ -37,12 +54,13 @@ export class PeerConnection {
   constructor(
     peer: { readonly id: bigint; readonly peerUrls: readonly string[] },
     context: PeerContext,
-    counters: PeerCounters,
+    parts: PeerParts,
   ) {
     this.#id = peer.id;
     this.#urls = peer.peerUrls;
     this.#context = context;
-    this.#counters = counters;
+    this.#counters = parts.counters;
+    this.#parts = parts;
     const { clock, limits } = context;
     this.#logLimits = new LogLimits({ clock, intervalMs: limits.troubleLogMs });
   }
@@ -58,6 +76,11 @@ export class PeerConnection {
 
   get isActive(): boolean {
     return this.#link?.isActive ?? false;
+  }
+
+  /** The connection has stood for so long, or longer. */
+  isActiveFor(ms: number): boolean {
+    return this.isActive && this.#context.clock.monotonicMs() - this.#linkedAtMs >= ms;
   }
 
   /** Bytes that wait to be sent. */
@@ -80,6 +103,7 @@ export class PeerConnection {
     if (urls.length === this.#urls.length && urls.every((url, index) => url === this.#urls[index])) return;
     this.#urls = urls;
     this.#urlTurn = 0;
+    this.#failedDials = 0;
     this.#link?.channel.destroy(new PeerError("EPEERCLOSED", "The peer's URLs have changed"));
     this.wake();
   }
@@ -121,31 +145,58 @@ export class PeerConnection {
 
   /** One connection, from its dialling to its end. */
   async #attempt(signal: AbortSignal): Promise<Attempt> {
-    const { clock } = this.#context;
-    const url = this.#urls[this.#urlTurn % this.#urls.length] ?? "";
+    const urls = this.#urls;
+    const url = urls[this.#urlTurn % urls.length] ?? "";
     try {
-      const peer = { id: this.#id, url, kind: "messages" } as const;
-      const channel = await dialPeer(this.#context, peer, { meter: this.#counters, signal });
-      const startedMs = clock.monotonicMs();
-      const error = await this.#serve(channel, url);
-      return { url, stoodMs: clock.monotonicMs() - startedMs, error };
+      const { channel, dialError } = await this.#connect(url, signal);
+      const isDialledBack = dialError !== undefined;
+      this.#parts.dialBack.isPreferred = isDialledBack;
+      if (isDialledBack) this.#log("warn", DIALLED_BACK, { url, reason: dialError, remote: channel.remote });
+      else this.#log("info", "established connection with peer", { url });
+      // What changed while it was dialled.
+      if (isDialledBack ? urls !== this.#urls : !this.#urls.includes(url))
+        channel.destroy(new PeerError("EPEERCLOSED", "The peer's URLs have changed"));
+      const error = await this.#serve(channel, isDialledBack ? undefined : url);
+      return { url, stoodMs: this.#context.clock.monotonicMs() - this.#linkedAtMs, error };
     } catch (error) {
-      this.#urlTurn += 1;
       return { url, stoodMs: undefined, error };
     }
   }
 
-  async #serve(channel: MessageLink["channel"], url: string): Promise<Error> {
-    const onRoom = () => {
-      this.#isTold = false;
-    };
-    const link = new MessageLink(channel, { context: this.#context, counters: this.#counters, onRoom });
+  /** `dialError`: why the peer had to dial back. Rejects as the dial did. */
+  async #connect(
+    url: string,
+    signal: AbortSignal,
+  ): Promise<{ readonly channel: FrameChannel; readonly dialError?: string }> {
+    try {
+      const peer = { id: this.#id, url, kind: "messages" } as const;
+      const channel = await dialPeer(this.#context, peer, { meter: this.#counters, signal });
+      this.#failedDials = 0;
+      return { channel };
+    } catch (error) {
+      this.#urlTurn += 1;
+      this.#failedDials += 1;
+      if (this.#failedDials < this.#urls.length || isPeersOwnWord(error)) throw error;
+      const channel = await this.#parts.dialBack
+        .ask("messages", { signal })
+        .catch(() => Promise.reject(error));
+      return { channel, dialError: errorMessage(error) };
+    }
+  }
+
+  /** `url`: where this member has dialled the peer. Without one it cannot offer to dial back. */
+  async #serve(channel: FrameChannel, url: string | undefined): Promise<Error> {
+    const link = new MessageLink(channel, {
+      context: this.#context,
+      counters: this.#counters,
+      onRoom: () => {
+        this.#isTold = false;
+      },
+      onDialBack: url === undefined ? undefined : (kind) => this.#parts.onDialBack(kind, url),
+    });
     this.#link = link;
+    this.#linkedAtMs = this.#context.clock.monotonicMs();
     this.#isTold = false;
-    this.#log("info", "established connection with peer", { url });
-    // What changed while it was dialled.
-    if (!this.#urls.includes(url))
-      channel.destroy(new PeerError("EPEERCLOSED", "The peer's URLs have changed"));
     if (this.#stopping.signal.aborted) channel.end();
     const reason = await link.ended;
     this.#link = undefined;
@@ -189,6 +240,9 @@ export class PeerConnection {
   }
 }
 
+const DIALLED_BACK =
+  "cannot reach peer at its URLs, so it has dialled back; if it has moved, run member update";
+
 const REFUSED: Readonly<Record<Refusal, string>> = {
   cluster: "request sent was ignored by remote peer due to cluster ID mismatch",
   version: "request sent was ignored by remote peer due to server version incompatibility",
@@ -196,5 +250,6 @@ const REFUSED: Readonly<Record<Refusal, string>> = {
   unknown: "remote peer failed to find this member",
   target: "another member listens at the peer's URL",
   busy: "remote peer is busy",
+  unasked: "remote peer did not ask for the connection",
   malformed: "remote peer did not understand this member",
 };

@@ -35,6 +35,8 @@ export interface PeerLimits {
   readonly receiveBytesPerTurn: number;
   /** Members that are not in the table yet and may be answered: those of which a member that lags has not heard. */
   readonly remotesMax: number;
+  /** Connections that one peer is asked to open at a time, and that are being opened for one; further requests fail. */
+  readonly dialBacksMax: number;
   /** A piece of a snapshot in one frame. */
   readonly snapshotChunkBytes: number;
   /** A snapshot of which nothing moves for so long has failed. */
@@ -67,6 +69,7 @@ export const PEER_LIMITS: PeerLimits = {
   outgoingMessagesMax: 4_096,
   receiveBytesPerTurn: 1024 * 1024,
   remotesMax: 16,
+  dialBacksMax: 32,
   snapshotChunkBytes: 256 * 1024,
   snapshotStallMs: 30_000,
   snapshotTakeMs: 600_000,

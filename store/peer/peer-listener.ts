@@ -159,6 +159,7 @@ const REFUSING: Readonly<Record<Refusal, string>> = {
   unknown: "failed to find remote peer in cluster",
   target: "ignored connection; ID mismatch",
   busy: "rejected a second snapshot from remote peer",
+  unasked: "rejected a connection that remote peer dialled back too late",
   version: "failed version compatibility check",
   malformed: "could not read the handshake of remote peer",
 };

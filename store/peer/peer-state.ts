@@ -1,9 +1,13 @@
+import { errorMessage } from "../../base/errors.ts";
 import { LogLimits } from "../../base/log-limits.ts";
 import { idText } from "../raft/id-text.ts";
 import type { SnapshotMessage } from "../raft/message.ts";
+import { DialBack } from "./dial-back.ts";
+import { dialAny, dialPeer } from "./dial-peer.ts";
 import type { FrameChannel } from "./frame-channel.ts";
 import type { ConnectionKind } from "./handshake.ts";
 import { receiveMessages } from "./message-receiver.ts";
+import { callOver, dialForCall, type PeerCall, type PeerCallOptions } from "./peer-call.ts";
 import { PeerConnection } from "./peer-connection.ts";
 import type { PeerContext } from "./peer-context.ts";
 import { newPeerCounters, type PeerCounters } from "./peer-counters.ts";
@@ -13,30 +17,49 @@ import { sendSnapshot } from "./snapshot-sender.ts";
 import type { SnapshotContent } from "./transport.ts";
 
 const LOST = "closed connection from peer";
+const NOT_DIALLED_BACK = "cannot open a connection that a peer has asked for";
+
+/** Takes a connection that was opened for the peer, as if the peer had dialled it. */
+type OnDialledBack = (kind: ConnectionKind, channel: FrameChannel) => void;
 
 /** All there is between this member and one other: the connections of either direction. */
 export class PeerState {
   readonly id: bigint;
   readonly connection: PeerConnection;
   readonly counters: PeerCounters = newPeerCounters();
+  readonly dialBack: DialBack;
   readonly #context: PeerContext;
+  readonly #onDialledBack: OnDialledBack;
   readonly #logLimits: LogLimits;
   readonly #leaving = new AbortController();
   /** What came in. A peer has one connection of a kind. */
   readonly #incoming = new Map<ConnectionKind, FrameChannel>();
   readonly #sending = new Set<Promise<void>>();
+  /** Connections that the peer has asked for, while they are dialled. */
+  readonly #diallingBack = new Set<Promise<void>>();
   #isRemote: boolean;
 
   constructor(
     peer: { readonly id: bigint; readonly peerUrls: readonly string[]; readonly isRemote: boolean },
     context: PeerContext,
+    onDialledBack: OnDialledBack,
   ) {
     this.id = peer.id;
     this.#isRemote = peer.isRemote;
     this.#context = context;
     const { clock, limits } = context;
     this.#logLimits = new LogLimits({ clock, intervalMs: limits.troubleLogMs });
-    this.connection = new PeerConnection(peer, context, this.counters);
+    this.#onDialledBack = onDialledBack;
+    this.dialBack = new DialBack(peer.id, context);
+    this.connection = new PeerConnection(peer, context, {
+      counters: this.counters,
+      dialBack: this.dialBack,
+      onDialBack: (kind, url) => {
+        if (this.#diallingBack.size >= limits.dialBacksMax) return;
+        const dialled = this.#dialForPeer(kind, url).finally(() => this.#diallingBack.delete(dialled));
+        this.#diallingBack.add(dialled);
+      },
+    });
     this.connection.start();
   }
 
@@ -67,7 +90,11 @@ export class PeerState {
     this.#incoming.get(kind)?.destroy(new PeerError("EPEERCLOSED", "The peer has made a new connection"));
     this.#incoming.set(kind, channel);
     this.connection.wake();
-    const options = { context: this.#context, counters };
+    const onOffer = () => {
+      this.dialBack.offeredOn(channel);
+      this.connection.wake();
+    };
+    const options = { context: this.#context, counters, onOffer };
     try {
       if (kind === "messages") this.#logLoss(channel, await receiveMessages(channel, this.id, options));
       else await receiveSnapshot(channel, this.id, options);
@@ -76,12 +103,47 @@ export class PeerState {
     }
   }
 
+  /** Opens a connection that the peer has asked for. When that fails, the peer's wait runs out. */
+  async #dialForPeer(kind: ConnectionKind, url: string): Promise<void> {
+    const { signal } = this.#leaving;
+    const options = { meter: this.counters, signal, isDialBack: true } as const;
+    const channel = await dialPeer(this.#context, { id: this.id, url, kind }, options).catch(
+      (error: unknown) => {
+        if (!signal.aborted) this.#warn(NOT_DIALLED_BACK, { url, reason: errorMessage(error) });
+      },
+    );
+    if (channel === undefined) return;
+    if (signal.aborted) channel.destroy(signal.reason);
+    else if (kind === "snapshot" && this.takesSnapshot) channel.end();
+    else this.#onDialledBack(kind, channel);
+  }
+
   /** A connection that was simply closed is no news: this member's own to that peer tells of it. */
   #logLoss({ remote }: FrameChannel, error: Error): void {
     if (error instanceof PeerError && error.code === "EPEERCLOSED") return;
-    const suppressed = this.#logLimits.admit(LOST);
+    this.#warn(LOST, { remote, reason: error.message });
+  }
+
+  #warn(message: string, fields: object): void {
+    const suppressed = this.#logLimits.admit(message);
     if (suppressed === undefined) return;
-    this.#context.logger.warn({ peer: idText(this.id), remote, reason: error.message, suppressed }, LOST);
+    this.#context.logger.warn({ peer: idText(this.id), ...fields, suppressed }, message);
+  }
+
+  /** See {@link callOver}. */
+  call(call: PeerCall, options: PeerCallOptions): Promise<Buffer> {
+    const { later, tls } = this.#context;
+    const open = (signal: AbortSignal) =>
+      this.#open("call", (url) => dialForCall(url, { signal, later, tls }), signal);
+    return callOver({ name: `member ${idText(this.id)}`, open }, call, options);
+  }
+
+  #open(
+    kind: ConnectionKind,
+    dial: (url: string) => Promise<FrameChannel>,
+    signal: AbortSignal,
+  ): Promise<FrameChannel> {
+    return this.dialBack.open(kind, () => dialAny(this.connection.urls, dial, { signal }), { signal });
   }
 
   /** See {@link sendSnapshot}; ends with the peer too. */
@@ -90,12 +152,13 @@ export class PeerState {
     content: SnapshotContent,
     options: { readonly signal: AbortSignal },
   ): Promise<void> {
-    const sending = sendSnapshot(message, content, {
-      urls: this.connection.urls,
-      context: this.#context,
-      counters: this.counters,
-      signal: AbortSignal.any([options.signal, this.#leaving.signal]),
-    });
+    const { id, counters } = this;
+    const context = this.#context;
+    const signal = AbortSignal.any([options.signal, this.#leaving.signal]);
+    const dial = (url: string) =>
+      dialPeer(context, { id, url, kind: "snapshot" }, { meter: counters, signal });
+    const open = () => this.#open("snapshot", dial, signal);
+    const sending = sendSnapshot(message, content, { open, context, counters, signal });
     const settled = sending.then(
       () => undefined,
       () => undefined,
@@ -112,7 +175,8 @@ export class PeerState {
   async close(): Promise<void> {
     const reason = new PeerError("EPEERCLOSED", "The peer is no longer talked with");
     this.#leaving.abort(reason);
+    this.dialBack.close(reason);
     for (const channel of this.#incoming.values()) channel.destroy(reason);
-    await Promise.all([this.connection.close(), ...this.#sending]);
+    await Promise.all([this.connection.close(), ...this.#sending, ...this.#diallingBack]);
   }
 }

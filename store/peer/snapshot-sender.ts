@@ -1,7 +1,6 @@
 import { errorMessage } from "../../base/errors.ts";
 import { idText } from "../raft/id-text.ts";
 import type { SnapshotMessage } from "../raft/message.ts";
-import { dialPeer } from "./dial-peer.ts";
 import { FieldReader } from "./field-reader.ts";
 import { encodeFrame, FRAME_TYPE } from "./frame.ts";
 import type { FrameChannel } from "./frame-channel.ts";
@@ -16,7 +15,8 @@ import type { SnapshotContent } from "./transport.ts";
 export const SNAPSHOT_LOOKS = 5;
 
 interface SendOptions {
-  readonly urls: readonly string[];
+  /** Makes the connection; ends with `signal`. */
+  readonly open: () => Promise<FrameChannel>;
   readonly context: PeerContext;
   readonly counters: PeerCounters;
   readonly signal: AbortSignal;
@@ -35,7 +35,7 @@ export async function sendSnapshot(
   const body = content.body[Symbol.asyncIterator]();
   const { counters, context, signal } = options;
   try {
-    const channel = await openAny(message.to, options);
+    const channel = await options.open();
     const release = channel.destroyOn(signal);
     counters.activeConnections += 1;
     try {
@@ -55,21 +55,6 @@ export async function sendSnapshot(
   } finally {
     await closeBody(body, context.limits.closeMs);
   }
-}
-
-/** At the first of the peer's URLs that answers. */
-async function openAny(id: bigint, options: SendOptions): Promise<FrameChannel> {
-  const { context, counters, signal } = options;
-  let failure: unknown = new PeerError("EPEERURL", "the peer has no URL");
-  for (const url of options.urls) {
-    try {
-      return await dialPeer(context, { id, url, kind: "snapshot" }, { meter: counters, signal });
-    } catch (error) {
-      signal.throwIfAborted();
-      failure = error;
-    }
-  }
-  throw failure;
 }
 
 /** One snapshot over one connection. */

@@ -7,7 +7,8 @@ import type { Message, SnapshotMessage } from "../raft/message.ts";
 import type { TlsDialer } from "../tls/port.ts";
 import { type CallHandler, CallServer } from "./call-server.ts";
 import type { FrameChannel } from "./frame-channel.ts";
-import type { Hello, Refusal } from "./handshake.ts";
+import type { ConnectionKind, Hello, Refusal } from "./handshake.ts";
+import type { PeerCall, PeerCallOptions } from "./peer-call.ts";
 import type { PeerContext } from "./peer-context.ts";
 import type { PeerCounters } from "./peer-counters.ts";
 import { PeerError } from "./peer-error.ts";
@@ -41,7 +42,7 @@ export interface TcpTransportOptions {
 
 /**
  * Members' messages over TCP: each member dials each other one, so that two of them share one connection for either
- * direction, and one more while a snapshot is under way.
+ * direction, and one more while a snapshot is under way. Where only one of the two can dial, it opens the other's connections too.
  */
 export class TcpTransport implements PeerTransport, AsyncDisposable {
   readonly #context: PeerContext;
@@ -94,6 +95,13 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
     await peer.sendSnapshot(message, content, options);
   }
 
+  /** Asks a peer beside the log, whichever of the two can dial. Rejects as `callPeer` does. */
+  async call(id: bigint, call: PeerCall, options: PeerCallOptions): Promise<Buffer> {
+    const peer = this.#peers.get(id);
+    if (peer === undefined) throw new PeerError("EPEERURL", `Cannot ask member ${idText(id)}: it is unknown`);
+    return peer.call(call, options);
+  }
+
   setPeers(peers: ReadonlyMap<bigint, Peer>): void {
     if (this.#closed !== undefined) return;
     for (const [id, { peerUrls }] of peers) {
@@ -109,6 +117,11 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
 
   isActive(id: bigint): boolean {
     return this.#peers.get(id)?.connection.isActive ?? false;
+  }
+
+  /** The connection to a peer has stood for so long, or longer. */
+  isActiveFor(id: bigint, ms: number): boolean {
+    return this.#peers.get(id)?.connection.isActiveFor(ms) ?? false;
   }
 
   /** Bytes that wait to be sent to a peer. */
@@ -136,7 +149,9 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
   }
 
   #add(id: bigint, peerUrls: readonly string[], options: { readonly isRemote: boolean }): PeerState {
-    const peer = new PeerState({ id, peerUrls, ...options }, this.#context);
+    const peer: PeerState = new PeerState({ id, peerUrls, ...options }, this.#context, (kind, channel) =>
+      kind === "call" ? this.#calls.serve(channel) : this.#serve(peer, kind, channel),
+    );
     this.#peers.set(id, peer);
     return peer;
   }
@@ -150,12 +165,13 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
   /** In etcd's order. */
   #judge(hello: Hello): Refusal | undefined {
     const { id, clusterId, limits } = this.#context;
-    if (hello.kind === "call") return undefined;
+    if (hello.kind === "call" && !hello.isDialBack) return undefined;
     if (hello.clusterId !== clusterId) return "cluster";
     if (this.#isRemoved(hello.from)) return "removed";
     if (hello.to !== id) return "target";
     if (hello.from === id) return "unknown";
     const peer = this.#peers.get(hello.from);
+    if (hello.isDialBack) return peer?.dialBack.awaits(hello.kind) ? undefined : "unasked";
     if (peer !== undefined) return hello.kind === "snapshot" && peer.takesSnapshot ? "busy" : undefined;
     const remotes = [...this.#peers.values()].filter(({ isRemote }) => isRemote).length;
     return hello.peerUrls.length === 0 || remotes >= limits.remotesMax ? "unknown" : undefined;
@@ -171,14 +187,23 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
       return;
     }
     const { from, kind } = hello;
+    const known = this.#peers.get(from);
+    if (hello.isDialBack && known !== undefined) {
+      channel.open(known.counters);
+      known.dialBack.take(kind, channel);
+      return;
+    }
     if (kind === "call") {
       this.#calls.serve(channel);
       return;
     }
-    const peer = this.#peers.get(from) ?? this.#add(from, hello.peerUrls, { isRemote: true });
+    this.#serve(known ?? this.#add(from, hello.peerUrls, { isRemote: true }), kind, channel);
+  }
+
+  #serve(peer: PeerState, kind: Exclude<ConnectionKind, "call">, channel: FrameChannel): void {
     const served = peer.serve(kind, channel).finally(() => {
       this.#leaving.delete(served);
-      if (peer.isRemote && !peer.isHeard && this.#peers.get(from) === peer) this.#drop(from, peer);
+      if (peer.isRemote && !peer.isHeard && this.#peers.get(peer.id) === peer) this.#drop(peer.id, peer);
     });
     this.#leaving.add(served);
   }

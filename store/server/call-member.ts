@@ -8,12 +8,12 @@ import { isStoreErrorCode } from "../proto/errors.ts";
  * there, or with the signal's reason.
  */
 export type CallMember = (
-  member: Pick<Member, "peerUrls">,
+  member: Pick<Member, "id" | "peerUrls">,
   call: PeerCall,
   options: { readonly timeoutMs: number; readonly signal: AbortSignal },
 ) => Promise<Uint8Array>;
 
-/** At its peer URLs, one after the other, until it answers. */
+/** At its peer URLs, one after the other, until it answers. For a member that has no transport yet. */
 export const callMember: CallMember = async ({ peerUrls }, call, options) => {
   let failure = new CodedError("EPEERCALL", "Cannot ask a member that has no peer URL");
   for (const url of peerUrls) {

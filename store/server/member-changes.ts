@@ -8,8 +8,11 @@ import type { Replica } from "../replica/replica.ts";
 /** How much of the leader's log a learner has to hold before it may vote (etcd server.go readyPercentThreshold). */
 const LEARNER_READY_PART = 0.9;
 
-/** Whether this member has a connection to another. */
-export type IsConnected = (id: bigint) => boolean;
+/** A member counts for the quorum of a change when it has been connected for so long (etcd server.go HealthInterval). */
+const CONNECTED_MS_MIN = 5_000;
+
+/** Whether this member has a connection to another that has stood for `forMs`, or longer. */
+export type IsConnected = (id: bigint, forMs: number) => boolean;
 
 export interface MemberChangesOptions {
   readonly replica: Replica;
@@ -85,7 +88,7 @@ export class MemberChanges {
     if (findMember(members, id)?.isLearner) return;
     if (!mayRemoveVoter(members, id)) throw new StoreError("MemberNotEnoughStarted");
     // One that is away is not part of the quorum that there is.
-    if (id !== replica.memberId && !isConnected(id)) return;
+    if (id !== replica.memberId && !isConnected(id, 0)) return;
     const voters = votersOf(members);
     if (this.#connected(voters) - 1 < majority(voters.length - 1)) throw new StoreError("Unhealthy");
   }
@@ -100,9 +103,9 @@ export class MemberChanges {
     if (learner.match < leader.match * LEARNER_READY_PART) throw new StoreError("LearnerNotReady");
   }
 
-  /** This member among them. */
+  /** Those that have been connected for long enough, this member among them. */
   #connected(members: readonly Member[]): number {
     const { replica, isConnected } = this.#options;
-    return members.filter(({ id }) => id === replica.memberId || isConnected(id)).length;
+    return members.filter(({ id }) => id === replica.memberId || isConnected(id, CONNECTED_MS_MIN)).length;
   }
 }

@@ -53,7 +53,6 @@ interface Parts {
   readonly calls: PeerCalls;
   readonly Adapter: GrpcAdapterClass;
   readonly tls: MemberTls;
-  readonly callMember: CallMember;
 }
 
 /** Between two tries to find out whether there is a leader, on top of what a try waits. */
@@ -73,10 +72,7 @@ export class StoreServer implements AsyncDisposable {
   readonly #compacting: Promise<void>;
   #closed: Promise<void> | undefined;
 
-  private constructor(
-    options: StoreServerOptions,
-    { metrics, member, calls, Adapter, tls, callMember }: Parts,
-  ) {
+  private constructor(options: StoreServerOptions, { metrics, member, calls, Adapter, tls }: Parts) {
     const { settings, clock, logger } = options;
     const { flags } = settings;
     const { replica, transport } = member;
@@ -91,8 +87,8 @@ export class StoreServer implements AsyncDisposable {
       attributes: { name: settings.name, clientUrls: settings.advertiseClientUrls },
       isStrict: flags["strict-reconfig-check"],
       learnersMax: flags["max-learners"],
-      isConnected: (id) => transport.isActive(id),
-      callMember,
+      isConnected: (id, forMs) => transport.isActiveFor(id, forMs),
+      callMember: ({ id }, call, calling) => transport.call(id, call, calling),
       calls,
       electionMs: flags["election-timeout"],
       requestTimeoutMs: requestTimeoutMs(settings),
@@ -184,7 +180,7 @@ export class StoreServer implements AsyncDisposable {
       },
       disk: measuredDisk(disk, { clock, onSync: (seconds) => metrics.walSynced(seconds) }),
     });
-    server = new StoreServer(options, { metrics, member, calls, Adapter, tls, callMember });
+    server = new StoreServer(options, { metrics, member, calls, Adapter, tls });
     try {
       for (const address of settings.peerAddresses)
         await bind(address, () =>

@@ -2,7 +2,15 @@ import assert from "node:assert/strict";
 import { after, afterEach, suite, test } from "node:test";
 import { StoreClient } from "../../store/client/client.ts";
 import { eventually } from "../support/process.ts";
-import { ctl, GuideMachine, healthy, memberList, printedVariables, tryCtl } from "./guide-machines.ts";
+import {
+  changeMembers,
+  ctl,
+  GuideMachine,
+  healthy,
+  memberList,
+  printedVariables,
+  tryCtl,
+} from "./guide-machines.ts";
 
 /**
  * The commands of etcd's operations guide ("Clustering Guide", "Runtime reconfiguration"), with logstore in etcd's place and
@@ -134,7 +142,7 @@ suite("Clustering guide, with flags; then runtime reconfiguration while a client
   });
 
   test("runtime: a member is added, and started with what `member add` printed", async () => {
-    const output = await ctl(first, "member", "add", infra3.name, `--peer-urls=${infra3.peerUrl}`);
+    const output = await changeMembers(first, "add", infra3.name, `--peer-urls=${infra3.peerUrl}`);
     assert.match(output, /^Member +[0-9a-f]+ added to cluster +[0-9a-f]+\n/);
     const variables = printedVariables(output);
     assert.equal(variables.ETCD_NAME, infra3.name);
@@ -147,9 +155,8 @@ suite("Clustering guide, with flags; then runtime reconfiguration while a client
   });
 
   test("runtime: a learner is added, refuses what a learner does, and is promoted", async () => {
-    const output = await ctl(
+    const output = await changeMembers(
       first,
-      "member",
       "add",
       infra4.name,
       `--peer-urls=${infra4.peerUrl}`,
@@ -196,7 +203,7 @@ suite("Clustering guide, with flags; then runtime reconfiguration while a client
     for (const one of [infra3, infra4]) {
       const id = (await memberList(first)).get(one.name)?.id ?? "";
       assert.match(
-        await ctl(first, "member", "remove", id),
+        await changeMembers(first, "remove", id),
         new RegExp(`^Member +${id} removed from cluster`),
       );
       await one.ended();
@@ -212,8 +219,8 @@ suite("Clustering guide, with flags; then runtime reconfiguration while a client
     const refusal = await infra1.startInVain(staticFlags(infra1));
     const id = (await memberList([infra0])).get("infra1")?.id ?? "";
     assert.ok(refusal.includes(`member ${id} has already been bootstrapped`), refusal);
-    await ctl([infra0, infra2], "member", "remove", id);
-    const output = await ctl([infra0, infra2], "member", "add", "infra1", `--peer-urls=${infra1.peerUrl}`);
+    await changeMembers([infra0, infra2], "remove", id);
+    const output = await changeMembers([infra0, infra2], "add", "infra1", `--peer-urls=${infra1.peerUrl}`);
     infra1.loseDisk();
     await infra1.start(joinFlags(infra1), printedVariables(output));
     await healthy(first);

@@ -103,6 +103,11 @@ export function tryCtl(machines: readonly GuideMachine[], ...args: string[]): Pr
   return etcdctl(args, { endpoint: machines.map(({ clientUrl }) => clientUrl).join(",") });
 }
 
+/** Runs `etcdctl member …` until it succeeds: members count for a change when they have been connected for five seconds. */
+export function changeMembers(machines: readonly GuideMachine[], ...args: string[]): Promise<string> {
+  return eventually(() => ctl(machines, "member", ...args), { timeoutMs: 30_000, intervalMs: 250 });
+}
+
 /** Waits until all of these machines are healthy members. */
 export async function healthy(machines: readonly GuideMachine[]): Promise<void> {
   await eventually(() => ctl(machines, "endpoint", "health"), { timeoutMs: 20_000, intervalMs: 100 });

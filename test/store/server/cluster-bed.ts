@@ -30,6 +30,8 @@ export class ClusterBed {
   reads = 0;
   leader = 1n;
   connected = new Set<bigint>();
+  /** For how long a member has been connected; without an entry, for ever. */
+  readonly connectedMs = new Map<bigint, number>();
   progress = new Map<bigint, ProgressView>();
   promoteAtLeader: PromoteAtLeader = () => Promise.reject(new Error("no leader is asked here"));
   #requestId = 0n;
@@ -89,7 +91,8 @@ export class ClusterBed {
 
   table(options: { readonly isStrict?: boolean; readonly learnersMax?: number } = {}) {
     const { isStrict = true, learnersMax = 1 } = options;
-    const isConnected = (id: bigint) => this.connected.has(id);
+    const isConnected = (id: bigint, forMs: number) =>
+      this.connected.has(id) && (this.connectedMs.get(id) ?? Number.POSITIVE_INFINITY) >= forMs;
     const changes = new MemberChanges({ replica: this.replica, isStrict, learnersMax, isConnected });
     return clusterService({
       replica: this.replica,

@@ -104,6 +104,21 @@ test("MemberAdd counts the new member as one that is away: three of which one is
   await call(bed.table(), "MemberAdd", ADD, fields);
 });
 
+test("MemberAdd and MemberRemove count a member when it has been connected for five seconds", async () => {
+  const bed = three();
+  const fields = { peerURLs: ["http://new:2380"], isLearner: true };
+  bed.connectedMs.set(3n, 4_999);
+  await assert.rejects(call(bed.table(), "MemberAdd", ADD, fields), unhealthy);
+  for (const ID of [1n, 2n, 3n])
+    await assert.rejects(call(bed.table(), "MemberRemove", REMOVE, { ID }), unhealthy);
+  assert.deepEqual(bed.proposed, []);
+  bed.connectedMs.set(3n, 5_000);
+  await call(bed.table(), "MemberAdd", ADD, fields);
+  await call(bed.table(), "MemberRemove", REMOVE, { ID: 2n });
+  bed.connectedMs.set(3n, 0);
+  await call(bed.table({ isStrict: false }), "MemberRemove", REMOVE, { ID: 3n });
+});
+
 test("MemberAdd lets a sole member grow", async () => {
   const bed = new ClusterBed([started(1n)]);
   const { members } = await call(bed.table(), "MemberAdd", ADD, { peerURLs: ["http://new:2380"] });

@@ -26,8 +26,11 @@ async function replace(bed: MembersBed, member: BedMember): Promise<void> {
   await member.stop();
   const rest = bed.members.filter((one) => one !== member);
   await bed.leader();
-  await ctl(rest, "member", "remove", id);
-  const added = await ctl(rest, "member", "add", member.name, "--peer-urls", member.wires.url);
+  // A member that was restarted counts after five seconds.
+  const change = (...args: string[]) =>
+    eventually(() => ctl(rest, "member", ...args), { timeoutMs: 30_000, intervalMs: 500 });
+  await change("remove", id);
+  const added = await change("add", member.name, "--peer-urls", member.wires.url);
   const replacement = await bed.replace(member, printedVariables(added));
   await bed.leader();
   await eventually(async () => assert.ok((await replacement.status()).leader !== 0n));

@@ -1,0 +1,130 @@
+import { idText } from "../raft/id-text.ts";
+import { withDeadline } from "./deadline.ts";
+import { FieldReader } from "./field-reader.ts";
+import { encodeFrame, FRAME_TYPE, type Frame } from "./frame.ts";
+import type { FrameChannel } from "./frame-channel.ts";
+import { CONNECTION_KINDS, type ConnectionKind, PeerRefusal } from "./handshake.ts";
+import type { PeerContext } from "./peer-context.ts";
+import { PeerError } from "./peer-error.ts";
+
+/** A bit of a ping's first byte: its sender dials back when it is asked to. The first release does not look at it. */
+const OFFERS_DIAL_BACK = 1;
+export const OFFERING_PING = encodeFrame(FRAME_TYPE.ping, (target) => target.uint8(OFFERS_DIAL_BACK));
+
+export function offersDialBack(ping: Frame): boolean {
+  return ((ping.body[0] ?? 0) & OFFERS_DIAL_BACK) !== 0;
+}
+
+/** The kind of connection that a peer asks for. Throws PeerError EPEERMESSAGE. */
+export function decodeDialBack(frame: Frame): ConnectionKind {
+  const source = new FieldReader(frame.body, "a peer's request to dial back");
+  const code = source.uint8();
+  const kind = CONNECTION_KINDS[code];
+  if (kind === undefined) throw source.malformed(`no kind of connection has the code ${code}`);
+  source.end();
+  return kind;
+}
+
+interface Request extends PromiseWithResolvers<FrameChannel> {
+  readonly kind: ConnectionKind;
+}
+
+/**
+ * Gets connections to a peer that cannot be dialled. The peer is asked, on the connection for its own messages, to open another
+ * one. This member then uses that as if it had dialled it.
+ */
+export class DialBack {
+  readonly #id: bigint;
+  readonly #limits: PeerContext["limits"];
+  /** Oldest first. Connections of one kind are alike, so the oldest request gets the one that comes. */
+  readonly #requests = new Set<Request>();
+  #offered: FrameChannel | undefined;
+  /** The last connection was dialled back. The next is asked for first, because a firewall lets each dial run out of time. */
+  isPreferred = false;
+
+  constructor(id: bigint, { limits }: Pick<PeerContext, "limits">) {
+    this.#id = id;
+    this.#limits = limits;
+  }
+
+  /** The peer takes requests on this connection for as long as it stands. */
+  offeredOn(channel: FrameChannel): void {
+    this.#offered = channel;
+  }
+
+  get isOffered(): boolean {
+    return this.#offered !== undefined && this.#offered.failure === undefined;
+  }
+
+  /** A connection by `dial` or by the peer, the way that worked last first. Rejects as the first way did. */
+  async open(
+    kind: ConnectionKind,
+    dial: () => Promise<FrameChannel>,
+    options: { readonly signal: AbortSignal },
+  ): Promise<FrameChannel> {
+    const asksFirst = this.isPreferred && this.isOffered;
+    const ask = () => this.ask(kind, options);
+    try {
+      return await (asksFirst ? ask() : dial());
+    } catch (error) {
+      options.signal.throwIfAborted();
+      if (isPeersOwnWord(error)) throw error;
+      const channel = await (asksFirst ? dial() : ask()).catch(() => Promise.reject(error));
+      this.isPreferred = !asksFirst;
+      return channel;
+    }
+  }
+
+  /** A connection that the peer opens. Rejects with a PeerError, or with the signal's reason. */
+  async ask(kind: ConnectionKind, { signal }: { readonly signal: AbortSignal }): Promise<FrameChannel> {
+    const { dialMs: ms, dialBacksMax, unreadPongBytesMax } = this.#limits;
+    const cannot = `Cannot be dialled back by ${idText(this.#id)}`;
+    const channel = this.#offered;
+    if (channel === undefined || !this.isOffered) {
+      throw new PeerError("EPEERCLOSED", `${cannot}: it has no connection to this member`);
+    }
+    if (this.#requests.size >= dialBacksMax || channel.waitingBytes >= unreadPongBytesMax) {
+      throw new PeerError("EPEERCLOSED", `${cannot}: too many requests wait for it`);
+    }
+    const request = (limit: AbortSignal) => this.#request(channel, kind, limit);
+    return withDeadline(request, { ms, lateText: `${cannot}: no connection within ${ms} ms`, signal });
+  }
+
+  awaits(kind: ConnectionKind): boolean {
+    return this.#oldest(kind) !== undefined;
+  }
+
+  /** The peer has opened a connection that {@link awaits} waits for. */
+  take(kind: ConnectionKind, channel: FrameChannel): void {
+    const request = this.#oldest(kind);
+    if (request === undefined) channel.destroy(new PeerError("EPEERCLOSED", "Nobody waits for it"));
+    else if (this.#requests.delete(request)) request.resolve(channel);
+  }
+
+  /** Idempotent. */
+  close(reason: Error): void {
+    this.#offered = undefined;
+    for (const request of this.#requests) request.reject(reason);
+    this.#requests.clear();
+  }
+
+  #request(channel: FrameChannel, kind: ConnectionKind, signal: AbortSignal): Promise<FrameChannel> {
+    const request = { kind, ...Promise.withResolvers<FrameChannel>() };
+    this.#requests.add(request);
+    signal.addEventListener("abort", () => {
+      this.#requests.delete(request);
+      request.reject(signal.reason);
+    });
+    channel.write(encodeFrame(FRAME_TYPE.dialBack, (target) => target.uint8(CONNECTION_KINDS.indexOf(kind))));
+    return request.promise;
+  }
+
+  #oldest(kind: ConnectionKind): Request | undefined {
+    return this.#requests.values().find((request) => request.kind === kind);
+  }
+}
+
+/** The peer was reached and has refused. "cluster" and "target" are said by somebody else who has its address now. */
+export function isPeersOwnWord(error: unknown): boolean {
+  return error instanceof PeerRefusal && error.reason !== "cluster" && error.reason !== "target";
+}
