@@ -45,5 +45,5 @@ test("a follower that nobody can dial catches up by a snapshot", async () => {
   follower.wires.allow(() => false);
   await follower.start();
   await eventually(async () => assert.equal(await follower.get("last"), "one"), PATIENT);
-  assert.ok(follower.logged.includes("snapshot was installed"));
+  await eventually(() => assert.ok(follower.logged.includes("snapshot was installed")));
 });
