@@ -43,10 +43,12 @@ function sleepFor(ms: number, signal: AbortSignal | undefined): Promise<void> {
       clearTimeout(timer);
       reject(signal?.reason);
     };
-    const timer = setTimeout(() => {
+    const onTime = () => {
       signal?.removeEventListener("abort", onAbort);
       resolve();
-    }, ms);
+    };
+    // A deadline may pass between two looks at the clock. Node would print a warning among the lines of the log.
+    const timer = setTimeout(onTime, Math.max(0, ms));
     signal?.addEventListener("abort", onAbort, { once: true });
   });
 }

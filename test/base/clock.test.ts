@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sleepUnlessAborted, untilGridMs } from "../../base/clock.ts";
+import { sleepUnlessAborted, systemClock, untilGridMs } from "../../base/clock.ts";
 import { ManualClock } from "../support/manual-clock.ts";
 
 test("sleepUnlessAborted() resolves after the time, and at once when the signal is aborted", async () => {
@@ -24,4 +24,10 @@ test("sleepUnlessAborted() throws what a clock fails with", async () => {
 test("untilGridMs() gives the time to the next step, and a timer that fires early skips to the one after it", () => {
   const at = (nowMs: number) => untilGridMs({ monotonicMs: () => nowMs }, 1_000);
   assert.deepEqual([0, 0.5, 1_400, 1_999.5].map(at), [1_000, 1_000, 600, 1_001]);
+});
+
+test("systemClock.sleep() prints no warning for a time that has passed", async ({ mock }) => {
+  const warnings = mock.method(process, "emitWarning").mock;
+  await systemClock.sleep(-3);
+  assert.equal(warnings.callCount(), 0);
 });
