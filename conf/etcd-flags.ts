@@ -3,12 +3,9 @@
  * warning, so that those go on working.
  */
 export const FLAGS_WITHOUT_EFFECT = [
-  "auth-token",
-  "auth-token-ttl",
   "backend-batch-interval",
   "backend-batch-limit",
   "backend-bbolt-freelist-type",
-  "bcrypt-cost",
   "bootstrap-defrag-threshold-megabytes",
   "client-cert-file",
   "client-key-file",

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { AUTH_FLAGS } from "./auth-flags.ts";
 import { goBoolean, goDuration, goInteger, goText, urlList } from "./go-values.ts";
 import { readWord } from "./spelled-value.ts";
 import { TLS_FLAGS } from "./tls-flags.ts";
@@ -113,6 +114,7 @@ export const storeFlagsSchema = z.strictObject({
         "with the other members' before it takes part in anything, and does not start when they differ.",
     ),
   ...TLS_FLAGS,
+  ...AUTH_FLAGS,
   "log-level": oneOf("debug", "info", "warn", "error", "panic", "fatal")
     .default("info")
     .describe("Least level that is logged; JSON lines on stderr."),

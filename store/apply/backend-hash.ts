@@ -14,6 +14,9 @@ const OWN_META: ReadonlySet<string> = new Set([
   "finishedCompactRev",
 ]);
 
+/** Members of the first release do not have these. While they are empty, old and new members give the same hash. */
+const LATER_BUCKETS: ReadonlySet<string> = new Set(["authUsers", "authRoles"]);
+
 /**
  * The hash of `key` goes on over every other bucket, in steps: CRC-32C of each one's name and pairs, as etcd's
  * Maintenance.Hash does (backend.go Hash). Of members that have applied the same entries it is the same; over writes that
@@ -25,6 +28,8 @@ export function* hashBuckets(
 ): Generator<undefined, number> {
   let hash = keysHash;
   for (const bucket of BUCKETS.filter((name) => name !== "key")) {
+    if (LATER_BUCKETS.has(bucket) && [...backend.range(bucket, Buffer.alloc(0), undefined, 1)].length === 0)
+      continue;
     hash = crc32c(bucket, hash);
     yield* visitBucket(backend, bucket, ({ key, value }) => {
       if (bucket === "meta" && OWN_META.has(Buffer.from(key).toString())) return;

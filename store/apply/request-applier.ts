@@ -1,4 +1,8 @@
 import { invariant } from "../../base/invariant.ts";
+import { applyAuthRequest } from "../auth/auth-changes.ts";
+import type { AuthStore } from "../auth/auth-store.ts";
+import { Permit } from "../auth/permit.ts";
+import type { Caller } from "../auth/types.ts";
 import type { ReplicatedLessor } from "../lease/replicated-lessor.ts";
 import type { MemberTable } from "../membership/member-table.ts";
 import type { MvccStore } from "../mvcc/mvcc-store.ts";
@@ -19,6 +23,7 @@ import {
 } from "../proto/gen/rpc.ts";
 import { type MvccWatchHub, NO_STEPS } from "../watch/mvcc-watch-hub.ts";
 import type { AlarmStore } from "./alarm-store.ts";
+import { checkRights } from "./check-rights.ts";
 import { requestCostBytes } from "./quota.ts";
 import { encodeDeleteRangeResponse, encodePutResponse } from "./response-encoding.ts";
 import { checkPlan, checkPutAgainstState, planTxn, runDeleteRange, runPlan, runPut } from "./transaction.ts";
@@ -29,6 +34,7 @@ export interface StateParts {
   readonly store: MvccStore;
   readonly lessor: ReplicatedLessor;
   readonly alarms: AlarmStore;
+  readonly auth: AuthStore;
   readonly members: MemberTable;
   readonly hub: MvccWatchHub;
 }
@@ -41,8 +47,9 @@ type Response = Buffer | Generator<undefined, Buffer>;
  * A put that nobody watches needs no steps.
  * Throws StoreError, and has then changed nothing. The watch hub is told of what changed before it returns.
  */
-export function applyRequest(request: RaftRequest | PlainPut, parts: StateParts): Response {
+export function applyRequest(request: RaftRequest | PlainPut, caller: Caller, parts: StateParts): Response {
   refuseUnderAlarm(request, parts.alarms);
+  if (parts.auth.isEnabled) checkRights(request, new Permit(caller, parts));
   switch (request.$case) {
     case "plainPut":
       return applyPlainPut(request, parts);
@@ -76,7 +83,8 @@ function* applyRare(request: RareRequest, parts: StateParts): Generator<undefine
     case "clusterMemberAttrSet":
       return applyMemberAttributes(request.value, parts);
     default:
-      return request satisfies never;
+      applyAuthRequest(parts.auth, request);
+      return EMPTY_BYTES;
   }
 }
 
@@ -89,6 +97,8 @@ const NEVER_REFUSED: ReadonlySet<(RaftRequest | PlainPut)["$case"]> = new Set([
 /** CORRUPT refuses what reads or writes keys; NOSPACE what could add a byte (etcd apply/corrupt.go, capped.go). */
 function refuseUnderAlarm(request: RaftRequest | PlainPut, alarms: AlarmStore): void {
   if (alarms.list(AlarmType.NONE).length === 0 || NEVER_REFUSED.has(request.$case)) return;
+  // Who wants to clear an alarm has to log in first.
+  if (request.$case.startsWith("auth")) return;
   if (alarms.has(AlarmType.CORRUPT)) throw new StoreError("Corrupt");
   if (alarms.has(AlarmType.NOSPACE) && requestCostBytes(request) > 0) throw new StoreError("NoSpace");
 }

@@ -1,5 +1,7 @@
 import { invariant } from "../../base/invariant.ts";
 import type { RunSteps } from "../../base/steps.ts";
+import { AuthStore } from "../auth/auth-store.ts";
+import type { AuthView } from "../auth/types.ts";
 import { isFormerFormat, writeFormatVersion } from "../backend/format.ts";
 import { readLogId, writeLogId } from "../backend/log-id.ts";
 import type { Backend } from "../backend/port.ts";
@@ -47,6 +49,7 @@ export function openStateMachine(options: StateMachineOptions): OpenedStateMachi
     store,
     lessor,
     hub,
+    auth: new AuthStore(backend),
     alarms: new AlarmStore(backend),
     members: new MemberTable(backend),
   };
@@ -118,6 +121,10 @@ class MvccStateMachine implements StateMachine {
 
   get removedMembers(): ReadonlySet<bigint> {
     return this.#parts.members.removed;
+  }
+
+  get auth(): AuthView {
+    return this.#parts.auth;
   }
 
   *apply(entry: Entry, configure: Configure): Generator<undefined, Applied> {
@@ -214,12 +221,14 @@ class MvccStateMachine implements StateMachine {
 
   async #install(path: string, run: RunSteps): Promise<void> {
     const before = this.appliedIndex;
-    const { store, hub, lessor } = this.#parts;
+    const { store, hub, lessor, auth } = this.#parts;
     await run(hub.suspend());
     await this.#flusher.settled();
     const logId = readLogId(this.#backend);
     await this.#backend.install(path);
     if (logId !== undefined) writeLogId(this.#backend, logId);
+    // The new rights count before anybody can see the new keys.
+    auth.reload();
     await run(lessor.reload());
     await run(store.reload());
     this.#reloadSmallParts();

@@ -1,4 +1,5 @@
 import type { RunSteps } from "../../base/steps.ts";
+import type { AuthView } from "../auth/types.ts";
 import type { Backend } from "../backend/port.ts";
 import type { Lessor } from "../lease/types.ts";
 import type { Member } from "../membership/types.ts";
@@ -29,6 +30,8 @@ export interface StateMachine {
   readonly members: readonly Member[];
   /** Ids of those that belong to it no longer, and never will again. */
   readonly removedMembers: ReadonlySet<bigint>;
+  /** Users and roles. It stays the same object when a snapshot is installed. */
+  readonly auth: AuthView;
   /**
    * Applies the next entry (`entry.index === appliedIndex + 1`). Never throws for bad input: that is an answer. A
    * "confChange" that takes effect goes to `configure` first, the core's applyConfChange. A generator, because a deletion of

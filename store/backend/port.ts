@@ -5,8 +5,18 @@
  */
 export type Bucket = (typeof BUCKETS)[number];
 
-/** In the order of their names in etcd's schema; a new one changes the file format. */
-export const BUCKETS = ["key", "meta", "lease", "alarm", "members", "members_removed", "auth"] as const;
+/** In the order of their names in etcd's schema. An older release does not see a bucket that was added after it. */
+export const BUCKETS = [
+  "key",
+  "meta",
+  "lease",
+  "alarm",
+  "members",
+  "members_removed",
+  "auth",
+  "authUsers",
+  "authRoles",
+] as const;
 
 /** Bytes, or the same as a latin1 string, which costs less. */
 export type BackendKey = Uint8Array | string;

@@ -85,17 +85,44 @@ export const STORE_ERRORS = {
 
 export type StoreErrorCode = keyof typeof STORE_ERRORS;
 
+/** The same for users, roles and logins. A client has codes of its own for these. */
+export const AUTH_ERRORS = {
+  RootUserNotExist: [GRPC_CODE.failedPrecondition, "etcdserver: root user does not exist"],
+  RootRoleNotExist: [GRPC_CODE.failedPrecondition, "etcdserver: root user does not have root role"],
+  UserAlreadyExist: [GRPC_CODE.failedPrecondition, "etcdserver: user name already exists"],
+  UserEmpty: [GRPC_CODE.invalidArgument, "etcdserver: user name is empty"],
+  UserNotFound: [GRPC_CODE.failedPrecondition, "etcdserver: user name not found"],
+  RoleAlreadyExist: [GRPC_CODE.failedPrecondition, "etcdserver: role name already exists"],
+  RoleNotFound: [GRPC_CODE.failedPrecondition, "etcdserver: role name not found"],
+  RoleEmpty: [GRPC_CODE.invalidArgument, "etcdserver: role name is empty"],
+  AuthFailed: [GRPC_CODE.invalidArgument, "etcdserver: authentication failed, invalid user ID or password"],
+  PermissionNotGiven: [GRPC_CODE.invalidArgument, "etcdserver: permission not given"],
+  PermissionDenied: [GRPC_CODE.permissionDenied, "etcdserver: permission denied"],
+  RoleNotGranted: [GRPC_CODE.failedPrecondition, "etcdserver: role is not granted to the user"],
+  PermissionNotGranted: [GRPC_CODE.failedPrecondition, "etcdserver: permission is not granted to the role"],
+  AuthNotEnabled: [GRPC_CODE.failedPrecondition, "etcdserver: authentication is not enabled"],
+  InvalidAuthToken: [GRPC_CODE.unauthenticated, "etcdserver: invalid auth token"],
+  InvalidAuthMgmt: [GRPC_CODE.invalidArgument, "etcdserver: invalid auth management"],
+  AuthOldRevision: [GRPC_CODE.invalidArgument, "etcdserver: revision of auth store is old"],
+  NoPasswordUser: [GRPC_CODE.unknown, "auth: authentication failed, password was given for no password user"],
+  VerifyOnly: [GRPC_CODE.unknown, "auth: token signing attempted with verify-only key"],
+  PasswordTooLong: [GRPC_CODE.unknown, "bcrypt: password length exceeds 72 bytes"],
+  NameTooLong: [GRPC_CODE.invalidArgument, "logstore: the name of a user or role has 1024 bytes at most"],
+} as const satisfies Record<string, readonly [GrpcCode, string]>;
+
+export type AuthErrorCode = keyof typeof AUTH_ERRORS;
+
 export function isStoreErrorCode(code: string): code is StoreErrorCode {
   return Object.hasOwn(STORE_ERRORS, code);
 }
 
 /** A request that the store refuses, with etcd's status code and words. */
-export class StoreError extends CodedError<StoreErrorCode> {
+export class StoreError extends CodedError<StoreErrorCode | AuthErrorCode> {
   override readonly name = "StoreError";
   readonly grpcCode: GrpcCode;
 
-  constructor(code: StoreErrorCode) {
-    const [grpcCode, text] = STORE_ERRORS[code];
+  constructor(code: StoreErrorCode | AuthErrorCode) {
+    const [grpcCode, text] = isStoreErrorCode(code) ? STORE_ERRORS[code] : AUTH_ERRORS[code];
     super(code, text);
     this.grpcCode = grpcCode;
   }

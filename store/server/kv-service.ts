@@ -13,6 +13,7 @@ import {
   TxnRequest,
 } from "../proto/gen/rpc.ts";
 import type { Replica } from "../replica/replica.ts";
+import type { Callers } from "./auth-callers.ts";
 import { decodeRequest } from "./decode-request.ts";
 import type { Proposals } from "./proposals.ts";
 import type { ResponseHeaders } from "./response-header.ts";
@@ -27,6 +28,7 @@ const RANGE_RESPONSE_TAG = 0x0a;
 export interface KvServiceOptions {
   readonly replica: Replica;
   readonly proposals: Proposals;
+  readonly callers: Callers;
   readonly headers: ResponseHeaders;
   readonly turns: Turns;
   readonly txnOpsMax: number;
@@ -66,8 +68,10 @@ class Kv {
   async range(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
     const request = decodeRequest(RangeRequest, bytes);
     checkRange(request);
-    const { replica, turns } = this.#options;
+    const { replica, turns, callers } = this.#options;
     if (!request.serializable) await replica.readIndex(context);
+    // The check and the first step are in one turn, so the rights are those of the revision that is read.
+    callers.permitOf(context)?.checkRead(request);
     const steps = this.#answerRange(request);
     // Most reads are over after one step, and need no turn.
     const first = steps.next();
@@ -152,16 +156,19 @@ class Kv {
     request: RangeRequest,
     context: CallContext,
   ): Promise<{ readonly storeRevision: number; readonly range: EncodedRange }> {
-    const { replica, turns } = this.#options;
+    const { replica, turns, callers } = this.#options;
+    await callers.prepare(context);
     if (!request.serializable) await replica.readIndex(context);
+    callers.permitOf(context)?.checkRead(request);
     // Before the read's first step, not after its last: a client watches from this revision + 1 and must miss nothing.
     const storeRevision = replica.state.revision;
     return { storeRevision, range: await turns.run(replica.state.range(request), context) };
   }
 
   async #readTxn(request: TxnRequest, context: CallContext): Promise<Buffer> {
-    const { replica, turns, headers } = this.#options;
+    const { replica, turns, headers, callers } = this.#options;
     if (!isSerializable(request)) await replica.readIndex(context);
+    callers.permitOf(context)?.checkTxn(request);
     const { revision, response } = await turns.run(replica.state.readTxn(request), context);
     return headers.before(revision, response);
   }

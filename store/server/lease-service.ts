@@ -11,6 +11,7 @@ import {
 } from "../proto/gen/rpc.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { AskLeader } from "./ask-leader.ts";
+import type { Callers } from "./auth-callers.ts";
 import { decodeRequest } from "./decode-request.ts";
 import type { LeaseRenewals } from "./lease-renewals.ts";
 import { TIME_TO_LIVE_CALL } from "./peer-calls.ts";
@@ -25,6 +26,7 @@ export interface LeaseServiceOptions {
   readonly replica: Replica;
   readonly lessor: Lessor;
   readonly proposals: Proposals;
+  readonly callers: Callers;
   readonly headers: ResponseHeaders;
   readonly renewals: Pick<LeaseRenewals, "renew">;
   readonly askLeader: AskLeader;
@@ -77,10 +79,13 @@ async function revoke(
 }
 
 /** Answers in the order of the requests; a lease that is gone is TTL 0, not an error. */
-function keepAlive({ renewals, headers, replica }: LeaseServiceOptions): StreamHandler {
+function keepAlive({ renewals, headers, replica, callers }: LeaseServiceOptions): StreamHandler {
   return async (requests, respond, context) => {
     for await (const bytes of requests) {
       const { ID } = decodeRequest(LeaseKeepAliveRequest, bytes);
+      const preparing = callers.prepare(context);
+      if (preparing !== undefined) await preparing;
+      callers.permitOf(context)?.checkLease("write", ID);
       // The revision of before the renewal: a client must never see a renewal at a revision after the revocation.
       const { revision } = replica.state;
       const TTL = await renewals.renew(ID, context);
@@ -93,7 +98,7 @@ function keepAlive({ renewals, headers, replica }: LeaseServiceOptions): StreamH
 
 /** What is left is the leader's to say; the keys are the same here, and may be more than an answer between members holds. */
 async function timeToLive(
-  { lessor, headers, replica, askLeader }: LeaseServiceOptions,
+  { lessor, headers, replica, askLeader, callers }: LeaseServiceOptions,
   bytes: Uint8Array,
   context: CallContext,
 ): Promise<Buffer> {
@@ -103,6 +108,9 @@ async function timeToLive(
     await askLeader({ method: TIME_TO_LIVE_CALL, body }, context),
   );
   await replica.readIndex(context);
+  const permit = callers.permitOf(context);
+  permit?.checkLogin();
+  if (keys) permit?.checkLease("read", ID);
   const lease = lessor.lookup(ID);
   const isThere = lease !== undefined && TTL !== -1;
   const answer = LeaseTimeToLiveResponse.encode({
@@ -117,11 +125,14 @@ async function timeToLive(
 
 /** At the leader soonest to expire first, as etcd lists them; the others know the leases, and not their time. */
 async function leases(
-  { lessor, headers, replica }: LeaseServiceOptions,
+  { lessor, headers, replica, callers }: LeaseServiceOptions,
   context: CallContext,
 ): Promise<Buffer> {
   await replica.readIndex(context);
   const statuses = Array.from(lessor.all(), ({ id }) => ({ ID: id }));
+  const permit = callers.permitOf(context);
+  permit?.checkLogin();
+  for (const { ID } of statuses) permit?.checkLease("read", ID);
   const body = LeaseLeasesResponse.encode({ header: undefined, leases: statuses }).finish();
   return headers.before(replica.state.revision, body);
 }

@@ -7,7 +7,11 @@ import type { MemberAttributes } from "../membership/types.ts";
 import { StoreError } from "../proto/errors.ts";
 import { MemberPromoteRequest, RangeRequest } from "../proto/gen/rpc.ts";
 import { leaderAsker } from "./ask-leader.ts";
+import { Callers } from "./auth-callers.ts";
+import { requireRights } from "./auth-rules.ts";
 import { authService } from "./auth-service.ts";
+import { type AuthSetup, DEFAULT_AUTH_SETUP, memberTokens } from "./auth-setup.ts";
+import { WatchGuard } from "./auth-watches.ts";
 import type { CallMember } from "./call-member.ts";
 import { clusterService } from "./cluster-service.ts";
 import { checkCorruption, runAtLeader } from "./corruption-check.ts";
@@ -61,6 +65,8 @@ export interface MemberServicesOptions {
   readonly scratchFolder: string;
   readonly requestBytesMax: number;
   readonly txnOpsMax: number;
+  /** Without it, as with no flags. */
+  readonly authSetup?: AuthSetup;
   readonly progressIntervalMs: number;
   readonly clock: Clock;
   readonly later?: Later;
@@ -93,14 +99,18 @@ export class MemberServices implements AsyncDisposable {
   readonly #checking: Promise<unknown>;
 
   constructor(options: MemberServicesOptions) {
-    const { member, clock, requestBytesMax } = options;
+    const { member, clock, requestBytesMax, authSetup = DEFAULT_AUTH_SETUP } = options;
     const { replica, watchHub, lessor, backend } = member;
     const { state } = replica;
     const headers = new ResponseHeaders(replica);
     const turns = new Turns(clock, options.later);
     this.#state = state;
     this.#turns = turns;
+    const { signal } = this.#stopping;
+    const tokens = memberTokens(authSetup, { ...options, replica, proposals: () => this.proposals });
+    const callers = new Callers({ auth: state.auth, lessor, tokens });
     this.proposals = new Proposals({
+      callers,
       headers,
       replica,
       requestBytesMax,
@@ -112,7 +122,16 @@ export class MemberServices implements AsyncDisposable {
     const timeoutMs = options.requestTimeoutMs;
     const askLeader = leaderAsker({ ...options, replica, answer: this.calls.answer, timeoutMs });
     this.#renewals = new LeaseRenewals({ askLeader, clock, timeoutMs });
-    const common = { ...options, replica, lessor, headers, turns, askLeader, proposals: this.proposals };
+    const common = {
+      ...options,
+      replica,
+      lessor,
+      headers,
+      turns,
+      askLeader,
+      callers,
+      proposals: this.proposals,
+    };
     const changes = new MemberChanges(common);
     const hashes = new KvHashes(state, turns);
     this.calls.serve({ replica, changes, leases: new LeasesAtLeader(common), hashes });
@@ -121,6 +140,7 @@ export class MemberServices implements AsyncDisposable {
       ...watchService({
         ...common,
         hub: watchHub,
+        guard: new WatchGuard(callers),
         catchUp: this.#catchUp,
         responseBytesMax: requestBytesMax + RESPONSE_OVERHEAD_BYTES,
         streamBufferBytesMax: STREAM_BUFFER_BYTES_MAX,
@@ -137,12 +157,12 @@ export class MemberServices implements AsyncDisposable {
         hashes,
         snapshots: { backend, state, folder: options.scratchFolder },
       }),
-      ...authService(common),
+      ...authService({ ...common, tokens, bcryptCost: authSetup.bcryptCost, signal }),
       ...healthService(this.serving),
     ]);
     this.#leaderLoss = new LeaderLoss(common);
-    this.table = refuseLearner(requireLeader(services, { replica, leaderLoss: this.#leaderLoss }), replica);
-    const { signal } = this.#stopping;
+    const checked = requireRights(services, callers);
+    this.table = refuseLearner(requireLeader(checked, { replica, leaderLoss: this.#leaderLoss }), replica);
     this.#expiry = new LeaseExpiry({ ...common, pauseMs: options.electionMs });
     this.#publishing = publishAttributes({ ...common, signal }).catch(options.onFatal);
     const { corruptCheckMs = 0, compactHashCheckMs = 0 } = options;

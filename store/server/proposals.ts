@@ -1,16 +1,23 @@
 import type { ApplyOutcome, PlainPut, RaftRequest } from "../apply/types.ts";
+import { type Caller, THE_MEMBER } from "../auth/types.ts";
 import { StoreError } from "../proto/errors.ts";
 import { AlarmRequest, AlarmRequest_AlarmAction, AlarmType } from "../proto/gen/rpc.ts";
 import type { ProposeOptions, Replica } from "../replica/replica.ts";
-import { encodeRaftRequest, type RaftRequestKind } from "./raft-request.ts";
+import type { Callers } from "./auth-callers.ts";
+import { encodeRaftRequest, encodeRaftRequestOf, type RaftRequestKind } from "./raft-request.ts";
 import type { ResponseHeaders } from "./response-header.ts";
+import type { CallContext } from "./service.ts";
 
 type Done = Extract<ApplyOutcome, { kind: "done" }>;
+
+/** What a member may propose by itself. All else needs a client's call, whose rights are checked. */
+type OwnKind = "leaseRevoke" | "compaction" | "alarm" | "clusterMemberAttrSet" | "authenticate";
 
 /** The way of every write: size limit, quota, log entry, proposal, answer. */
 export class Proposals {
   readonly #replica: Replica;
   readonly #headers: ResponseHeaders;
+  readonly #callers: Pick<Callers, "callerOf">;
   readonly #requestBytesMax: number;
   readonly #onFailure: () => void;
   #pending = 0;
@@ -19,11 +26,13 @@ export class Proposals {
   constructor(options: {
     readonly replica: Replica;
     readonly headers: ResponseHeaders;
+    readonly callers: Pick<Callers, "callerOf">;
     readonly requestBytesMax: number;
     readonly onFailure?: () => void;
   }) {
     this.#replica = options.replica;
     this.#headers = options.headers;
+    this.#callers = options.callers;
     this.#requestBytesMax = options.requestBytesMax;
     this.#onFailure = options.onFailure ?? (() => undefined);
   }
@@ -34,17 +43,22 @@ export class Proposals {
   }
 
   /**
-   * Proposes a client's marshalled request and resolves once it is durable and applied. Throws StoreError:
-   * RequestTooLarge, what {@link Replica.propose} rejects with, and the refusal of apply.
+   * Proposes a marshalled request and resolves once it is durable and applied. With the context of a call it has the rights of
+   * that client, and otherwise those of the member. Throws StoreError: RequestTooLarge, InvalidAuthToken, what
+   * {@link Replica.propose} rejects with, and the refusal of apply.
    */
-  async propose(kind: RaftRequestKind, request: Uint8Array, options: ProposeOptions): Promise<Done> {
-    return this.#done(await this.#send(kind, request, options).catch(this.#failed));
+  async propose(kind: OwnKind, request: Uint8Array, options: ProposeOptions): Promise<Done> {
+    const caller = isCall(options) ? this.#callers.callerOf(options) : THE_MEMBER;
+    return this.#done(await this.#send(kind, request, caller, options).catch(this.#failed));
   }
 
-  /** The same, and resolves with the client's whole answer. */
-  answer(kind: RaftRequestKind, request: Uint8Array, options: ProposeOptions): Promise<Buffer> {
+  /** The same for a client, and resolves with its whole answer. */
+  answer(kind: RaftRequestKind, request: Uint8Array, context: CallContext): Promise<Buffer> {
     try {
-      return this.#send(kind, request, options).then(this.#answered, this.#failed);
+      return this.#send(kind, request, this.#callers.callerOf(context), context).then(
+        this.#answered,
+        this.#failed,
+      );
     } catch (error) {
       return Promise.reject(error);
     }
@@ -69,14 +83,22 @@ export class Proposals {
         memberID: memberId,
         alarm: AlarmType.NOSPACE,
       }).finish();
-      await this.propose("alarm", alarm, options);
+      await this.propose("alarm", alarm, { signal: options.signal });
     }
     throw new StoreError("NoSpace");
   }
 
-  #send(kind: RaftRequestKind, request: Uint8Array, options: ProposeOptions): Promise<ApplyOutcome> {
+  #send(
+    kind: RaftRequestKind,
+    request: Uint8Array,
+    caller: Caller | undefined,
+    options: ProposeOptions,
+  ): Promise<ApplyOutcome> {
     const requestId = this.#replica.nextRequestId();
-    const data = encodeRaftRequest(kind, requestId, request);
+    const data =
+      caller === undefined
+        ? encodeRaftRequest(kind, requestId, request)
+        : encodeRaftRequestOf(caller, { kind, requestId, request });
     if (data.length > this.#requestBytesMax) throw new StoreError("RequestTooLarge");
     const outcome = this.#replica.propose(requestId, data, options);
     this.#pending += 1;
@@ -99,4 +121,8 @@ export class Proposals {
     this.#onFailure();
     throw error;
   };
+}
+
+function isCall(options: ProposeOptions): options is CallContext {
+  return "metadata" in options;
 }

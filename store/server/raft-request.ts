@@ -1,3 +1,5 @@
+import type { Caller } from "../auth/types.ts";
+import { RequestHeader } from "../proto/gen/internal.ts";
 import { Slab } from "../proto/slab.ts";
 import { varintBytes, writeVarint } from "../proto/varint.ts";
 
@@ -10,6 +12,18 @@ const FIELDS = {
   leaseGrant: 8,
   leaseRevoke: 9,
   alarm: 10,
+  authEnable: 1000,
+  authDisable: 1011,
+  authenticate: 1012,
+  authUserAdd: 1100,
+  authUserDelete: 1101,
+  authUserChangePassword: 1103,
+  authUserGrantRole: 1104,
+  authUserRevokeRole: 1105,
+  authRoleAdd: 1200,
+  authRoleDelete: 1201,
+  authRoleGrantPermission: 1203,
+  authRoleRevokePermission: 1204,
   clusterMemberAttrSet: 1301,
 } as const;
 
@@ -42,4 +56,26 @@ export function encodeRaftRequest(kind: RaftRequestKind, requestId: bigint, requ
   at = writeVarint(entry, at, key);
   entry.set(request, writeVarint(entry, at, request.length));
   return entry;
+}
+
+/** The same, with who asks in the header. */
+export function encodeRaftRequestOf(
+  { username, authRevision }: Caller,
+  {
+    kind,
+    requestId,
+    request,
+  }: { readonly kind: RaftRequestKind; readonly requestId: bigint; readonly request: Uint8Array },
+): Buffer {
+  const header = RequestHeader.encode({ ID: requestId, username, authRevision }).finish();
+  const key = (FIELDS[kind] << 3) | 2;
+  const entry = entries.take(fieldBytes(HEADER_KEY, header) + fieldBytes(key, request));
+  const headerAt = writeVarint(entry, writeVarint(entry, 0, HEADER_KEY), header.length);
+  entry.set(header, headerAt);
+  entry.set(request, writeVarint(entry, writeVarint(entry, headerAt + header.length, key), request.length));
+  return entry;
+}
+
+function fieldBytes(key: number, content: Uint8Array): number {
+  return varintBytes(key) + varintBytes(content.length) + content.length;
 }

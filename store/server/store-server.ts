@@ -9,6 +9,8 @@ import { runInSlices } from "../../base/steps.ts";
 import type { ListenAddress, StoreSettings } from "../../conf/store-settings.ts";
 import { bootstrapPlan } from "../membership/bootstrap-plan.ts";
 import { StoreError } from "../proto/errors.ts";
+import { answerKnowsUsers } from "./auth-old-members.ts";
+import { type AuthSetup, readAuthSetup } from "./auth-setup.ts";
 import { runAutoCompaction } from "./auto-compaction.ts";
 import { autoCompactionPolicy } from "./auto-compaction-policy.ts";
 import { bootstrapConfig } from "./bootstrap-config.ts";
@@ -53,6 +55,7 @@ interface Parts {
   readonly calls: PeerCalls;
   readonly Adapter: GrpcAdapterClass;
   readonly tls: MemberTls;
+  readonly authSetup: AuthSetup;
 }
 
 /** Between two tries to find out whether there is a leader, on top of what a try waits. */
@@ -72,7 +75,10 @@ export class StoreServer implements AsyncDisposable {
   readonly #compacting: Promise<void>;
   #closed: Promise<void> | undefined;
 
-  private constructor(options: StoreServerOptions, { metrics, member, calls, Adapter, tls }: Parts) {
+  private constructor(
+    options: StoreServerOptions,
+    { metrics, member, calls, Adapter, tls, authSetup }: Parts,
+  ) {
     const { settings, clock, logger } = options;
     const { flags } = settings;
     const { replica, transport } = member;
@@ -94,6 +100,7 @@ export class StoreServer implements AsyncDisposable {
       requestTimeoutMs: requestTimeoutMs(settings),
       scratchFolder: join(settings.dataFolder, "member"),
       requestBytesMax,
+      authSetup,
       txnOpsMax: flags["max-txn-ops"],
       corruptCheckMs: flags["corrupt-check-time"],
       compactHashCheckMs: settings.featureGates.CompactHashCheck ? flags["compact-hash-check-time"] : 0,
@@ -138,6 +145,7 @@ export class StoreServer implements AsyncDisposable {
     const peerTls = tls.peer?.dialer;
     const withTls = <Options>(dialing: Options) => ({ ...dialing, tls: peerTls });
     const callMember: CallMember = (to, call, dialing) => callPlainMember(to, call, withTls(dialing));
+    const authSetup = await readAuthSetup(flags, options.logger);
     const metrics = new StoreMetrics();
     const calls = new PeerCalls();
     const bootstrap = bootstrapConfig(settings);
@@ -168,7 +176,7 @@ export class StoreServer implements AsyncDisposable {
           }),
       }),
       isForced: flags["force-new-cluster"],
-      onCall: calls.answer,
+      onCall: answerKnowsUsers(calls.answer),
       peerTls,
       quotaBytes: flags["quota-backend-bytes"],
       requestBytesMax: flags["max-request-bytes"],
@@ -180,7 +188,7 @@ export class StoreServer implements AsyncDisposable {
       },
       disk: measuredDisk(disk, { clock, onSync: (seconds) => metrics.walSynced(seconds) }),
     });
-    server = new StoreServer(options, { metrics, member, calls, Adapter, tls });
+    server = new StoreServer(options, { metrics, member, calls, Adapter, tls, authSetup });
     try {
       for (const address of settings.peerAddresses)
         await bind(address, () =>

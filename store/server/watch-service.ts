@@ -3,6 +3,7 @@ import type { Random } from "../../base/random.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { WatchHub } from "../watch/types.ts";
+import type { WatchGuard } from "./auth-watches.ts";
 import type { ResponseHeaders } from "./response-header.ts";
 import type { CallContext, Handler, ServiceTable } from "./service.ts";
 import type { StepPump } from "./step-pump.ts";
@@ -11,6 +12,7 @@ import { WatchStream } from "./watch-stream.ts";
 export interface WatchServiceOptions {
   readonly replica: Replica;
   readonly hub: WatchHub;
+  readonly guard: WatchGuard;
   readonly headers: ResponseHeaders;
   /** Moves watchers that are behind forward; kicked whenever there may be one. */
   readonly catchUp: StepPump;
@@ -34,7 +36,7 @@ export function watchService(options: WatchServiceOptions): ServiceTable {
         kind: "stream",
         call: (requests, respond, context) => {
           options.onWatchOpened?.();
-          return new WatchStream(options, respond).serve(requests, () => cancelled(context));
+          return new WatchStream(options, respond, context).serve(requests, () => cancelled(context));
         },
       },
     ],

@@ -1,9 +1,12 @@
 import { sleepUnlessAborted } from "../../base/clock.ts";
 import { STORE_ERRORS } from "../proto/errors.ts";
 import { type WatchCreateRequest, WatchCreateRequest_FilterType, WatchRequest } from "../proto/gen/rpc.ts";
-import type { Watcher, WatchOutput, WatchSpec } from "../watch/types.ts";
+import type { WatchOutput, WatchSpec } from "../watch/types.ts";
+import type { GuardedStream, WatchClaim } from "./auth-watches.ts";
 import { decodeRequest } from "./decode-request.ts";
 import { OutboundQueue } from "./outbound-queue.ts";
+import type { CallContext } from "./service.ts";
+import { type EntryHost, WatchEntry } from "./watch-entry.ts";
 import {
   cutIntoPieces,
   encodeEvents,
@@ -22,28 +25,25 @@ const EMPTY_RANGE = "mvcc: watcher range is empty";
 const NOTICE_BYTES = 64;
 const FROM_FIRST_KEY = Buffer.from([0]);
 
-interface Entry {
-  /** Undefined only while the hub is being told of it. */
-  watcher: Watcher | undefined;
-  readonly fragment: boolean;
-  readonly progressNotify: boolean;
-  /** No events since the last progress tick. */
-  quiet: boolean;
-}
-
 /** One Watch stream: its watchers, and what waits to be sent to its client. */
-export class WatchStream {
+export class WatchStream implements EntryHost, GuardedStream {
   readonly #options: WatchServiceOptions;
+  readonly #context: CallContext;
   readonly #queue: OutboundQueue;
-  readonly #entries = new Map<number, Entry>();
+  readonly #entries = new Map<number, WatchEntry>();
   /** Those for which the hub had something while the queue was full. */
-  #refused: Set<Entry> | undefined;
+  #refused: Set<WatchEntry> | undefined;
   #nextId = 0;
   /** Ends the notices of progress. Undefined until a watcher asks for them. */
   #progress: AbortController | undefined;
 
-  constructor(options: WatchServiceOptions, respond: (message: Uint8Array) => Promise<void>) {
+  constructor(
+    options: WatchServiceOptions,
+    respond: (message: Uint8Array) => Promise<void>,
+    context: CallContext,
+  ) {
     this.#options = options;
+    this.#context = context;
     this.#queue = new OutboundQueue({
       respond,
       bytesMax: options.streamBufferBytesMax,
@@ -53,6 +53,7 @@ export class WatchStream {
 
   /** Serves until the requests fail, or until they and `linger` have ended. All watchers are gone after it. */
   serve(requests: AsyncIterable<Uint8Array>, linger?: () => Promise<void>): Promise<void> {
+    this.#options.guard.add(this);
     const iterator = requests[Symbol.asyncIterator]();
     // A `for await` would hold its frame, the last request and the buffer around it for as long as the stream is idle.
     return new Promise((resolve) => {
@@ -62,6 +63,8 @@ export class WatchStream {
         try {
           // Answers to requests are queued too: a client that only asks and never reads is not read from either.
           await this.#queue.room();
+          const preparing = this.#options.guard.prepare(this.#context);
+          if (preparing !== undefined) await preparing;
           this.#handle(decodeRequest(WatchRequest, next.value));
           iterator.next().then(take, fail);
         } catch (error) {
@@ -72,12 +75,20 @@ export class WatchStream {
     });
   }
 
+  endWatches(reasonOf: (claim: WatchClaim | undefined) => string | undefined): void {
+    for (const { watchId, claim } of this.#entries.values()) {
+      const cancelReason = reasonOf(claim);
+      if (cancelReason !== undefined) this.#cancel(watchId, { cancelReason });
+    }
+  }
+
   async #end(iterator: AsyncIterator<Uint8Array>, linger: (() => Promise<void>) | undefined): Promise<void> {
     try {
       await linger?.();
       this.#cancelAll();
       await this.#queue.drained();
     } finally {
+      this.#options.guard.delete(this);
       this.#progress?.abort();
       this.#cancelAll();
       this.#queue.discard();
@@ -105,19 +116,20 @@ export class WatchStream {
   }
 
   #create(request: WatchCreateRequest): void {
-    const { hub, catchUp } = this.#options;
+    const { hub, catchUp, guard } = this.#options;
     const spec = specOf(request);
-    const refusal = this.#refusalOf(request, spec);
-    if (refusal !== undefined) {
-      this.#notify({ watchId: NO_WATCH_ID, created: true, canceled: true, cancelReason: refusal });
+    const claim = request.startRevision < 0 ? STORE_ERRORS.Compacted[1] : guard.admit(this.#context, spec);
+    const admitted = typeof claim === "string" ? claim : (this.#refusalOf(request, spec) ?? claim);
+    if (typeof admitted === "string") {
+      this.#notify({ watchId: NO_WATCH_ID, created: true, canceled: true, cancelReason: admitted });
       return;
     }
     const watchId = request.watchId === 0 ? this.#freeId() : request.watchId;
     const { fragment, progressNotify } = request;
-    const entry: Entry = { watcher: undefined, fragment, progressNotify, quiet: true };
+    const entry = new WatchEntry(this, { watchId, fragment, progressNotify, claim: admitted });
     this.#entries.set(watchId, entry);
     this.#notify({ watchId, created: true });
-    const watcher = hub.watch(spec, { offer: (output) => this.#offer(watchId, entry, output) });
+    const watcher = hub.watch(spec, entry);
     // The hub may have ended it already, when it starts below the compacted revision.
     if (this.#entries.get(watchId) === entry) entry.watcher = watcher;
     catchUp.kick();
@@ -125,7 +137,6 @@ export class WatchStream {
   }
 
   #refusalOf(request: WatchCreateRequest, spec: WatchSpec): string | undefined {
-    if (request.startRevision < 0) return STORE_ERRORS.Compacted[1];
     const { key, rangeEnd } = spec;
     const isToTheEnd = rangeEnd.length === 1 && rangeEnd[0] === 0;
     if (rangeEnd.length > 0 && !isToTheEnd && Buffer.compare(key, rangeEnd) >= 0) return EMPTY_RANGE;
@@ -137,16 +148,17 @@ export class WatchStream {
     return this.#nextId++;
   }
 
-  #cancel(watchId: number): void {
+  #cancel(watchId: number, why?: { readonly cancelReason: string }): void {
     const entry = this.#entries.get(watchId);
     if (entry === undefined) return;
     this.#entries.delete(watchId);
     this.#refused?.delete(entry);
     entry.watcher?.cancel();
-    this.#notify({ watchId, canceled: true });
+    this.#notify({ watchId, canceled: true, ...why });
   }
 
-  #offer(watchId: number, entry: Entry, output: WatchOutput): boolean {
+  offer(entry: WatchEntry, output: WatchOutput): boolean {
+    const { watchId } = entry;
     if (this.#queue.isFull) {
       this.#refused ??= new Set();
       this.#refused.add(entry);
@@ -169,7 +181,11 @@ export class WatchStream {
     return true;
   }
 
-  #queueEvents(watchId: number, entry: Entry, { batches }: Extract<WatchOutput, { kind: "events" }>): void {
+  #queueEvents(
+    watchId: number,
+    entry: WatchEntry,
+    { batches }: Extract<WatchOutput, { kind: "events" }>,
+  ): void {
     const { headers, responseBytesMax } = this.#options;
     const { fragment } = entry;
     entry.quiet = false;

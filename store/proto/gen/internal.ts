@@ -10,6 +10,17 @@ import { BinaryWriter } from "../binary-writer.ts";
 import { ClusterMemberAttrSetRequest } from "./membership.ts";
 import {
   AlarmRequest,
+  AuthDisableRequest,
+  AuthEnableRequest,
+  AuthRoleAddRequest,
+  AuthRoleDeleteRequest,
+  AuthRoleGrantPermissionRequest,
+  AuthRoleRevokePermissionRequest,
+  AuthUserAddRequest,
+  AuthUserChangePasswordRequest,
+  AuthUserDeleteRequest,
+  AuthUserGrantRoleRequest,
+  AuthUserRevokeRoleRequest,
   CompactionRequest,
   DeleteRangeRequest,
   LeaseCheckpointRequest,
@@ -27,10 +38,17 @@ import {
 export interface RequestHeader {
   /** pairs an applied entry with the caller that waits for it; 0: nobody waits */
   ID: bigint;
-  /** who asked; empty while auth is off */
+  /** who asked; empty while auth is off; root, at revision 0, for the member itself */
   username: string;
   /** the caller's view of auth; an older one is refused at apply */
   authRevision: number;
+}
+
+/** A login whose password the proposing member has checked. */
+export interface InternalAuthenticateRequest {
+  name: string;
+  /** a digest of the token, never the token */
+  simpleToken: string;
 }
 
 export interface InternalRaftRequest {
@@ -44,6 +62,18 @@ export interface InternalRaftRequest {
     | { $case: "leaseRevoke"; value: LeaseRevokeRequest }
     | { $case: "alarm"; value: AlarmRequest }
     | { $case: "leaseCheckpoint"; value: LeaseCheckpointRequest }
+    | { $case: "authEnable"; value: AuthEnableRequest }
+    | { $case: "authDisable"; value: AuthDisableRequest }
+    | { $case: "authenticate"; value: InternalAuthenticateRequest }
+    | { $case: "authUserAdd"; value: AuthUserAddRequest }
+    | { $case: "authUserDelete"; value: AuthUserDeleteRequest }
+    | { $case: "authUserChangePassword"; value: AuthUserChangePasswordRequest }
+    | { $case: "authUserGrantRole"; value: AuthUserGrantRoleRequest }
+    | { $case: "authUserRevokeRole"; value: AuthUserRevokeRoleRequest }
+    | { $case: "authRoleAdd"; value: AuthRoleAddRequest }
+    | { $case: "authRoleDelete"; value: AuthRoleDeleteRequest }
+    | { $case: "authRoleGrantPermission"; value: AuthRoleGrantPermissionRequest }
+    | { $case: "authRoleRevokePermission"; value: AuthRoleRevokePermissionRequest }
     | { $case: "clusterMemberAttrSet"; value: ClusterMemberAttrSetRequest }
     | undefined;
   header: RequestHeader | undefined;
@@ -126,6 +156,71 @@ export const RequestHeader: MessageFns<RequestHeader> = {
   },
 };
 
+function createBaseInternalAuthenticateRequest(): InternalAuthenticateRequest {
+  return { name: "", simpleToken: "" };
+}
+
+export const InternalAuthenticateRequest: MessageFns<InternalAuthenticateRequest> = {
+  encode(message: InternalAuthenticateRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.simpleToken !== "") {
+      writer.uint32(26).string(message.simpleToken);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): InternalAuthenticateRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseInternalAuthenticateRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.simpleToken = reader.string();
+            continue;
+          }
+        }
+        reader.skip(tag);
+      }
+      reader.assertEnd(end);
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<InternalAuthenticateRequest>): InternalAuthenticateRequest {
+    return InternalAuthenticateRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<InternalAuthenticateRequest>): InternalAuthenticateRequest {
+    const message = createBaseInternalAuthenticateRequest();
+    message.name = object.name ?? "";
+    message.simpleToken = object.simpleToken ?? "";
+    return message;
+  },
+};
+
 function createBaseInternalRaftRequest(): InternalRaftRequest {
   return { request: undefined, header: undefined };
 }
@@ -156,6 +251,42 @@ export const InternalRaftRequest: MessageFns<InternalRaftRequest> = {
         break;
       case "leaseCheckpoint":
         LeaseCheckpointRequest.encode(message.request.value, writer.uint32(90).fork()).join();
+        break;
+      case "authEnable":
+        AuthEnableRequest.encode(message.request.value, writer.uint32(8002).fork()).join();
+        break;
+      case "authDisable":
+        AuthDisableRequest.encode(message.request.value, writer.uint32(8090).fork()).join();
+        break;
+      case "authenticate":
+        InternalAuthenticateRequest.encode(message.request.value, writer.uint32(8098).fork()).join();
+        break;
+      case "authUserAdd":
+        AuthUserAddRequest.encode(message.request.value, writer.uint32(8802).fork()).join();
+        break;
+      case "authUserDelete":
+        AuthUserDeleteRequest.encode(message.request.value, writer.uint32(8810).fork()).join();
+        break;
+      case "authUserChangePassword":
+        AuthUserChangePasswordRequest.encode(message.request.value, writer.uint32(8826).fork()).join();
+        break;
+      case "authUserGrantRole":
+        AuthUserGrantRoleRequest.encode(message.request.value, writer.uint32(8834).fork()).join();
+        break;
+      case "authUserRevokeRole":
+        AuthUserRevokeRoleRequest.encode(message.request.value, writer.uint32(8842).fork()).join();
+        break;
+      case "authRoleAdd":
+        AuthRoleAddRequest.encode(message.request.value, writer.uint32(9602).fork()).join();
+        break;
+      case "authRoleDelete":
+        AuthRoleDeleteRequest.encode(message.request.value, writer.uint32(9610).fork()).join();
+        break;
+      case "authRoleGrantPermission":
+        AuthRoleGrantPermissionRequest.encode(message.request.value, writer.uint32(9626).fork()).join();
+        break;
+      case "authRoleRevokePermission":
+        AuthRoleRevokePermissionRequest.encode(message.request.value, writer.uint32(9634).fork()).join();
         break;
       case "clusterMemberAttrSet":
         ClusterMemberAttrSetRequest.encode(message.request.value, writer.uint32(10410).fork()).join();
@@ -247,6 +378,120 @@ export const InternalRaftRequest: MessageFns<InternalRaftRequest> = {
             };
             continue;
           }
+          case 1000: {
+            if (tag !== 8002) {
+              break;
+            }
+
+            message.request = { $case: "authEnable", value: AuthEnableRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 1011: {
+            if (tag !== 8090) {
+              break;
+            }
+
+            message.request = { $case: "authDisable", value: AuthDisableRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 1012: {
+            if (tag !== 8098) {
+              break;
+            }
+
+            message.request = {
+              $case: "authenticate",
+              value: InternalAuthenticateRequest.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
+          case 1100: {
+            if (tag !== 8802) {
+              break;
+            }
+
+            message.request = { $case: "authUserAdd", value: AuthUserAddRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 1101: {
+            if (tag !== 8810) {
+              break;
+            }
+
+            message.request = { $case: "authUserDelete", value: AuthUserDeleteRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 1103: {
+            if (tag !== 8826) {
+              break;
+            }
+
+            message.request = {
+              $case: "authUserChangePassword",
+              value: AuthUserChangePasswordRequest.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
+          case 1104: {
+            if (tag !== 8834) {
+              break;
+            }
+
+            message.request = {
+              $case: "authUserGrantRole",
+              value: AuthUserGrantRoleRequest.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
+          case 1105: {
+            if (tag !== 8842) {
+              break;
+            }
+
+            message.request = {
+              $case: "authUserRevokeRole",
+              value: AuthUserRevokeRoleRequest.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
+          case 1200: {
+            if (tag !== 9602) {
+              break;
+            }
+
+            message.request = { $case: "authRoleAdd", value: AuthRoleAddRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 1201: {
+            if (tag !== 9610) {
+              break;
+            }
+
+            message.request = { $case: "authRoleDelete", value: AuthRoleDeleteRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 1203: {
+            if (tag !== 9626) {
+              break;
+            }
+
+            message.request = {
+              $case: "authRoleGrantPermission",
+              value: AuthRoleGrantPermissionRequest.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
+          case 1204: {
+            if (tag !== 9634) {
+              break;
+            }
+
+            message.request = {
+              $case: "authRoleRevokePermission",
+              value: AuthRoleRevokePermissionRequest.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
           case 1301: {
             if (tag !== 10410) {
               break;
@@ -329,6 +574,96 @@ export const InternalRaftRequest: MessageFns<InternalRaftRequest> = {
           message.request = {
             $case: "leaseCheckpoint",
             value: LeaseCheckpointRequest.fromPartial(object.request.value),
+          };
+        }
+        break;
+      }
+      case "authEnable": {
+        if (object.request?.value !== undefined && object.request?.value !== null) {
+          message.request = { $case: "authEnable", value: AuthEnableRequest.fromPartial(object.request.value) };
+        }
+        break;
+      }
+      case "authDisable": {
+        if (object.request?.value !== undefined && object.request?.value !== null) {
+          message.request = { $case: "authDisable", value: AuthDisableRequest.fromPartial(object.request.value) };
+        }
+        break;
+      }
+      case "authenticate": {
+        if (object.request?.value !== undefined && object.request?.value !== null) {
+          message.request = {
+            $case: "authenticate",
+            value: InternalAuthenticateRequest.fromPartial(object.request.value),
+          };
+        }
+        break;
+      }
+      case "authUserAdd": {
+        if (object.request?.value !== undefined && object.request?.value !== null) {
+          message.request = { $case: "authUserAdd", value: AuthUserAddRequest.fromPartial(object.request.value) };
+        }
+        break;
+      }
+      case "authUserDelete": {
+        if (object.request?.value !== undefined && object.request?.value !== null) {
+          message.request = { $case: "authUserDelete", value: AuthUserDeleteRequest.fromPartial(object.request.value) };
+        }
+        break;
+      }
+      case "authUserChangePassword": {
+        if (object.request?.value !== undefined && object.request?.value !== null) {
+          message.request = {
+            $case: "authUserChangePassword",
+            value: AuthUserChangePasswordRequest.fromPartial(object.request.value),
+          };
+        }
+        break;
+      }
+      case "authUserGrantRole": {
+        if (object.request?.value !== undefined && object.request?.value !== null) {
+          message.request = {
+            $case: "authUserGrantRole",
+            value: AuthUserGrantRoleRequest.fromPartial(object.request.value),
+          };
+        }
+        break;
+      }
+      case "authUserRevokeRole": {
+        if (object.request?.value !== undefined && object.request?.value !== null) {
+          message.request = {
+            $case: "authUserRevokeRole",
+            value: AuthUserRevokeRoleRequest.fromPartial(object.request.value),
+          };
+        }
+        break;
+      }
+      case "authRoleAdd": {
+        if (object.request?.value !== undefined && object.request?.value !== null) {
+          message.request = { $case: "authRoleAdd", value: AuthRoleAddRequest.fromPartial(object.request.value) };
+        }
+        break;
+      }
+      case "authRoleDelete": {
+        if (object.request?.value !== undefined && object.request?.value !== null) {
+          message.request = { $case: "authRoleDelete", value: AuthRoleDeleteRequest.fromPartial(object.request.value) };
+        }
+        break;
+      }
+      case "authRoleGrantPermission": {
+        if (object.request?.value !== undefined && object.request?.value !== null) {
+          message.request = {
+            $case: "authRoleGrantPermission",
+            value: AuthRoleGrantPermissionRequest.fromPartial(object.request.value),
+          };
+        }
+        break;
+      }
+      case "authRoleRevokePermission": {
+        if (object.request?.value !== undefined && object.request?.value !== null) {
+          message.request = {
+            $case: "authRoleRevokePermission",
+            value: AuthRoleRevokePermissionRequest.fromPartial(object.request.value),
           };
         }
         break;

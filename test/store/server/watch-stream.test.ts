@@ -2,9 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { seededRandom } from "../../../base/random.ts";
+import { AuthStore } from "../../../store/auth/auth-store.ts";
+import { MemBackend } from "../../../store/backend/mem-backend.ts";
 import { Event } from "../../../store/proto/gen/kv.ts";
 import { WatchRequest, WatchResponse } from "../../../store/proto/gen/rpc.ts";
 import type { Replica } from "../../../store/replica/replica.ts";
+import { Callers } from "../../../store/server/auth-callers.ts";
+import { WatchGuard } from "../../../store/server/auth-watches.ts";
 import { ResponseHeaders } from "../../../store/server/response-header.ts";
 import { StepPump } from "../../../store/server/step-pump.ts";
 import { Turns } from "../../../store/server/turns.ts";
@@ -24,6 +28,12 @@ interface HeldWatcher {
   synced: boolean;
   resumed: number;
   cancelled: boolean;
+}
+
+function callersWithoutLogins(): Callers {
+  const unused = () => assert.fail("no login is required");
+  const tokens = { issue: unused, prepare: unused, callerOf: unused };
+  return new Callers({ auth: new AuthStore(new MemBackend({})), lessor: { lookup: unused }, tokens });
 }
 
 class Bed {
@@ -58,6 +68,7 @@ class Bed {
       {
         replica,
         hub: this.#hub(),
+        guard: new WatchGuard(callersWithoutLogins()),
         headers: new ResponseHeaders(replica),
         catchUp: new StepPump({
           turns: new Turns(this.clock),
@@ -77,6 +88,7 @@ class Bed {
         await this.stalled;
         this.received.push(WatchResponse.decode(message));
       },
+      { metadata: new Map(), signal: new AbortController().signal, peer: "test" },
     );
     this.served = stream.serve(this.#incoming());
   }

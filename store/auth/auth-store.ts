@@ -1,0 +1,154 @@
+import { asBuffer } from "../../base/as-buffer.ts";
+import type { Backend } from "../backend/port.ts";
+import { readUint64, writeUint64 } from "../backend/uint64.ts";
+import type { KeyRange } from "../mvcc/key-range.ts";
+import { Role, User } from "../proto/gen/auth.ts";
+import { KeyRights } from "./key-rights.ts";
+import { type Access, type AuthListener, type AuthView, type Loss, ROOT } from "./types.ts";
+
+/** The revision of a store in which users and roles were never changed. It need not be written down. */
+export const FIRST_AUTH_REVISION = 1;
+
+const ENABLED_KEY = Buffer.from("authEnabled");
+const REVISION_KEY = Buffer.from("authRevision");
+
+/**
+ * Users and roles, in the buckets `auth`, `authUsers` and `authRoles` (docs/formats/backend.md) and in memory. Checks never read
+ * the backend. auth-changes.ts decides what is written.
+ */
+export class AuthStore implements AuthView {
+  readonly #backend: Backend;
+  readonly #listeners: AuthListener[] = [];
+  /** By user. They are worked out at the first check after a change. */
+  readonly #rights = new Map<string, KeyRights>();
+  #users = new Map<string, User>();
+  #roles = new Map<string, Role>();
+  #isEnabled = false;
+  #revision = FIRST_AUTH_REVISION;
+
+  constructor(backend: Backend) {
+    this.#backend = backend;
+    this.reload();
+  }
+
+  get isEnabled(): boolean {
+    return this.#isEnabled;
+  }
+
+  get revision(): number {
+    return this.#revision;
+  }
+
+  get users(): ReadonlyMap<string, User> {
+    return this.#users;
+  }
+
+  get roles(): ReadonlyMap<string, Role> {
+    return this.#roles;
+  }
+
+  hasRole({ username, role }: { readonly username: string; readonly role: string }): boolean {
+    return this.#users.get(username)?.roles.includes(role) ?? false;
+  }
+
+  allows(username: string, access: Access, range: KeyRange): boolean {
+    const user = this.#users.get(username);
+    if (user === undefined) return false;
+    if (user.roles.includes(ROOT)) return true;
+    let rights = this.#rights.get(username);
+    if (rights === undefined) {
+      rights = new KeyRights(user.roles.flatMap((role) => this.#roles.get(role)?.keyPermission ?? []));
+      this.#rights.set(username, rights);
+    }
+    return rights.covers(access, range);
+  }
+
+  listen(listener: AuthListener): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Reads the backend again, after a snapshot has taken its place. The snapshot may hide any change. */
+  reload(): void {
+    const before = this.#users;
+    const revision = this.#backend.get("auth", REVISION_KEY);
+    this.#isEnabled = this.#backend.get("auth", ENABLED_KEY)?.[0] === 1;
+    this.#revision = revision === undefined ? FIRST_AUTH_REVISION : readUint64(asBuffer(revision), 0);
+    this.#users = this.#read("authUsers", User);
+    this.#roles = this.#read("authRoles", Role);
+    this.#rights.clear();
+    const changed = [...before].filter(
+      ([name, { password }]) => !this.#users.get(name)?.password.equals(password),
+    );
+    this.tellLoss({ signedOut: new Set(changed.map(([name]) => name)), endsAllTokens: true });
+  }
+
+  setEnabled(isEnabled: boolean): void {
+    this.#isEnabled = isEnabled;
+    this.#backend.put("auth", ENABLED_KEY, Buffer.from([isEnabled ? 1 : 0]));
+  }
+
+  putUser(user: User): void {
+    this.#users.set(user.name.toString(), this.#write("authUsers", User, user));
+  }
+
+  putRole(role: Role): void {
+    this.#roles.set(role.name.toString(), this.#write("authRoles", Role, role));
+  }
+
+  deleteUser(name: string): void {
+    this.#users.delete(name);
+    this.#backend.delete("authUsers", Buffer.from(name));
+  }
+
+  deleteRole(name: string): void {
+    this.#roles.delete(name);
+    this.#backend.delete("authRoles", Buffer.from(name));
+  }
+
+  /** Ends a change. What was proposed before it is refused from now on. */
+  nextRevision(): void {
+    this.#revision += 1;
+    this.#rights.clear();
+    const record = Buffer.alloc(8);
+    writeUint64(record, 0, this.#revision);
+    this.#backend.put("auth", REVISION_KEY, record);
+  }
+
+  tellLogin(login: { readonly username: string; readonly digest: string }): void {
+    for (const listener of this.#listeners) listener.onLogin?.(login);
+  }
+
+  tellLoss({ signedOut = new Set(), endsAllTokens = false }: Partial<Loss> = {}): void {
+    for (const listener of this.#listeners) listener.onLoss?.({ signedOut, endsAllTokens });
+  }
+
+  #read<Record>(bucket: RecordBucket, type: RecordType<Record>): Map<string, Record> {
+    const pairs = this.#backend.range(bucket, new Uint8Array(0), undefined, 0);
+    return new Map(
+      Array.from(pairs, ({ key, value }) => [asBuffer(key).toString(), type.decode(ownCopy(value))]),
+    );
+  }
+
+  /** Returns the record as it is to be kept. */
+  #write<Record extends { readonly name: Buffer }>(
+    bucket: RecordBucket,
+    type: RecordType<Record>,
+    record: Record,
+  ): Record {
+    const bytes = ownCopy(type.encode(record).finish());
+    this.#backend.put(bucket, record.name, bytes);
+    return type.decode(bytes);
+  }
+}
+
+type RecordBucket = "authUsers" | "authRoles";
+
+interface RecordType<Record> {
+  encode(record: Record): { finish(): Buffer };
+  decode(bytes: Uint8Array): Record;
+}
+
+/** A decoded record is a view of its bytes. It lives long, and must not hold a slab or a part of the log. */
+function ownCopy(bytes: Uint8Array): Buffer {
+  return asBuffer(new Uint8Array(bytes));
+}

@@ -1,0 +1,87 @@
+import type { Clock } from "../../base/clock.ts";
+import { StoreError } from "../proto/errors.ts";
+import type { JwtKeys } from "./jwt-keys.ts";
+import type { AuthView, Caller, Tokens } from "./types.ts";
+
+/** Tokens whose signature a member remembers as good. Above it, the oldest one is checked again when it comes. */
+export const VERIFIED_TOKENS_MAX = 50_000;
+
+export interface JwtTokensOptions {
+  readonly auth: AuthView;
+  readonly keys: JwtKeys;
+  readonly ttlMs: number;
+  readonly clock: Pick<Clock, "wallMs">;
+  /** Resolves when this member has applied all that is committed now. */
+  readonly catchUp: (options: { readonly signal: AbortSignal }) => Promise<void>;
+}
+
+interface Verified {
+  readonly caller: Caller;
+  readonly endMs: number;
+}
+
+/**
+ * Signed tokens with etcd's claims: `username`, `revision` and `exp`. They need no entry in the log, and outlive a restart.
+ * Signatures are made and checked off the main thread. The library is loaded only by a store that has such tokens.
+ */
+export class JwtTokens implements Tokens {
+  readonly #options: JwtTokensOptions;
+  /** In the order in which they came. */
+  readonly #verified = new Map<string, Verified>();
+
+  constructor(options: JwtTokensOptions) {
+    this.#options = options;
+  }
+
+  async issue(username: string): Promise<string> {
+    const { auth, keys, clock, ttlMs } = this.#options;
+    if (keys.signing === undefined) throw new StoreError("VerifyOnly");
+    const claims = { exp: Math.floor((clock.wallMs() + ttlMs) / 1_000), revision: auth.revision, username };
+    const { SignJWT } = await import("jose");
+    return new SignJWT(claims).setProtectedHeader({ alg: keys.method, typ: "JWT" }).sign(keys.signing);
+  }
+
+  prepare(token: string, options: { readonly signal: AbortSignal }): Promise<void> | undefined {
+    return this.#verified.has(token) ? undefined : this.#learn(token, options);
+  }
+
+  callerOf(token: string): Caller | undefined {
+    const verified = this.#verified.get(token);
+    return verified !== undefined && this.#options.clock.wallMs() < verified.endMs
+      ? verified.caller
+      : undefined;
+  }
+
+  async #learn(token: string, options: { readonly signal: AbortSignal }): Promise<void> {
+    const { auth, clock, catchUp } = this.#options;
+    const verified = await this.#verify(token);
+    if (verified === undefined) return;
+    if (verified.caller.authRevision > auth.revision) await catchUp(options);
+    for (const [oldest, { endMs }] of this.#verified) {
+      if (endMs > clock.wallMs() && this.#verified.size < VERIFIED_TOKENS_MAX) break;
+      this.#verified.delete(oldest);
+    }
+    this.#verified.set(token, verified);
+  }
+
+  async #verify(token: string): Promise<Verified | undefined> {
+    const { keys, clock } = this.#options;
+    const { jwtVerify, errors } = await import("jose");
+    try {
+      const checks = { algorithms: [keys.method], currentDate: new Date(clock.wallMs()) };
+      const { username, revision, exp } = (await jwtVerify(token, keys.verifying, checks)).payload;
+      if (typeof username !== "string" || !isRevision(revision)) return undefined;
+      return {
+        caller: { username, authRevision: revision },
+        endMs: (exp ?? Number.POSITIVE_INFINITY) * 1_000,
+      };
+    } catch (error) {
+      if (error instanceof errors.JOSEError) return undefined;
+      throw error;
+    }
+  }
+}
+
+function isRevision(claim: unknown): claim is number {
+  return typeof claim === "number" && Number.isSafeInteger(claim) && claim >= 0;
+}

@@ -1,0 +1,96 @@
+import { hash } from "node:crypto";
+import type { Clock } from "../../base/clock.ts";
+import type { Random } from "../../base/random.ts";
+import type { AuthView, Caller, Loss, Tokens } from "./types.ts";
+
+/** Tokens that a member knows. Above it, the one that was not used for the longest time is forgotten. */
+export const SIMPLE_TOKENS_MAX = 200_000;
+/** A secret of 128 bits, and an index of the log at which every member knows it. */
+const TOKEN = /^([0-9a-f]{32})\.(\d{1,15})$/;
+
+/** The log, as simple tokens need it. */
+export interface TokenLog {
+  appliedIndex(): number;
+  /** Resolves when this member has applied the login. */
+  propose(
+    login: { readonly username: string; readonly digest: string },
+    options: { readonly signal: AbortSignal },
+  ): Promise<unknown>;
+  /** Resolves when this member has applied all that is committed now. */
+  catchUp(options: { readonly signal: AbortSignal }): Promise<void>;
+}
+
+export interface SimpleTokensOptions {
+  readonly auth: AuthView;
+  readonly log: TokenLog;
+  /** A token ends when this member has not seen it for so long. */
+  readonly ttlMs: number;
+  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly random: Random;
+}
+
+/**
+ * Random tokens that live in the memory of each member. A login goes through the log, so that its token counts at all members.
+ * The log has only a digest: who reads a member's disk learns no token.
+ */
+export class SimpleTokens implements Tokens {
+  readonly #options: SimpleTokensOptions;
+  /** By digest, in the order of their ends. */
+  readonly #sessions = new Map<string, { readonly username: string; endMs: number; movedMs: number }>();
+
+  constructor(options: SimpleTokensOptions) {
+    this.#options = options;
+    options.auth.listen({ onLogin: (login) => this.#add(login), onLoss: (loss) => this.#forget(loss) });
+  }
+
+  async issue(username: string, options: { readonly signal: AbortSignal }): Promise<string> {
+    const { log, random } = this.#options;
+    const secret = ((random.uint64() << 64n) | random.uint64()).toString(16).padStart(32, "0");
+    await log.propose({ username, digest: digestOf(secret) }, options);
+    return `${secret}.${log.appliedIndex()}`;
+  }
+
+  /** A member that is behind catches up once. So a token of another cluster is refused, and does not wait for its index. */
+  prepare(token: string, options: { readonly signal: AbortSignal }): Promise<void> | undefined {
+    const { log } = this.#options;
+    return Number(TOKEN.exec(token)?.[2]) > log.appliedIndex() ? log.catchUp(options) : undefined;
+  }
+
+  callerOf(token: string): Caller | undefined {
+    const { auth, clock, ttlMs } = this.#options;
+    const secret = TOKEN.exec(token)?.[1];
+    if (secret === undefined) return undefined;
+    const digest = digestOf(secret);
+    const session = this.#sessions.get(digest);
+    const nowMs = clock.monotonicMs();
+    if (session === undefined || session.endMs <= nowMs) return undefined;
+    session.endMs = nowMs + ttlMs;
+    // The order need not be exact, and a move for each call would cost as much as the digest.
+    if (nowMs - session.movedMs > ttlMs / 10) {
+      session.movedMs = nowMs;
+      this.#sessions.delete(digest);
+      this.#sessions.set(digest, session);
+    }
+    return { username: session.username, authRevision: auth.revision };
+  }
+
+  #add({ username, digest }: { readonly username: string; readonly digest: string }): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    for (const [oldest, { endMs }] of this.#sessions) {
+      if (endMs > nowMs && this.#sessions.size < SIMPLE_TOKENS_MAX) break;
+      this.#sessions.delete(oldest);
+    }
+    this.#sessions.set(digest, { username, endMs: nowMs + this.#options.ttlMs, movedMs: nowMs });
+  }
+
+  #forget({ signedOut, endsAllTokens }: Loss): void {
+    if (endsAllTokens) this.#sessions.clear();
+    if (signedOut.size === 0) return;
+    for (const [digest, { username }] of this.#sessions)
+      if (signedOut.has(username)) this.#sessions.delete(digest);
+  }
+}
+
+function digestOf(secret: string): string {
+  return hash("sha256", secret, "base64");
+}
