@@ -1,3 +1,4 @@
+import { ByteSemaphore } from "../../base/byte-semaphore.ts";
 import type { Clock } from "../../base/clock.ts";
 import { StoreError } from "../proto/errors.ts";
 import type { JwtKeys } from "./jwt-keys.ts";
@@ -5,6 +6,9 @@ import type { AuthView, Caller, Tokens } from "./types.ts";
 
 /** Tokens whose signature a member remembers as good. Above it, the oldest one is checked again when it comes. */
 export const VERIFIED_TOKENS_MAX = 50_000;
+
+/** Signatures that are checked at a time. Anybody can send bad ones, and the WAL needs the same threads. */
+export const SIGNATURES_AT_ONCE_MAX = 1;
 
 export interface JwtTokensOptions {
   readonly auth: AuthView;
@@ -28,6 +32,7 @@ export class JwtTokens implements Tokens {
   readonly #options: JwtTokensOptions;
   /** In the order in which they came. */
   readonly #verified = new Map<string, Verified>();
+  readonly #threads = new ByteSemaphore(SIGNATURES_AT_ONCE_MAX);
 
   constructor(options: JwtTokensOptions) {
     this.#options = options;
@@ -54,7 +59,8 @@ export class JwtTokens implements Tokens {
 
   async #learn(token: string, options: { readonly signal: AbortSignal }): Promise<void> {
     const { auth, clock, catchUp } = this.#options;
-    const verified = await this.#verify(token);
+    await this.#threads.acquire(1, options);
+    const verified = await this.#verify(token).finally(() => this.#threads.release(1));
     if (verified === undefined) return;
     if (verified.caller.authRevision > auth.revision) await catchUp(options);
     for (const [oldest, { endMs }] of this.#verified) {
