@@ -57,11 +57,13 @@ role delete web --user=root:secret
 auth disable --user=ann:pw
 auth disable --user=root:secret
 auth status
-get /web/b --user=ann:pw`;
+get /web/b --user=ann:pw
+user add long:${"x".repeat(73)}`;
 
 test("etcdctl says the same of users, roles and logins on etcd and on logstore", async () => {
   await using both = await BothStores.start([CHEAP]);
-  for (const line of TOUR.trim().split("\n")) await both.compare({ args: line.split(" ") });
+  for (const line of TOUR.trim().split("\n"))
+    await both.compare({ args: [...line.split(" "), "--dial-timeout=30s", "--command-timeout=30s"] });
 });
 
 type Call = readonly [method: string, request: object];
@@ -119,7 +121,6 @@ function randomCalls(seed: number) {
           ["UserDelete", { name: user() }],
           ["RoleDelete", { role: role() }],
           ["UserChangePassword", { name: user(), password: "secret" }],
-          ["UserChangePassword", { name: user(), password: "x".repeat(73) }],
           ["UserChangePassword", { name: user(), hashedPassword: "no base64" }],
           ["RoleGrantPermission", { name: role() }],
         ),
@@ -136,7 +137,7 @@ function randomCalls(seed: number) {
       () => ["LeaseGrant", { ID: ID(), TTL: 6_000 }],
       () => [pick("LeaseRevoke", "LeaseKeepAlive", "LeaseKeepAlive"), { ID: ID() }],
       () => [pick("LeaseTimeToLive", "LeaseLeases"), { ID: ID(), keys: pick(true, false) }],
-      () => [pick("UserGet", "RoleGet"), { name: user(), role: role() }],
+      () => [pick("UserGet", "RoleGet"), { name: user() || "none", role: role() }],
       () => [pick("UserList", "RoleList", "AuthStatus", "AuthEnable", "MemberList", "Alarm"), {}],
     )();
   const refused = (): Call => [

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { Passwords } from "../../../store/auth/passwords.ts";
 
 const options = { signal: new AbortController().signal };
@@ -24,8 +23,13 @@ test("Passwords.hash() refuses what bcrypt would cut", async () => {
   await assert.rejects(new Passwords(4).hash("x".repeat(73), options), { code: "PasswordTooLong" });
 });
 
-test("Passwords.hash() lets the event loop turn", async () => {
-  const hashing = new Passwords(12).hash("secret", options).then(() => "hash");
-  assert.equal(await Promise.race([hashing, nextTurn("turn")]), "turn");
+test("Passwords.hash() is not done on this thread", async () => {
+  const hashing = new Passwords(4).hash("secret", options).then(() => "hash");
+  // The answer of another thread needs a turn of the event loop, and promises alone give it none.
+  const promises = async () => {
+    for (let count = 0; count < 1_000; count += 1) await Promise.resolve();
+    return "promises";
+  };
+  assert.equal(await Promise.race([hashing, promises()]), "promises");
   await hashing;
 });
