@@ -7,6 +7,8 @@ import type { Backend } from "./port.ts";
  * one member, which does not name it.
  */
 const BACKEND_FORMAT_VERSION = 2;
+/** Of a backend that has users or roles, or had them. A release without logins would serve it to everybody. */
+const USERS_FORMAT_VERSION = 3;
 
 const FORMAT_KEY = Buffer.from("formatVersion");
 
@@ -27,10 +29,10 @@ export function checkFormatVersion(backend: Pick<Backend, "get" | "put">, name: 
     );
   }
   const version = asBuffer(record).readUInt32BE();
-  if (version > BACKEND_FORMAT_VERSION) {
+  if (version > USERS_FORMAT_VERSION) {
     throw new CodedError(
       "EFORMAT",
-      `Cannot open backend ${name}: format version ${version}, expected ${BACKEND_FORMAT_VERSION} or less; ` +
+      `Cannot open backend ${name}: format version ${version}, expected ${USERS_FORMAT_VERSION} or less; ` +
         "a newer version of this program wrote it",
     );
   }
@@ -44,7 +46,16 @@ export function isFormerFormat(backend: Pick<Backend, "get">): boolean {
 
 /** The content is from now on what this version writes. */
 export function writeFormatVersion(backend: Pick<Backend, "put">): void {
+  writeVersion(backend, BACKEND_FORMAT_VERSION);
+}
+
+/** From now on, a release that knows no users refuses the backend. */
+export function writeUsersFormat(backend: Pick<Backend, "put">): void {
+  writeVersion(backend, USERS_FORMAT_VERSION);
+}
+
+function writeVersion(backend: Pick<Backend, "put">, version: number): void {
   const record = Buffer.alloc(4);
-  record.writeUInt32BE(BACKEND_FORMAT_VERSION);
+  record.writeUInt32BE(version);
   backend.put("meta", FORMAT_KEY, record);
 }

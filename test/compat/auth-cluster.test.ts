@@ -8,7 +8,7 @@ import { Permission_Type } from "../../store/proto/gen/auth.ts";
 import { keys, type Message } from "../store/auth/methods.ts";
 import { TokenClient } from "../store/auth/token-client.ts";
 import { STORES } from "../store/client/stores.ts";
-import { eventually, startProcess, temporaryFolder } from "../support/process.ts";
+import { eventually, run, startProcess, temporaryFolder } from "../support/process.ts";
 import { checkOutRelease } from "../support/release.ts";
 import { AGENT_IP, CONFIG_KEY, startAgent } from "../support/scene.ts";
 
@@ -67,21 +67,20 @@ test("the first user is refused beside a member of the release, until that one i
   await using cluster = new LocalCluster({ folder, addresses, args: [CHEAP] });
   const [fresh, old] = [cluster.member("m1"), cluster.member("m2")];
   fresh.spawn();
-  await using released = await startProcess(
-    process.execPath,
-    [
-      path.join(await checkOutRelease(), "store/bin.js"),
-      "--name=m2",
-      `--data-dir=${old.dataFolder}`,
-      `--listen-client-urls=${old.clientUrl}`,
-      `--advertise-client-urls=${old.clientUrl}`,
-      `--listen-peer-urls=${old.peerUrl}`,
-      `--initial-advertise-peer-urls=${old.peerUrl}`,
-      `--initial-cluster=m1=${fresh.peerUrl},m2=${old.peerUrl}`,
-      "--initial-cluster-token=local-cluster",
-    ],
-    { readyLine: "ready to serve client requests" },
-  );
+  const release = [
+    path.join(await checkOutRelease(), "store/bin.js"),
+    "--name=m2",
+    `--data-dir=${old.dataFolder}`,
+    `--listen-client-urls=${old.clientUrl}`,
+    `--advertise-client-urls=${old.clientUrl}`,
+    `--listen-peer-urls=${old.peerUrl}`,
+    `--initial-advertise-peer-urls=${old.peerUrl}`,
+    `--initial-cluster=m1=${fresh.peerUrl},m2=${old.peerUrl}`,
+    "--initial-cluster-token=local-cluster",
+  ];
+  await using released = await startProcess(process.execPath, release, {
+    readyLine: "ready to serve client requests",
+  });
   await fresh.ready();
   const hashes = () =>
     Promise.all(cluster.endpoints.map(async (endpoint) => (await callOnce(endpoint, "Hash")).hash));
@@ -101,6 +100,8 @@ test("the first user is refused beside a member of the release, until that one i
   using client = new TokenClient(fresh.clientUrl);
   await client.enable();
   assert.equal((await asRoot(old.clientUrl, "Range", keys("a"))).count, 1);
+  await old.stop();
+  assert.match((await run(process.execPath, release)).stderr, /format version 3, expected 2 or less/);
 });
 
 test("an agent with the least rights goes on when logins begin, when its token ends and when the store restarts", async () => {

@@ -274,7 +274,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         await backend.close();
         await assert.rejects(place.open(), (error: Error) => {
           assert.equal(errorCode(error), "EFORMAT");
-          assert.match(error.message, /^Cannot open backend .+: format version 7, expected 2 or less/);
+          assert.match(error.message, /^Cannot open backend .+: format version 7, expected 3 or less/);
           return true;
         });
       }));
