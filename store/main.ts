@@ -11,6 +11,7 @@ import { loadStoreConfig, type StoreCommand } from "../conf/load-store-config.ts
 import { UsageError } from "../conf/store-command-line.ts";
 import { notifyReady } from "./notify-systemd.ts";
 import { idText } from "./raft/id-text.ts";
+import { warnIfOpenToAll } from "./server/open-to-all.ts";
 import { type BoundAddress, StoreServer } from "./server/store-server.ts";
 import { ETCD_API_VERSION } from "./server/version.ts";
 import { YoungGeneration } from "./server/young-generation.ts";
@@ -72,6 +73,7 @@ async function run({ settings, warnings }: Run): Promise<number> {
     const end = Promise.race([stop, removed.promise.then(() => leaveCluster(logger))]);
     const isReady = await Promise.race([end, server.serving().then(() => true as const)]);
     if (isReady === true) {
+      warnIfOpenToAll(settings, { hasLogins: server.replica.state.auth.isEnabled, logger });
       logReady(logger, bound, server);
       await notifyReady(process.env.NOTIFY_SOCKET, logger);
     }
