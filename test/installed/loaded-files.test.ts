@@ -23,12 +23,12 @@ test("logctl put loads its own bundle alone, and of that neither other verbs nor
     url?.replace(`${pathToFileURL(folder)}/`, ""),
   );
   assert.deepEqual(
-    files.filter((file) => !/^(ctl\/bin|base\/launch)\.js$|^dist\/ctl\/[a-z-]+\.cjs$/.test(file ?? "")),
+    files.filter((file) => !/^(ctl\/bin|base\/launch)\.js$|^dist\/ctl\/[a-z-]+\d*\.cjs$/.test(file ?? "")),
     [],
   );
   assert.ok(files.includes("dist/ctl/client.cjs"), `${files}`);
   assert.deepEqual(
-    files.filter((file) => /\/(get|watch|agents|schemas|check-config|tls-files)\.cjs$/.test(file ?? "")),
+    files.filter((file) => /\/(get|watch|agents|schemas|check-config|tls-files)\d*\.cjs$/.test(file ?? "")),
     [],
   );
 });

@@ -50,18 +50,25 @@ async function replace(
   }: { readonly lost: LocalMember; readonly lostId: bigint; readonly survivors: readonly string[] },
 ): Promise<LocalMember> {
   using client = StoreClient.create({ endpoints: survivors });
-  const signal = AbortSignal.timeout(CALL_TIMEOUT_MS);
-  await client.cluster.remove(lostId, { signal });
+  await whenHealthy((signal) => client.cluster.remove(lostId, { signal }));
   const [address] = await localAddresses({ size: 1, preferDefaults: false });
   assert.ok(address);
   const { peerUrl } = address;
-  const { members } = await client.cluster.add([peerUrl], { signal });
+  const { members } = await whenHealthy((signal) => client.cluster.add([peerUrl], { signal }));
   const initialCluster = members.flatMap(({ name, peerUrls }) =>
     peerUrls.map((url) => `${name === "" ? "m4" : name}=${url}`),
   );
   const member = cluster.join({ name: "m4", clientUrl: lost.clientUrl, peerUrl }, initialCluster.join(","));
   await member.start();
   return member;
+}
+
+/** As etcd does, the store refuses a change of members until they have been connected for five seconds. */
+function whenHealthy<Result>(change: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
+  return eventually(() => change(AbortSignal.timeout(CALL_TIMEOUT_MS)), {
+    timeoutMs: 3 * CALL_TIMEOUT_MS,
+    intervalMs: 250,
+  });
 }
 
 async function assertListed(endpoints: readonly string[]): Promise<void> {
