@@ -39,16 +39,21 @@ export const goDuration = parsed((value) => {
 
 /** Comma-separated URLs, each once, sorted (etcd pkg/flags UniqueURLs); empty text is an empty list. */
 export const urlList = z.unknown().transform((value, context): readonly string[] => {
-  const texts = String(value)
-    .split(",")
-    .map((text) => text.trim())
-    .filter((text) => text !== "");
+  const texts = listOf(String(value));
   for (const text of texts) {
     const problem = urlProblem(text);
     if (problem !== undefined) context.addIssue({ code: "custom", message: problem });
   }
   return [...new Set(texts)].sort();
 });
+
+/** The parts of a text with commas. */
+export function listOf(text: string): readonly string[] {
+  return text
+    .split(",")
+    .map((part) => part.trim())
+    .filter((part) => part !== "");
+}
 
 /** What is wrong with a URL of etcd's kind (etcd client/pkg/types NewURLs); undefined when nothing is. */
 function urlProblem(text: string): string | undefined {

@@ -1,9 +1,10 @@
 import { join } from "node:path";
 import { withoutBrackets } from "../base/host-port.ts";
 import type { KeyPairPaths, NamedPath, TlsSettings } from "../base/tls-settings.ts";
+import { listOf } from "./go-values.ts";
 import { UsageError } from "./store-command-line.ts";
 import type { StoreFlags } from "./store-config.ts";
-import { listOf, tlsProtocol } from "./tls-protocol.ts";
+import { tlsProtocol } from "./tls-protocol.ts";
 
 type Side = "client" | "peer";
 type TextFlag = {

@@ -1,4 +1,5 @@
 import type { TlsSettings, TlsVersion } from "../base/tls-settings.ts";
+import { listOf } from "./go-values.ts";
 import { UsageError } from "./store-command-line.ts";
 import type { StoreFlags } from "./store-config.ts";
 
@@ -24,14 +25,6 @@ export function tlsProtocol(flags: StoreFlags): Pick<TlsSettings, "minVersion" |
     throw new UsageError("cipher suites cannot be configured when only TLS1.3 is enabled");
   const older = suites.filter((suite) => !SUITES_OF_1_3.includes(suite) && !BROKEN_SUITE.test(suite));
   return { minVersion, maxVersion, ciphers: [...SUITES_OF_1_3, ...older.map(openSslName)].join(":") };
-}
-
-/** The parts of a text with commas. */
-export function listOf(text: string): readonly string[] {
-  return text
-    .split(",")
-    .map((part) => part.trim())
-    .filter((part) => part !== "");
 }
 
 function versionOf(flags: StoreFlags, flag: "tls-min-version" | "tls-max-version"): TlsVersion | undefined {

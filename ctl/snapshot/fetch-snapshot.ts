@@ -1,11 +1,5 @@
-import { systemClock } from "../../base/clock.ts";
-import { systemRandom } from "../../base/random.ts";
-import { clientLimits } from "../../conf/client-config.ts";
-import { AuthToken } from "../../store/client/auth-token.ts";
 import { callWithRetries } from "../../store/client/call.ts";
-import type { StoreClientOptions } from "../../store/client/client.ts";
-import { Connections } from "../../store/client/connections.ts";
-import { parseEndpoint } from "../../store/client/endpoint.ts";
+import { callContextOf, type StoreClientOptions } from "../../store/client/client.ts";
 import type { Method } from "../../store/client/method.ts";
 import { SnapshotRequest, SnapshotResponse } from "../../store/proto/gen/rpc.ts";
 
@@ -24,17 +18,7 @@ export async function fetchSnapshot<Result>(
   receive: (pieces: AsyncIterable<SnapshotResponse>) => Promise<Result>,
   { signal }: { readonly signal: AbortSignal },
 ): Promise<Result> {
-  const limits = clientLimits(options.limits ?? {});
-  const connections = new Connections({
-    endpoints: options.endpoints.map(parseEndpoint),
-    limits,
-    messageLimits: options.messageLimits ?? {},
-    tls: options.tls ?? {},
-    random: systemRandom,
-    onState: () => undefined,
-  });
-  const auth = options.credentials === undefined ? undefined : new AuthToken(options.credentials);
-  const context = { connections, limits, clock: systemClock, random: systemRandom, auth };
+  const context = callContextOf(options);
   const plan = { what: "fetch a snapshot", repeatable: true, signal };
   try {
     return await callWithRetries(context, plan, async ({ connection, metadata }) => {
@@ -60,6 +44,6 @@ export async function fetchSnapshot<Result>(
       }
     });
   } finally {
-    connections.close();
+    context.connections.close();
   }
 }

@@ -88,21 +88,7 @@ export class StoreClient implements Disposable {
 
   /** No I/O. Throws CodedError "EINVAL" for an endpoint or a limit that makes no sense. */
   static create(options: StoreClientOptions): StoreClient {
-    const { onConnectionState = () => undefined, clock = systemClock, random = systemRandom } = options;
-    if (options.endpoints.length === 0) {
-      throw new CodedError("EINVAL", "Cannot use a store without endpoints: got none, expected at least one");
-    }
-    const limits = clientLimits(options.limits ?? {});
-    const connections = new Connections({
-      endpoints: options.endpoints.map(parseEndpoint),
-      limits,
-      messageLimits: options.messageLimits ?? {},
-      tls: options.tls ?? {},
-      random,
-      onState: onConnectionState,
-    });
-    const auth = options.credentials === undefined ? undefined : new AuthToken(options.credentials);
-    return new StoreClient({ connections, limits, clock, random, auth });
+    return new StoreClient(callContextOf(options));
   }
 
   /** One key. */
@@ -277,4 +263,23 @@ const SHOWN_CHARACTERS_MAX = 200;
 
 function shown(key: Bytes): string {
   return JSON.stringify(toBuffer(key).toString("utf8").slice(0, SHOWN_CHARACTERS_MAX));
+}
+
+/** Makes what all calls of one client share. Throws like {@link StoreClient.create}. */
+export function callContextOf(options: StoreClientOptions): CallContext {
+  const { onConnectionState = () => undefined, clock = systemClock, random = systemRandom } = options;
+  if (options.endpoints.length === 0) {
+    throw new CodedError("EINVAL", "Cannot use a store without endpoints: got none, expected at least one");
+  }
+  const limits = clientLimits(options.limits ?? {});
+  const connections = new Connections({
+    endpoints: options.endpoints.map(parseEndpoint),
+    limits,
+    messageLimits: options.messageLimits ?? {},
+    tls: options.tls ?? {},
+    random,
+    onState: onConnectionState,
+  });
+  const auth = options.credentials === undefined ? undefined : new AuthToken(options.credentials);
+  return { connections, limits, clock, random, auth };
 }
