@@ -5,7 +5,7 @@ import type { FileIdentity } from "../../checkpoint/record.ts";
 import type { FileStamp } from "./file-stamp.ts";
 import { wrongKind } from "./open-file.ts";
 
-/** What a scan keeps of each file. A whole stat takes three times the memory. */
+/** What a scan keeps of each file. A whole stat has many more fields. */
 export interface FileStats extends FileIdentity, Omit<FileStamp, "birthtimeNs"> {
   readonly hasOneName: boolean;
 }

@@ -8,7 +8,7 @@ import type { Sighting } from "./sighting.ts";
 export class Lanes {
   readonly #byKey = new Map<string, Generation>();
   readonly #byPath = new Map<string, Lane>();
-  /** Each look asks for the lane of its file, and to find a path takes three times as long. */
+  /** Each look asks for the lane of its file, and a map finds an object faster than a path. */
   readonly #byGeneration = new Map<Generation, Lane>();
 
   get generations(): IteratorObject<Generation> {

@@ -14,7 +14,7 @@ export const STAMP_HEADERS_BYTES_MAX = 1 + 6 + 1 + 6 + 1 + 4 + 1 + 35;
 /** More than the length of any time. */
 const TIME_LENGTHS = 64;
 
-/** Encoded bytes, one character each. To join strings costs a tenth of what small buffers cost. */
+/** Encoded bytes, one character each. To join strings costs less than to make small buffers. */
 type Latin1 = string;
 
 /**
