@@ -13,6 +13,8 @@ import { ConnectionError, ERROR } from "./protocol.ts";
 export interface Client {
   /** Address and port, for logs. */
   readonly peer: string;
+  /** The connection has TLS. */
+  readonly isSecure: boolean;
   /** Of its certificate. */
   readonly commonName?: string | undefined;
 }
@@ -23,7 +25,7 @@ export interface SocketOwner {
     /** Is asked once for each connection. */
     readonly handlerFor: (client: Client) => RequestHandler;
     /** Takes over a connection whose first bytes are a request of HTTP/1. */
-    readonly onHttp1: (socket: Duplex, first: Buffer) => void;
+    readonly onHttp1: (socket: Duplex, client: Client, first: Buffer) => void;
     /** Hears why a connection was ended: a ConnectionError, or a bug. */
     readonly onFailure: (peer: string, error: unknown) => void;
   };
@@ -42,7 +44,7 @@ export class ClientSocket implements ConnectionHost {
   readonly onRequest: RequestHandler;
   readonly #owner: SocketOwner;
   readonly #socket: Duplex;
-  readonly #peer: string;
+  readonly #client: Client;
   readonly #connection: Connection;
   #hasSpoken = false;
   #isScheduled = false;
@@ -51,7 +53,7 @@ export class ClientSocket implements ConnectionHost {
   constructor(socket: Duplex, client: Client, owner: SocketOwner) {
     this.#owner = owner;
     this.#socket = socket;
-    this.#peer = client.peer;
+    this.#client = client;
     this.onRequest = owner.options.handlerFor(client);
     this.#connection = new Connection(this, owner.options);
     const destroy = () => this.destroy();
@@ -123,12 +125,12 @@ export class ClientSocket implements ConnectionHost {
       this.#connection.close();
       this.#owner.forget(this);
       this.#socket.removeAllListeners("data");
-      this.#owner.options.onHttp1(this.#socket, first);
+      this.#owner.options.onHttp1(this.#socket, this.#client, first);
     } else this.#connection.greet();
   }
 
   #fail(error: unknown): void {
-    this.#owner.options.onFailure(this.#peer, error);
+    this.#owner.options.onFailure(this.#client.peer, error);
     this.#connection.close(
       error instanceof ConnectionError ? error : new ConnectionError(ERROR.internal, "Internal error"),
     );

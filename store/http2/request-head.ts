@@ -10,6 +10,7 @@ export interface RequestHead {
   readonly kind: "request";
   readonly method: string;
   readonly path: string;
+  readonly authority: string | undefined;
   /** Without pseudo-headers. Of repeated names the first counts. */
   readonly headers: ReadonlyMap<string, string>;
   readonly contentLength: number | undefined;
@@ -47,13 +48,14 @@ export function headerBlockOf(fields: readonly Field[]): HeaderBlock {
     } else if (!headers.has(name)) headers.set(name, value);
   }
   if (pseudo.every((value) => value === undefined)) return { kind: "trailers" };
-  const [method, path, scheme] = pseudo;
+  const [method, path, scheme, authority] = pseudo;
   if (!method || !path || !scheme) return MALFORMED;
   const length = headers.get("content-length");
   return {
     kind: "request",
     method,
     path,
+    authority,
     headers,
     contentLength: length === undefined ? undefined : Number(length),
   };

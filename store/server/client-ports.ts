@@ -1,13 +1,16 @@
 import { once } from "node:events";
-import { type AddressInfo, createServer, type Server } from "node:net";
+import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { CodedError, errorMessage } from "../../base/errors.ts";
 import { hostPortText, splitHostPort } from "../../base/host-port.ts";
 import type { Logger } from "../../base/log.ts";
 import type { ListenAddress } from "../../conf/store-settings.ts";
-import type { OnConnection, TlsAcceptor } from "../tls/port.ts";
+import type { Client } from "../http2/client-socket.ts";
+import type { TlsAcceptor } from "../tls/port.ts";
 
 /** A whole fleet connects at once after a restart. The kernel lowers this to net.core.somaxconn. */
 const BACKLOG_MAX = 65_535;
+
+type OnConnection = (socket: Socket, client: Client) => void;
 
 /** The ports of one kind of server. It gets the connections when they are ready for use. */
 export class ClientPorts {
@@ -23,9 +26,14 @@ export class ClientPorts {
 
   /** Listens on an address ("127.0.0.1:2379", "[::]:0") and resolves with its port. Throws CodedError ELISTEN. */
   async listen(address: string, tls?: TlsAcceptor): Promise<number> {
-    const listener = createServer({ noDelay: true }, (socket) =>
-      tls === undefined ? this.#onConnection(socket) : tls.accept(socket, this.#onConnection),
-    );
+    const listener = createServer({ noDelay: true }, (socket) => {
+      const peer = `${socket.remoteAddress}:${socket.remotePort}`;
+      if (tls === undefined) this.#onConnection(socket, { peer, isSecure: false });
+      else
+        tls.accept(socket, (secure, commonName) =>
+          this.#onConnection(secure, { peer, isSecure: true, commonName }),
+        );
+    });
     try {
       await once(listener.listen({ ...splitHostPort(address), backlog: BACKLOG_MAX }), "listening");
     } catch (error) {

@@ -1,7 +1,7 @@
 import type { Logger } from "../../base/log.ts";
 import type { GrpcCode } from "../proto/errors.ts";
 import type { TlsAcceptor } from "../tls/port.ts";
-import type { AnswerHttp } from "./http-answer.ts";
+import type { AnswerHttp } from "./http/exchange.ts";
 import type { ServiceTable } from "./service.ts";
 
 /** Room above the store's own limit, so that a request a little over it is refused in the store's words (as in etcd). */

@@ -3,7 +3,7 @@ import { RangeRequest } from "../proto/gen/rpc.ts";
 import { NONE } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
 import { alarmName } from "./alarm-name.ts";
-import type { AnswerHttp, HttpAnswer } from "./http-answer.ts";
+import type { AnswerHttp, HttpAnswer } from "./http/exchange.ts";
 import type { StoreMetrics } from "./metrics.ts";
 import { ETCD_API_VERSION, ETCD_MINOR_VERSION } from "./version.ts";
 

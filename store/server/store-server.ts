@@ -19,8 +19,9 @@ import { ClientPorts, listenError } from "./client-ports.ts";
 import { checkInitialCorruption } from "./corruption-check-initial.ts";
 import { OwnAdapter } from "./grpc/own-adapter.ts";
 import type { GrpcAdapter, GrpcAdapterClass } from "./grpc-adapter.ts";
+import { Http1Server } from "./http/http1-server.ts";
+import { routeHttp } from "./http/routes.ts";
 import { HttpEndpoints } from "./http-endpoints.ts";
-import { Http1Server } from "./http1-server.ts";
 import { lookUp } from "./look-up.ts";
 import { measuredDisk } from "./measured-disk.ts";
 import { MemberServices } from "./member-services.ts";
@@ -113,7 +114,8 @@ export class StoreServer implements AsyncDisposable {
       pendingProposals: () => proposals.pending,
       countKeys: () => this.#services.countKeys(),
     });
-    const { answer: answerHttp } = new HttpEndpoints({ replica, metrics });
+    const endpoints = new HttpEndpoints({ replica, metrics });
+    const answerHttp = routeHttp([{ prefix: "", answer: endpoints.answer }], logger);
     this.#grpc = new Adapter({
       table,
       answerHttp,
@@ -125,7 +127,7 @@ export class StoreServer implements AsyncDisposable {
       onHandled: (path, kind, code) => metrics.handled(path, kind, code),
     });
     this.#http = new Http1Server(answerHttp);
-    this.#httpPorts = new ClientPorts((socket) => this.#http.accept(socket), logger);
+    this.#httpPorts = new ClientPorts((socket, client) => this.#http.accept(socket, client), logger);
     const policy = autoCompactionPolicy(settings.autoCompaction, clock.monotonicMs());
     this.#compacting =
       policy === undefined

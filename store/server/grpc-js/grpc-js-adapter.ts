@@ -53,7 +53,10 @@ export class GrpcJsAdapter implements GrpcAdapter {
       ...(options.keepaliveTimeoutMs > 0 && { "grpc.keepalive_timeout_ms": options.keepaliveTimeoutMs }),
     });
     this.#injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
-    this.#ports = new ClientPorts((socket, commonName) => this.#accept(socket, commonName), options.logger);
+    this.#ports = new ClientPorts(
+      (socket, { commonName }) => this.#accept(socket, commonName),
+      options.logger,
+    );
     for (const [path, handler] of options.table) {
       if (handler.kind === "unary") this.#addUnary(path, handler.call);
       else this.#addStream(path, handler.call);

@@ -1,3 +1,4 @@
+import type { Client } from "../../http2/client-socket.ts";
 import { ERROR, type Span } from "../../http2/protocol.ts";
 import type { RequestHead } from "../../http2/request-head.ts";
 import type { Stream, StreamListener } from "../../http2/stream.ts";
@@ -13,8 +14,7 @@ import { ANSWER_HEAD, OK_TRAILERS, prefixOf, trailersOf, trailersOnly } from "./
 /** What the calls of one connection share. */
 export interface Caller {
   readonly options: GrpcAdapterOptions;
-  readonly peer: string;
-  readonly commonName: string | undefined;
+  readonly client: Client;
   /** Request bytes that no handler has taken. */
   unreadBytes: number;
   /** A connection unpacks one message at a time, because the WAL needs the same threads. */
@@ -58,11 +58,11 @@ export class Call extends Cancellation implements StreamListener, CallContext {
   }
 
   get peer(): string {
-    return this.#caller.peer;
+    return this.#caller.client.peer;
   }
 
   get commonName(): string | undefined {
-    return this.#caller.commonName;
+    return this.#caller.client.commonName;
   }
 
   /** True when nothing more can be sent. */

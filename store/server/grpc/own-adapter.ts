@@ -6,7 +6,7 @@ import { ConnectionError, ERROR } from "../../http2/protocol.ts";
 import type { TlsAcceptor } from "../../tls/port.ts";
 import { ClientPorts } from "../client-ports.ts";
 import { type GrpcAdapter, type GrpcAdapterOptions, STOP_LIMIT_MS } from "../grpc-adapter.ts";
-import { Http1Server } from "../http1-server.ts";
+import { Http1Server } from "../http/http1-server.ts";
 import { router } from "./route.ts";
 
 /** etcd's default of `--max-concurrent-streams`, which means that nobody chose a limit. */
@@ -26,11 +26,7 @@ export class OwnAdapter implements GrpcAdapter {
     const { concurrentStreamsMax, keepaliveIntervalMs, keepaliveTimeoutMs } = options;
     this.#logger = options.logger;
     this.#http1 = new Http1Server(options.answerHttp);
-    this.#ports = new ClientPorts(
-      (socket, commonName) =>
-        this.#http2.accept(socket, { peer: `${socket.remoteAddress}:${socket.remotePort}`, commonName }),
-      options.logger,
-    );
+    this.#ports = new ClientPorts((socket, client) => this.#http2.accept(socket, client), options.logger);
     this.#http2 = new Http2Server({
       streamsMax: concurrentStreamsMax === STREAMS_NOT_SET ? HTTP2_LIMITS.streams : concurrentStreamsMax,
       keepalive: {
@@ -38,7 +34,7 @@ export class OwnAdapter implements GrpcAdapter {
         timeoutMs: keepaliveTimeoutMs > 0 ? keepaliveTimeoutMs : KEEPALIVE_TIMEOUT_MS,
       },
       handlerFor: (client) => router(options, client),
-      onHttp1: (socket, first) => this.#http1.accept(socket, first),
+      onHttp1: (socket, client, first) => this.#http1.accept(socket, client, first),
       onFailure: (peer, error) => this.#logFailure(peer, error),
     });
   }

@@ -5,17 +5,22 @@ import type { Stream, StreamListener } from "../../http2/stream.ts";
 import { GRPC_CODE } from "../../proto/errors.ts";
 import type { GrpcAdapterOptions } from "../grpc-adapter.ts";
 import type { GrpcStatus } from "../grpc-status.ts";
+import { Http2Exchange } from "../http/http2-exchange.ts";
 import { Call, type Caller } from "./call.ts";
-import { answerNotGrpc } from "./not-grpc.ts";
 import { StreamExchange } from "./stream-exchange.ts";
 import { UnaryExchange } from "./unary-exchange.ts";
 import { parseTimeoutMs, trailersOf, trailersOnly } from "./wire.ts";
 
 /** Leads the requests of one connection to the handlers of the table. */
-export function router(options: GrpcAdapterOptions, { peer, commonName }: Client): RequestHandler {
-  const caller: Caller = { options, peer, commonName, unreadBytes: 0, unpacking: undefined };
-  return (stream, head) =>
-    isGrpc(head) ? beginCall(stream, head, caller) : answerNotGrpc(stream, head, options.answerHttp);
+export function router(options: GrpcAdapterOptions, client: Client): RequestHandler {
+  const caller: Caller = { options, client, unreadBytes: 0, unpacking: undefined };
+  return (stream, head) => (isGrpc(head) ? beginCall(stream, head, caller) : beginHttp(stream, head, caller));
+}
+
+function beginHttp(stream: Stream, head: RequestHead, { client, options }: Caller): StreamListener {
+  const exchange = new Http2Exchange(stream);
+  exchange.run(head, client, options.answerHttp);
+  return exchange;
 }
 
 function isGrpc({ method, headers }: RequestHead): boolean {

@@ -55,7 +55,7 @@ export function connectionBed(options: Partial<ConnectionOptions> = {}, hello: B
       keepaliveTimeoutMs: 0,
       onHandled: (_path, _kind, code) => handled.push(code),
     },
-    { peer: "test" },
+    { peer: "test", isSecure: false },
   );
   const wake = () => {
     isAwake = true;
