@@ -1,85 +1,82 @@
 import { errorMessage } from "../../base/errors.ts";
-import { RangeRequest } from "../proto/gen/rpc.ts";
-import { NONE } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
-import { alarmName } from "./alarm-name.ts";
+import { CHECKS, type Check, readinessChecks, unhealthyReason } from "./health-checks.ts";
 import type { AnswerHttp, HttpAnswer } from "./http/exchange.ts";
-import type { StoreMetrics } from "./metrics.ts";
+import type { StoreMetrics } from "./metrics/store-metrics.ts";
 import { ETCD_API_VERSION, ETCD_MINOR_VERSION } from "./version.ts";
 
-/** How long a health check may wait for a read. */
-const CHECK_LIMIT_MS = 5_000;
+type Page = (query: URLSearchParams) => Promise<HttpAnswer>;
+type Probe = keyof typeof CHECKS;
 
 /** etcd's endpoints for people, probes and scrapers: /health, /livez, /readyz, /version, /metrics. They know no transport. */
 export class HttpEndpoints {
   readonly #replica: Replica;
   readonly #metrics: StoreMetrics;
+  readonly #pages: ReadonlyMap<string, Page>;
 
-  constructor(options: { readonly replica: Replica; readonly metrics: StoreMetrics }) {
-    this.#replica = options.replica;
-    this.#metrics = options.metrics;
+  constructor({ replica, metrics }: { readonly replica: Replica; readonly metrics: StoreMetrics }) {
+    this.#replica = replica;
+    this.#metrics = metrics;
+    const { registry } = metrics;
+    const versions = {
+      etcdserver: ETCD_API_VERSION,
+      etcdcluster: ETCD_MINOR_VERSION,
+      storage: ETCD_MINOR_VERSION,
+    };
+    this.#pages = new Map<string, Page>([
+      ["/health", (query) => this.#health(query)],
+      ...this.#probePages("livez", () => CHECKS.livez),
+      ...this.#probePages("readyz", (query) => readinessChecks(replica, query)),
+      ["/version", async () => ({ status: 200, type: "application/json", body: JSON.stringify(versions) })],
+      ["/metrics", async () => ({ status: 200, type: registry.contentType, body: await registry.metrics() })],
+    ]);
   }
 
   readonly answer: AnswerHttp = async ({ method, url }) => {
-    if (method !== "GET" && method !== "HEAD") return text(405, "Method Not Allowed");
     const target = URL.parse(url, "http://store");
     if (target === null) return text(400, "Bad Request");
-    return await this.#get(target).catch((error: unknown) => text(500, errorMessage(error)));
+    const page = this.#pages.get(target.pathname);
+    if (page === undefined) return text(404, "404 page not found");
+    if (method !== "GET" && method !== "HEAD")
+      return { ...text(405, "Method Not Allowed"), headers: { allow: "GET" } };
+    return await page(target.searchParams).catch((error: unknown) => text(500, errorMessage(error)));
   };
 
-  async #get({ pathname, searchParams }: URL): Promise<HttpAnswer> {
-    switch (pathname) {
-      case "/health": {
-        const reason = await this.#unhealthy(searchParams);
-        return json(reason === "" ? 200 : 503, { health: String(reason === ""), reason });
-      }
-      case "/livez":
-        return text(200, "ok");
-      case "/readyz": {
-        const reason = await this.#unhealthy(searchParams);
-        return reason === "" ? text(200, "ok") : text(503, reason);
-      }
-      case "/version":
-        return json(200, {
-          etcdserver: ETCD_API_VERSION,
-          etcdcluster: ETCD_MINOR_VERSION,
-          storage: ETCD_MINOR_VERSION,
-        });
-      case "/metrics": {
-        const { registry } = this.#metrics;
-        return { status: 200, type: registry.contentType, body: await registry.metrics() };
-      }
-      default:
-        return text(404, "404 page not found");
-    }
+  async #health(query: URLSearchParams): Promise<HttpAnswer> {
+    const reason = await unhealthyReason(this.#replica, query);
+    const isHealthy = reason === "";
+    this.#metrics.health.answered(isHealthy);
+    const body = JSON.stringify({ health: String(isHealthy), reason });
+    // etcd ends only its failures with a line break.
+    return { status: isHealthy ? 200 : 503, type: "application/json", body: isHealthy ? body : `${body}\n` };
   }
 
-  /** Why the member is not healthy, in etcd's words; empty when it is. `exclude` names alarms that do not count. */
-  async #unhealthy(query: URLSearchParams): Promise<string> {
-    const excluded = new Set(query.getAll("exclude"));
-    for (const { alarm } of this.#replica.state.alarms) {
-      const name = alarmName(alarm) ?? "UNKNOWN";
-      if (!excluded.has(name)) return `ALARM ${name}`;
+  /** The page of all checks that `exclude` does not name, and a page for each check. */
+  *#probePages(
+    probe: Probe,
+    checksOf: (query: URLSearchParams) => ReadonlyMap<string, Check>,
+  ): Iterable<[string, Page]> {
+    const wanted = (query: URLSearchParams) =>
+      [...checksOf(query)].filter(([name]) => !query.getAll("exclude").includes(name));
+    yield [`/${probe}`, (query) => this.#run(probe, wanted(query), query)];
+    for (const check of CHECKS[probe])
+      yield [`/${probe}/${check[0]}`, (query) => this.#run(probe, [check], query)];
+  }
+
+  async #run(type: Probe, checks: readonly [string, Check][], query: URLSearchParams): Promise<HttpAnswer> {
+    let lines = "";
+    let hasFailed = false;
+    for (const [name, check] of checks) {
+      const failure = await check(this.#replica);
+      this.#metrics.health.checked({ type, name }, failure === undefined);
+      hasFailed ||= failure !== undefined;
+      lines += failure === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${failure}\n`;
     }
-    const isSerializable = query.get("serializable") === "true";
-    if (!isSerializable && this.#replica.status.leader === NONE) return "RAFT NO LEADER";
-    try {
-      if (!isSerializable) await this.#replica.readIndex({ signal: AbortSignal.timeout(CHECK_LIMIT_MS) });
-      const read = this.#replica.state.range(
-        RangeRequest.fromPartial({ key: Buffer.from("health"), limit: 1 }),
-      );
-      for (let step = read.next(); step.done !== true; ) step = read.next();
-      return "";
-    } catch (error) {
-      return `RANGE ERROR:${errorMessage(error)}`;
-    }
+    if (hasFailed) return text(503, lines);
+    return text(200, query.has("verbose") ? `${lines}ok` : "ok");
   }
 }
 
 function text(status: number, line: string): HttpAnswer {
-  return { status, type: "text/plain", body: `${line}\n` };
-}
-
-function json(status: number, value: object): HttpAnswer {
-  return { status, type: "application/json", body: JSON.stringify(value) };
+  return { status, type: "text/plain; charset=utf-8", body: `${line}\n` };
 }

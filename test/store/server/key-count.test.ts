@@ -9,7 +9,7 @@ import {
   PutRequest,
   PutResponse,
 } from "../../../store/proto/gen/rpc.ts";
-import { StoreMetrics } from "../../../store/server/metrics.ts";
+import { StoreMetrics } from "../../../store/server/metrics/store-metrics.ts";
 import { temporaryFolder } from "../../support/process.ts";
 import { MEMBER_ID } from "./lone-member.ts";
 import { MemberBed } from "./member-bed.ts";

@@ -1,32 +1,28 @@
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom-client";
-import { GRPC_CODE, type GrpcCode } from "../proto/errors.ts";
-import { idText } from "../raft/id-text.ts";
-import { NONE } from "../raft/types.ts";
-import type { LoopDelay } from "../replica/loop-delay.ts";
-import type { Replica } from "../replica/replica.ts";
-import type { WatchHub } from "../watch/types.ts";
+import type { Clock } from "../../../base/clock.ts";
+import type { Backend } from "../../backend/port.ts";
+import { idText } from "../../raft/id-text.ts";
+import { NONE } from "../../raft/types.ts";
+import type { LoopDelay } from "../../replica/loop-delay.ts";
+import type { Replica } from "../../replica/replica.ts";
+import type { WatchHub } from "../../watch/types.ts";
+import { ETCD_API_VERSION, ETCD_MINOR_VERSION } from "../version.ts";
+import { CallMetrics } from "./call-metrics.ts";
+import { HealthMetrics } from "./health-metrics.ts";
+import { measureCommits } from "./measured-disk.ts";
 import { type MeasuredTransport, registerPeerMetrics } from "./peer-metrics.ts";
-import { ETCD_API_VERSION, ETCD_MINOR_VERSION } from "./version.ts";
+import { sampleRoundTrips } from "./round-trips.ts";
 
 /** etcd's: 1 ms and its doublings. */
 const DISK_BUCKETS_SECONDS = Array.from({ length: 14 }, (_, power) => 0.001 * 2 ** power);
-
-/** `invalidArgument` → `InvalidArgument`, `ok` → `OK`, as the label grpc_code has them. */
-const CODE_LABELS = new Map<GrpcCode, string>(
-  Object.entries(GRPC_CODE).map(([name, code]) => [
-    code,
-    name === "ok" ? "OK" : `${name.charAt(0).toUpperCase()}${name.slice(1)}`,
-  ]),
-);
 
 const UNCOUNTED_SYNCS_MAX = 256;
 
 /** Metrics under etcd's names, each of them measured; beside them Node's own, of which event loop lag is one. */
 export class StoreMetrics {
   readonly registry = new Registry();
-  readonly #handled: Counter<"grpc_type" | "grpc_service" | "grpc_method" | "grpc_code">;
-  /** Calls since the last scrape, by path and code. Counting under four labels costs more than a small call. */
-  readonly #uncounted = { unary: new Map<string, number[]>(), stream: new Map<string, number[]>() };
+  readonly calls = new CallMetrics(this.registry);
+  readonly health = new HealthMetrics(this.registry);
   readonly #proposalsFailed: Counter;
   readonly #leaderChanges: Counter;
   readonly #walSyncs: Histogram;
@@ -34,13 +30,6 @@ export class StoreMetrics {
 
   constructor() {
     const registers = [this.registry];
-    this.#handled = new Counter({
-      name: "grpc_server_handled_total",
-      help: "Calls that ended, by status code.",
-      labelNames: ["grpc_type", "grpc_service", "grpc_method", "grpc_code"],
-      collect: () => this.#countHandled(),
-      registers,
-    });
     this.#proposalsFailed = new Counter({
       name: "etcd_server_proposals_failed_total",
       help: "Proposals that were not answered with an outcome.",
@@ -69,13 +58,6 @@ export class StoreMetrics {
     collectDefaultMetrics({ register: this.registry });
   }
 
-  /** A call ended. `path` is "/package.Service/Method". */
-  handled(path: string, kind: "unary" | "stream", code: GrpcCode): void {
-    const counts = this.#uncounted[kind].get(path) ?? [];
-    if (counts.length === 0) this.#uncounted[kind].set(path, counts);
-    counts[code] = (counts[code] ?? 0) + 1;
-  }
-
   proposalFailed(): void {
     this.#proposalsFailed.inc();
   }
@@ -83,6 +65,21 @@ export class StoreMetrics {
   walSynced(seconds: number): void {
     // The answers that waited for the sync do not wait for the histogram too.
     if (this.#syncSeconds.push(seconds) === UNCOUNTED_SYNCS_MAX) this.#countSyncs();
+  }
+
+  /** From now on it measures the commits of the backend and the round trips to other members. Resolves after the abort. */
+  async measure(
+    member: { readonly backend: Pick<Backend, "commit">; readonly transport: MeasuredTransport },
+    { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
+  ): Promise<void> {
+    const commits = new Histogram({
+      name: "etcd_disk_backend_commit_duration_seconds",
+      help: "Duration of the backend's commits.",
+      buckets: DISK_BUCKETS_SECONDS,
+      registers: [this.registry],
+    });
+    measureCommits(member.backend, { clock, onCommit: (seconds) => commits.observe(seconds) });
+    await sampleRoundTrips(this.registry, { transport: member.transport, clock, signal });
   }
 
   /** From now on a scrape reads these, each at the moment of the scrape. */
@@ -136,26 +133,6 @@ export class StoreMetrics {
 
   #countSyncs(): void {
     for (const seconds of this.#syncSeconds.splice(0)) this.#walSyncs.observe(seconds);
-  }
-
-  #countHandled(): void {
-    for (const [kind, paths] of Object.entries(this.#uncounted)) {
-      for (const [path, counts] of paths) {
-        const [, service = "", method = ""] = path.split("/");
-        const labels = {
-          grpc_type: kind === "unary" ? "unary" : "bidi_stream",
-          grpc_service: service,
-          grpc_method: method,
-        };
-        counts.forEach((count, code) => {
-          this.#handled.inc(
-            { ...labels, grpc_code: CODE_LABELS.get(code as GrpcCode) ?? String(code) },
-            count,
-          );
-        });
-      }
-      paths.clear();
-    }
   }
 
   /** Each that takes over from another, or after there was none (as etcd counts). */

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Registry } from "prom-client";
-import { newPeerCounters, type PeerCounters } from "../../../store/peer/peer-counters.ts";
-import { registerPeerMetrics } from "../../../store/server/peer-metrics.ts";
+import { newPeerCounters, type PeerCounters } from "../../../../store/peer/peer-counters.ts";
+import { registerPeerMetrics } from "../../../../store/server/metrics/peer-metrics.ts";
 
 /** The samples of a scrape. */
 async function samples(registry: Registry): Promise<readonly string[]> {

@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pino } from "pino";
-import { systemClock } from "../../../base/clock.ts";
-import { nodeDisk } from "../../../base/node-disk.ts";
-import { systemRandom } from "../../../base/random.ts";
-import { loadStoreConfig } from "../../../conf/load-store-config.ts";
-import { StoreServer } from "../../../store/server/store-server.ts";
-import { eventually, freePort, temporaryFolder } from "../../support/process.ts";
+import { systemClock } from "../../../../base/clock.ts";
+import { nodeDisk } from "../../../../base/node-disk.ts";
+import { systemRandom } from "../../../../base/random.ts";
+import { loadStoreConfig } from "../../../../conf/load-store-config.ts";
+import { StoreClient } from "../../../../store/client/client.ts";
+import { StoreServer } from "../../../../store/server/store-server.ts";
+import { eventually, freePort, temporaryFolder } from "../../../support/process.ts";
 
 interface Place {
   readonly name: string;
@@ -14,7 +15,11 @@ interface Place {
   readonly http: string;
 }
 
-async function start({ name, peer, http }: Place, all: readonly Place[]): Promise<StoreServer> {
+async function start(
+  { name, peer, http }: Place,
+  all: readonly Place[],
+  more: readonly string[] = [],
+): Promise<StoreServer> {
   const command = loadStoreConfig(
     [
       `--name=${name}`,
@@ -25,6 +30,7 @@ async function start({ name, peer, http }: Place, all: readonly Place[]): Promis
       `--initial-advertise-peer-urls=${peer}`,
       `--initial-cluster=${all.map((place) => `${place.name}=${place.peer}`).join()}`,
       `--listen-metrics-urls=${http}`,
+      ...more,
     ],
     {},
   );
@@ -88,3 +94,28 @@ test("/metrics of each of two members tells who leads, and of the other", async 
   }
   assert.equal(leaders, 1);
 });
+
+for (const transport of ["own", "grpc-js"]) {
+  test(`/metrics counts the bytes of calls and of streams, with the transport ${transport}`, async () => {
+    const url = async () => `http://127.0.0.1:${await freePort()}`;
+    const [endpoint, place] = [await url(), { name: "a", peer: await url(), http: await url() }];
+    await using _ = await start(
+      place,
+      [place],
+      [`--grpc-transport=${transport}`, `--listen-client-urls=${endpoint}`],
+    );
+    using client = StoreClient.create({ endpoints: [endpoint] });
+    const { signal } = new AbortController();
+    // So large a message leaves in slices. All else in the messages is less than the unit of the comparison.
+    const key = Buffer.alloc(100_000, "k");
+    await client.put(key, Buffer.alloc(1_100_000), { signal });
+    await client.get(key, { signal });
+    for await (const { kind } of client.watch({ key, startRevision: 1, signal }))
+      if (kind === "events") break;
+    const values = await scrape(place.http);
+    const counted = (way: string) =>
+      Math.floor((values.get(`etcd_network_client_grpc_${way}_bytes_total`) ?? 0) / 100_000);
+    assert.deepEqual([counted("received"), counted("sent")], [12 + 1 + 1, 12 + 12]);
+    assert.ok(![...values.keys()].some((name) => name.startsWith("grpc_server_handling_seconds")));
+  });
+}

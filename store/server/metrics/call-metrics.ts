@@ -1,0 +1,174 @@
+import { Counter, Histogram, type Registry } from "prom-client";
+import type { Clock } from "../../../base/clock.ts";
+import { GRPC_CODE, type GrpcCode } from "../../proto/errors.ts";
+import type { Handler, ServiceTable } from "../service.ts";
+
+const METHOD_LABELS = ["grpc_type", "grpc_service", "grpc_method"] as const;
+type MethodLabels = Record<(typeof METHOD_LABELS)[number], string>;
+
+/** The labels of the codes: `invalidArgument` is `InvalidArgument`, and `ok` is `OK`. */
+const CODE_LABELS = new Map<GrpcCode, string>(
+  Object.entries(GRPC_CODE).map(([name, code]) => [
+    code,
+    name === "ok" ? "OK" : `${name.charAt(0).toUpperCase()}${name.slice(1)}`,
+  ]),
+);
+
+/** On these streams the client sends many messages. On all others it sends one. */
+const TWO_WAY_STREAMS: ReadonlySet<string> = new Set(
+  ["Watch/Watch", "Lease/LeaseKeepAlive"].map((name) => `/etcdserverpb.${name}`),
+);
+
+/** The calls of one method since the last scrape. Counting under labels would cost more than a small call. */
+interface Tally {
+  readonly labels: MethodLabels;
+  started: number;
+  /** By status code. */
+  readonly handled: number[];
+}
+
+/** What clients have asked of this member, by method, and how many bytes that took. */
+export class CallMetrics {
+  /** The adapters add the size of each message, without framing and compression. A scrape takes the sums. */
+  readonly traffic = { sentBytes: 0, receivedBytes: 0 };
+  readonly #tallies = new Map<string, Tally>();
+  readonly #registry: Registry;
+
+  constructor(registry: Registry) {
+    this.#registry = registry;
+    const registers = [registry];
+    // Each row is there from the start, with 0. Otherwise `rate()` would miss the first failure of a kind, and the
+    // dashboard could not subtract the streams that ended from those that began.
+    const started = new Counter({
+      name: "grpc_server_started_total",
+      help: "Calls that began.",
+      labelNames: METHOD_LABELS,
+      registers,
+      collect: () => {
+        for (const tally of this.#tallies.values()) {
+          started.inc(tally.labels, tally.started);
+          tally.started = 0;
+        }
+      },
+    });
+    const shown = new Set<Tally>();
+    const handled = new Counter({
+      name: "grpc_server_handled_total",
+      help: "Calls that ended, by status code.",
+      labelNames: [...METHOD_LABELS, "grpc_code"],
+      registers,
+      collect: () => {
+        for (const tally of this.#tallies.values()) {
+          for (const [code, grpc_code] of CODE_LABELS) {
+            const count = tally.handled[code] ?? 0;
+            if (count > 0 || !shown.has(tally)) handled.inc({ ...tally.labels, grpc_code }, count);
+          }
+          tally.handled.length = 0;
+          shown.add(tally);
+        }
+      },
+    });
+    this.#showTraffic("etcd_network_client_grpc_sent_bytes_total", "Bytes sent to clients.", "sentBytes");
+    this.#showTraffic(
+      "etcd_network_client_grpc_received_bytes_total",
+      "Bytes received from clients.",
+      "receivedBytes",
+    );
+  }
+
+  /**
+   * The same services, which count each call that begins. A call keeps no memory for that. With the level "extensive"
+   * (etcd `--metrics`) they also measure how long it takes. Call it once.
+   */
+  measured(
+    table: ServiceTable,
+    { level, clock }: { readonly level: string; readonly clock: Pick<Clock, "monotonicMs"> },
+  ): ServiceTable {
+    const counted = new Map<string, Handler>();
+    for (const [path, handler] of table)
+      counted.set(path, counting(handler, this.#tallyOf(path, handler.kind)));
+    return level === "extensive" ? this.#timed(counted, clock) : counted;
+  }
+
+  /** A call has ended. `path` is "/package.Service/Method". */
+  handled(path: string, kind: Handler["kind"], code: GrpcCode): void {
+    const { handled } = this.#tallyOf(path, kind);
+    handled[code] = (handled[code] ?? 0) + 1;
+  }
+
+  #timed(table: ServiceTable, clock: Pick<Clock, "monotonicMs">): ServiceTable {
+    // The buckets are Prometheus's default ones, as in etcd.
+    const durations = new Histogram({
+      name: "grpc_server_handling_seconds",
+      help: "Duration of calls.",
+      labelNames: METHOD_LABELS,
+      registers: [this.#registry],
+    });
+    const timed = new Map<string, Handler>();
+    for (const [path, handler] of table) {
+      const { labels } = this.#tallyOf(path, handler.kind);
+      durations.zero(labels);
+      const time = async <Result>(call: () => Promise<Result>): Promise<Result> => {
+        const startMs = clock.monotonicMs();
+        try {
+          return await call();
+        } finally {
+          durations.observe(labels, (clock.monotonicMs() - startMs) / 1_000);
+        }
+      };
+      timed.set(
+        path,
+        handler.kind === "unary"
+          ? { kind: "unary", call: (...given) => time(() => handler.call(...given)) }
+          : { kind: "stream", call: (...given) => time(() => handler.call(...given)) },
+      );
+    }
+    return timed;
+  }
+
+  #tallyOf(path: string, kind: Handler["kind"]): Tally {
+    const known = this.#tallies.get(path);
+    if (known !== undefined) return known;
+    const tally = { labels: labelsOf(path, kind), started: 0, handled: [] };
+    this.#tallies.set(path, tally);
+    return tally;
+  }
+
+  #showTraffic(name: string, help: string, sum: keyof CallMetrics["traffic"]): void {
+    const { traffic } = this;
+    new Counter({
+      name,
+      help,
+      registers: [this.#registry],
+      collect() {
+        this.inc(traffic[sum]);
+        traffic[sum] = 0;
+      },
+    });
+  }
+}
+
+function counting(handler: Handler, tally: Tally): Handler {
+  if (handler.kind === "unary") {
+    return {
+      kind: "unary",
+      call: (request, context) => {
+        tally.started += 1;
+        return handler.call(request, context);
+      },
+    };
+  }
+  return {
+    kind: "stream",
+    call: (requests, respond, context) => {
+      tally.started += 1;
+      return handler.call(requests, respond, context);
+    },
+  };
+}
+
+function labelsOf(path: string, kind: Handler["kind"]): MethodLabels {
+  const [, service = "", method = ""] = path.split("/");
+  const streamType = TWO_WAY_STREAMS.has(path) ? "bidi_stream" : "server_stream";
+  return { grpc_type: kind === "unary" ? "unary" : streamType, grpc_service: service, grpc_method: method };
+}

@@ -1,0 +1,68 @@
+import assert from "node:assert/strict";
+
+export interface Sample {
+  readonly name: string;
+  readonly labels: Readonly<Record<string, string>>;
+  /** The name with its labels, as in the text. */
+  readonly series: string;
+  readonly value: number;
+}
+
+/** What a member has answered on /metrics. */
+export class Scrape {
+  readonly text: string;
+  /** "counter", "gauge" or "histogram", by the metric's name. */
+  readonly types: ReadonlyMap<string, string>;
+  readonly samples: readonly Sample[];
+
+  private constructor(text: string) {
+    this.text = text;
+    this.types = new Map(
+      [...text.matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(([, name = "", type = ""]) => [name, type]),
+    );
+    this.samples = [...text.matchAll(/^((\w+)(?:\{(.*)\})?) (\S+)$/gm)].map(
+      ([, series = "", name = "", labels = "", value]) => ({
+        name,
+        labels: Object.fromEntries(
+          [...labels.matchAll(/(\w+)="([^"]*)"/g)].map(([, label, of]) => [label, of]),
+        ),
+        series,
+        value: Number(value),
+      }),
+    );
+  }
+
+  static async of({ endpoint }: { readonly endpoint: string }): Promise<Scrape> {
+    const response = await fetch(`${endpoint}/metrics`);
+    assert.equal(response.status, 200);
+    return new Scrape(await response.text());
+  }
+
+  /** The samples of a name that have these labels. */
+  select(name: string, labels: Sample["labels"] = {}): Sample[] {
+    return this.samples.filter(
+      (sample) =>
+        sample.name === name &&
+        Object.entries(labels).every(([label, value]) => sample.labels[label] === value),
+    );
+  }
+
+  /** The sum of {@link select}. Throws if there is no sample. */
+  sum(name: string, labels: Sample["labels"] = {}): number {
+    const samples = this.select(name, labels);
+    assert.notEqual(samples.length, 0, `no sample of ${name} has ${JSON.stringify(labels)}`);
+    return samples.reduce((sum, { value }) => sum + value, 0);
+  }
+
+  /** What a query depends on: type, labels and buckets. */
+  shapeOf(metric: string) {
+    const type = this.types.get(metric);
+    const samples = this.select(type === "histogram" ? `${metric}_bucket` : metric);
+    return {
+      metric,
+      type,
+      labels: [...new Set(samples.flatMap(({ labels }) => Object.keys(labels)))].sort(),
+      buckets: [...new Set(samples.flatMap(({ labels }) => labels.le ?? []))],
+    };
+  }
+}

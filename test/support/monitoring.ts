@@ -1,0 +1,82 @@
+// What etcd's users monitor it with: its alert rules and dashboard ("mixin"), and promtool, which evaluates them.
+import { copyFile, mkdir, readFile, rm } from "node:fs/promises";
+import path from "node:path";
+import { unpackPackages } from "../../deploy/debian-packages.js";
+import { ensurePart, onPath, PartError } from "../../deploy/part-cache.js";
+import { runWithProgress } from "../../deploy/progress.js";
+import { run } from "./process.ts";
+
+const MIXIN_MODULE = "go.etcd.io/etcd/v3@v3.7.3";
+const RECIPES = path.join(import.meta.dirname, "parts");
+
+export interface Mixin {
+  /** The alert rules, as Prometheus loads them. */
+  readonly rulesFile: string;
+  readonly alerts: readonly { readonly alert: string; readonly expr: string }[];
+  /** Of both editions of the dashboard. They have Grafana's variables. */
+  readonly dashboardQueries: readonly string[];
+}
+
+/**
+ * The rules and the dashboard of etcd 3.7.3, with their default settings. They are rendered once.
+ *
+ * @throws {PartError}
+ */
+export async function etcdMixin(): Promise<Mixin> {
+  const recipe = path.join(RECIPES, "etcd-mixin");
+  const folder = await ensurePart("etcd-mixin", recipe, (target) => renderMixin(recipe, target));
+  const rulesFile = path.join(folder, "rules.json");
+  const { groups } = JSON.parse(await readFile(rulesFile, "utf8")) as {
+    groups: { rules: Mixin["alerts"] }[];
+  };
+  const queries = new Set<string>();
+  JSON.parse(await readFile(path.join(folder, "dashboards.json"), "utf8"), (key, value: unknown) => {
+    if (key === "expr") queries.add(String(value));
+    return value;
+  });
+  return { rulesFile, alerts: groups.flatMap(({ rules }) => rules), dashboardQueries: [...queries] };
+}
+
+/**
+ * The path of promtool, out of Debian's package.
+ *
+ * @throws {PartError}
+ */
+export async function promtoolProgram(): Promise<string> {
+  const recipe = path.join(RECIPES, "promtool");
+  const folder = await ensurePart("promtool", recipe, async (target) => {
+    if (!(onPath("apt-get") && onPath("dpkg")))
+      throw new PartError(
+        "promtool cannot be had: apt-get and dpkg, which fetch it, are not on the PATH. Run the test on Debian.",
+      );
+    await unpackPackages("promtool", recipe, target);
+    await rm(path.join(target, "usr", "bin", "prometheus"));
+  });
+  return path.join(folder, "usr", "bin", "promtool");
+}
+
+async function renderMixin(recipe: string, target: string): Promise<void> {
+  if (!onPath("go"))
+    throw new PartError(
+      "etcd's alert rules cannot be rendered: go is not on the PATH. Install Go 1.26 or newer.",
+    );
+  // The flags are those of etcd's build, so Go has its standard library compiled already.
+  const go = { cwd: recipe, env: { ...process.env, CGO_ENABLED: "0", GOFLAGS: "-mod=readonly" } };
+  const jsonnet = path.join(target, "jsonnet");
+  const build = ["build", "-trimpath", "-o", jsonnet, "github.com/google/go-jsonnet/cmd/jsonnet"];
+  await runWithProgress("go-jsonnet: building it with Go", "go", build, go);
+  await runWithProgress(
+    "etcd's alert rules: fetching them with Go",
+    "go",
+    ["mod", "download", MIXIN_MODULE],
+    go,
+  );
+  const cache = (await run("go", ["env", "GOMODCACHE"], go)).stdout.trim();
+  const mixin = path.join(cache, MIXIN_MODULE, "contrib", "mixin");
+  const library = path.join(target, "github.com", "grafana", "grafonnet", "gen", "grafonnet-v10.0.0");
+  await mkdir(library, { recursive: true });
+  await copyFile(path.join(recipe, "queries-only.libsonnet"), path.join(library, "main.libsonnet"));
+  const render = ["-J", mixin, "-J", target, "-m", target, path.join(recipe, "render.jsonnet")];
+  await runWithProgress("etcd's alert rules: rendering them", jsonnet, render, { cwd: target });
+  await rm(jsonnet);
+}
