@@ -1,0 +1,117 @@
+import { systemResolveSrv } from "../../base/srv-records.ts";
+import type { TlsSettings } from "../../base/tls-settings.ts";
+import type { Discovery, SrvDiscovery, V2Discovery, V3Discovery } from "../../conf/discovery-settings.ts";
+import { parseInitialCluster } from "../../conf/initial-cluster.ts";
+import { UsageError } from "../../conf/store-command-line.ts";
+import type { BootstrapConfig } from "../membership/bootstrap-plan.ts";
+import type { FirstMembers } from "../membership/first-members.ts";
+import { memberId } from "../membership/member-id.ts";
+import { idText } from "../raft/id-text.ts";
+import { refusal, untilReached } from "./failures.ts";
+import { meet } from "./meet.ts";
+import type { DiscoveryPorts, Registry } from "./ports.ts";
+import { membersBySrv } from "./srv-members.ts";
+
+/** How long another member may take to say who has started. */
+const WITNESS_TIMEOUT_MS = 2_000;
+
+export interface DiscoveryOptions {
+  readonly discovery: Discovery;
+  readonly config: BootstrapConfig;
+  readonly peerTls: TlsSettings | undefined;
+}
+
+/**
+ * Finds the other members, and gives the config that --initial-cluster would have given. It waits for as long as that takes.
+ * Throws CodedError, and the signal's reason.
+ */
+export async function discover(options: DiscoveryOptions, ports: DiscoveryPorts): Promise<BootstrapConfig> {
+  const { discovery, config } = options;
+  const found =
+    discovery.kind === "srv"
+      ? await byDns(discovery, options, ports)
+      : await byRegistry(discovery, config, ports);
+  ports.logger.info(
+    { peerUrls: [...found.initialCluster.values()].flat() },
+    "discovery has found the members",
+  );
+  return found;
+}
+
+/**
+ * DNS knows no names. Each member is named by its URL until it publishes its own name, this one too. So all begin with the
+ * same log.
+ */
+async function byDns(
+  discovery: SrvDiscovery,
+  { config, peerTls }: DiscoveryOptions,
+  ports: DiscoveryPorts,
+): Promise<BootstrapConfig> {
+  const staysInDomain = peerTls?.authorities === undefined && peerTls?.selfSigned === undefined;
+  const query = { ...discovery, staysInDomain, resolve: systemResolveSrv };
+  const { urls, own } = await untilReached(() => membersBySrv(query, config, ports), ports);
+  return {
+    ...config,
+    name: own,
+    advertisePeerUrls: [own],
+    initialCluster: new Map(urls.map((url) => [url, [url]])),
+  };
+}
+
+async function byRegistry(
+  discovery: V3Discovery | V2Discovery,
+  config: BootstrapConfig,
+  ports: DiscoveryPorts,
+): Promise<BootstrapConfig> {
+  const { name, advertisePeerUrls } = config;
+  if (!config.isNew) {
+    throw refusal(
+      'discovery URL should not be set when joining existing initial cluster: use the --initial-cluster that "member add" has printed',
+    );
+  }
+  // The others could not read such a registration, and it would keep its place.
+  if (/[=,]|^\s/.test(name))
+    throw refusal(`Cannot register --name "${name}": expected no "=", "," or blank at its start`);
+  const id = idText(memberId(advertisePeerUrls, discovery.token));
+  const text = advertisePeerUrls.map((url) => `${name}=${url}`).join(",");
+  using registry = await openRegistry(discovery);
+  const meeting = await meet(registry, { id, text }, ports);
+  const initialCluster = readMembers(meeting.initialCluster, registry);
+  const others = [...initialCluster].flatMap(([member, urls]) => (member === name ? [] : urls));
+  // The old protocol refuses each second registration. Here it passes if another member can say whether this one has run.
+  if (discovery.kind === "v2" && meeting.wasOver && !(await isAnyUp(others, ports))) {
+    throw refusal(
+      `Cannot join the cluster at ${registry.place}: discovery: found duplicate id: "${name}" has registered before, and has no data. ` +
+        "Check --data-dir, start the other members first, or use a new token for a new cluster",
+    );
+  }
+  return { ...config, initialCluster, clusterToken: discovery.token };
+}
+
+async function openRegistry(discovery: V3Discovery | V2Discovery): Promise<Registry> {
+  if (discovery.kind === "v3") return (await import("./v3-registry.ts")).openV3Registry(discovery);
+  return (await import("./v2-registry.ts")).openV2Registry(discovery);
+}
+
+function readMembers(text: string, { place }: Registry): FirstMembers {
+  try {
+    return parseInitialCluster(text);
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    throw refusal(
+      `Cannot join the cluster at ${place}: discovery: invalid peer URL: ${error.message}`,
+      error,
+    );
+  }
+}
+
+async function isAnyUp(
+  peerUrls: readonly string[],
+  { fetchMembers, signal }: DiscoveryPorts,
+): Promise<boolean> {
+  const answers = await Promise.allSettled(
+    peerUrls.map((url) => fetchMembers(url, { timeoutMs: WITNESS_TIMEOUT_MS, signal })),
+  );
+  signal.throwIfAborted();
+  return answers.some(({ status }) => status === "fulfilled");
+}

@@ -1,0 +1,13 @@
+import { errorMessage } from "../../base/errors.ts";
+import { readTlsFiles, type TlsFiles } from "../../base/tls-files.ts";
+import type { DiscoveryService } from "../../conf/discovery-settings.ts";
+import { refusal } from "./failures.ts";
+
+const FLAGS = { ca: "--discovery-cacert", cert: "--discovery-cert", key: "--discovery-key" };
+
+/** Reads the files for TLS with a discovery service. Throws CodedError EDISCOVERY, which names the flag. */
+export function readServiceTls({ tlsPaths }: DiscoveryService): Promise<TlsFiles> {
+  return readTlsFiles(tlsPaths, ({ name, path, cause }) =>
+    refusal(`Cannot use ${FLAGS[name]} ${path}: ${errorMessage(cause)}`, cause),
+  );
+}
