@@ -61,7 +61,7 @@ function urlProblem(text: string): string | undefined {
   if (match === null) return `a URL such as http://127.0.0.1:2379, not "${text}"`;
   const [, scheme = "", hostPort = "", path = ""] = match;
   if (!["http", "https", "unix", "unixs"].includes(scheme)) {
-    return `a URL with the scheme http or https, not "${scheme}" as in "${text}"`;
+    return `a URL with the scheme http, https, unix or unixs, not "${scheme}" as in "${text}"`;
   }
   if (scheme.startsWith("unix")) return undefined;
   if (

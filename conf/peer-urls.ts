@@ -26,13 +26,3 @@ function urlProblem(url: string): string | undefined {
 }
 
 const HOST_PORT = /^(?:\[[0-9a-fA-F:.]+(?:%[^\]]*)?\]|[^:[\]@\s]*):\d{1,5}$/;
-
-/** What {@link parsePeerUrls} does, for URLs that this release talks to members by. */
-export function parseOwnPeerUrls(texts: readonly string[]): ReturnType<typeof parsePeerUrls> {
-  const parsed = parsePeerUrls(texts);
-  if ("problem" in parsed) return parsed;
-  const refused = parsed.urls.find((url) => url.startsWith("unix"));
-  return refused === undefined
-    ? parsed
-    : { problem: `sockets on the file system are not in this release: ${refused}` };
-}

@@ -1,10 +1,10 @@
-import { withoutBrackets } from "../base/host-port.ts";
 import type { LogLevel } from "../base/log.ts";
 import type { TlsSettings } from "../base/tls-settings.ts";
 import { type FeatureGates, parseFeatureGates } from "./feature-gates.ts";
 import { parseGoDuration } from "./go-duration.ts";
 import { type InitialCluster, parseInitialCluster } from "./initial-cluster.ts";
-import { parseOwnPeerUrls } from "./peer-urls.ts";
+import { type ListenAddress, listenAddresses } from "./listen-address.ts";
+import { parsePeerUrls } from "./peer-urls.ts";
 import { type GivenValues, UsageError } from "./store-command-line.ts";
 import {
   DEFAULT_SNAPSHOT_COUNT,
@@ -12,7 +12,7 @@ import {
   type StoreFlags,
   storeFlagsSchema,
 } from "./store-config.ts";
-import { isSecure, tlsSettings } from "./store-tls.ts";
+import { tlsSettings } from "./store-tls.ts";
 
 /** Highest election timeout that etcd accepts. */
 const ELECTION_MS_MAX = 50_000;
@@ -27,21 +27,13 @@ export type AutoCompaction =
   /** Keep this many revisions. */
   | { readonly kind: "revision"; readonly retention: number };
 
-/** An address to listen on, and how it was given, for messages. */
-export interface ListenAddress {
-  readonly host: string;
-  readonly port: number;
-  readonly isSecure: boolean;
-  readonly url: string;
-  readonly flag: string;
-}
-
 /** The flags of one run, checked against each other and in the store's own terms. */
 export interface StoreSettings {
   readonly name: string;
   readonly dataFolder: string;
   readonly clientAddresses: readonly ListenAddress[];
   readonly httpAddresses: readonly ListenAddress[];
+  readonly metricsAddresses: readonly ListenAddress[];
   readonly advertiseClientUrls: readonly string[];
   readonly peerAddresses: readonly ListenAddress[];
   readonly advertisePeerUrls: readonly string[];
@@ -68,18 +60,17 @@ export function storeSettings(given: GivenValues): StoreSettings {
     throw new UsageError("--advertise-client-urls is required when --listen-client-urls is set explicitly");
   }
   const dataFolder = flags["data-dir"] === "" ? `${flags.name}.etcd` : flags["data-dir"];
+  const addressesOf = (flag: StoreFlagName & `listen-${string}`) => listenAddresses(flags[flag], flag);
   return {
     name: flags.name,
     dataFolder,
     clientTls: tlsSettings("client", flags, dataFolder),
     peerTls: tlsSettings("peer", flags, dataFolder),
-    clientAddresses: listenAddresses(flags, "listen-client-urls"),
-    httpAddresses: [
-      ...listenAddresses(flags, "listen-client-http-urls"),
-      ...listenAddresses(flags, "listen-metrics-urls"),
-    ],
+    clientAddresses: addressesOf("listen-client-urls"),
+    httpAddresses: addressesOf("listen-client-http-urls"),
+    metricsAddresses: addressesOf("listen-metrics-urls"),
     advertiseClientUrls: flags["advertise-client-urls"],
-    peerAddresses: listenAddresses(flags, "listen-peer-urls"),
+    peerAddresses: addressesOf("listen-peer-urls"),
     advertisePeerUrls: advertisedPeerUrls(flags),
     initialCluster: initialCluster(flags),
     clusterToken: flags["initial-cluster-token"],
@@ -133,34 +124,6 @@ function checkCompactHashTime({ "compact-hash-check-time": ms }: StoreFlags): vo
   if (ms <= 0) throw new UsageError(`--compact-hash-check-time must be >0 (set to ${ms / 1_000}s)`);
 }
 
-function listenAddresses(flags: StoreFlags, flag: StoreFlagName & `listen-${string}`): ListenAddress[] {
-  return (flags[flag] as readonly string[]).map((url) => listenAddress(url, flag));
-}
-
-function listenAddress(url: string, flag: string): ListenAddress {
-  if (url.startsWith("unix")) {
-    throw new UsageError(
-      `Cannot use --${flag} ${url}: sockets on the file system are not in this release, expected http://<address>:<port>`,
-    );
-  }
-  const { hostname, port } = new URL(url.replace(/^https?:/, "ws:"));
-  const host = withoutBrackets(hostname);
-  const isAddress = /^[\d.]+$/.test(host) || host.includes(":");
-  if (!isAddress && host !== "localhost") {
-    throw new UsageError(
-      `Cannot use --${flag} ${url}: expected an IP address to listen on, not the name "${host}"`,
-    );
-  }
-  // Of localhost's two addresses the IPv4 one, as Go listens.
-  return {
-    host: host === "localhost" ? "127.0.0.1" : host,
-    port: port === "" ? 80 : Number(port),
-    isSecure: isSecure(url),
-    url,
-    flag,
-  };
-}
-
 /** With no --initial-cluster it is this member alone, by its name and its advertised peer URLs. */
 function initialCluster(flags: StoreFlags): InitialCluster {
   const text = flags["initial-cluster"];
@@ -170,7 +133,7 @@ function initialCluster(flags: StoreFlags): InitialCluster {
 
 function advertisedPeerUrls(flags: StoreFlags): readonly string[] {
   const given = flags["initial-advertise-peer-urls"];
-  const parsed = parseOwnPeerUrls(given);
+  const parsed = parsePeerUrls(given);
   if ("urls" in parsed) return parsed.urls;
   throw new UsageError(
     `--initial-advertise-peer-urls "${given.join(",")}" cannot be used: ${parsed.problem}`,

@@ -75,7 +75,7 @@ export function urlsWithoutTls(flags: StoreFlags): readonly string[] {
 }
 
 export function isSecure(url: string): boolean {
-  return url.startsWith("https:");
+  return /^(?:https|unixs):/.test(url);
 }
 
 /** A rule about certificates is refused if nobody has to show one. It would look like a lock, and let everybody in. */
@@ -118,5 +118,5 @@ function selfSignedPair(folder: string, flag: string): KeyPairPaths {
 function hostsOf(side: Side, flags: StoreFlags): readonly string[] {
   const advertised = flags[side === "peer" ? "initial-advertise-peer-urls" : "advertise-client-urls"];
   const urls = [...FLAGS[side].urls.flatMap((flag) => flags[flag]), ...advertised].filter(isSecure);
-  return [...new Set(urls.map((url) => withoutBrackets(new URL(url).hostname)))];
+  return [...new Set(urls.map((url) => withoutBrackets(URL.parse(url)?.hostname || "localhost")))];
 }

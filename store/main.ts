@@ -1,7 +1,6 @@
 import { setFlagsFromString } from "node:v8";
 import { systemClock } from "../base/clock.ts";
 import { CodedError, errorMessage } from "../base/errors.ts";
-import { hostPortText } from "../base/host-port.ts";
 import { createLogger, type Logger } from "../base/log.ts";
 import { nodeDisk } from "../base/node-disk.ts";
 import { systemRandom } from "../base/random.ts";
@@ -11,8 +10,9 @@ import { loadStoreConfig, type StoreCommand } from "../conf/load-store-config.ts
 import { UsageError } from "../conf/store-command-line.ts";
 import { notifyReady } from "./notify-systemd.ts";
 import { idText } from "./raft/id-text.ts";
+import type { BoundAddress } from "./server/client-listeners.ts";
 import { warnIfOpenToAll } from "./server/open-to-all.ts";
-import { type BoundAddress, StoreServer } from "./server/store-server.ts";
+import { StoreServer } from "./server/store-server.ts";
 import { ETCD_API_VERSION } from "./server/version.ts";
 import { YoungGeneration } from "./server/young-generation.ts";
 
@@ -89,11 +89,7 @@ async function run({ settings, warnings }: Run): Promise<number> {
   return 0;
 }
 
-function logReady(logger: Logger, bound: readonly BoundAddress[], { replica }: StoreServer): void {
-  const addresses = bound.map(({ host, boundPort, flag }) => ({
-    flag,
-    address: hostPortText({ host, port: boundPort }),
-  }));
+function logReady(logger: Logger, addresses: readonly BoundAddress[], { replica }: StoreServer): void {
   const member = idText(replica.memberId);
   const cluster = idText(replica.clusterId);
   logger.info({ addresses, member, cluster }, "ready to serve client requests");

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { parseInitialCluster } from "../../conf/initial-cluster.ts";
-import { parseOwnPeerUrls } from "../../conf/peer-urls.ts";
+import { parsePeerUrls } from "../../conf/peer-urls.ts";
 import { restoreSnapshot } from "../../store/backup/restore-snapshot.ts";
 import type { Session } from "../session.ts";
 import { CommandFailed, UsageError } from "../usage-error.ts";
@@ -30,7 +30,7 @@ export async function restore({ io, signal }: Session, path: string, flags: Rest
       `Cannot use --wal-dir ${walDir}: the store keeps its log in the data folder. Leave the flag out`,
     );
   }
-  const advertised = parseOwnPeerUrls(flags.initialAdvertisePeerUrls.split(","));
+  const advertised = parsePeerUrls(flags.initialAdvertisePeerUrls.split(","));
   if ("problem" in advertised) throw new CommandFailed(advertised.problem);
   const cluster = {
     name,

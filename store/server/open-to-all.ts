@@ -1,17 +1,18 @@
 import type { Logger } from "../../base/log.ts";
-import type { ListenAddress, StoreSettings } from "../../conf/store-settings.ts";
+import type { ListenAddress } from "../../conf/listen-address.ts";
+import type { StoreSettings } from "../../conf/store-settings.ts";
 
 const LOOPBACK = /^(?:127\.|::1$)/;
 
 /** Warns if other machines can reach a port that has no TLS, or that asks nobody who they are. */
 export function warnIfOpenToAll(
-  { clientAddresses, peerAddresses, clientTls, peerTls }: StoreSettings,
+  { clientAddresses, httpAddresses, peerAddresses, clientTls, peerTls }: StoreSettings,
   { hasLogins, logger }: { readonly hasLogins: boolean; readonly logger: Pick<Logger, "warn"> },
 ): void {
   const exposed = (addresses: readonly ListenAddress[], isGuarded: boolean) =>
-    addresses.filter(({ host, isSecure }) => !LOOPBACK.test(host) && !(isSecure && isGuarded));
+    addresses.filter((one) => "host" in one && !LOOPBACK.test(one.host) && !(one.isSecure && isGuarded));
   const urls = [
-    ...exposed(clientAddresses, hasLogins || clientTls?.requiresCertificate === true),
+    ...exposed([...clientAddresses, ...httpAddresses], hasLogins || clientTls?.requiresCertificate === true),
     ...exposed(peerAddresses, peerTls?.requiresCertificate === true),
   ].map(({ url }) => url);
   if (urls.length === 0) return;

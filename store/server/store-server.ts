@@ -1,12 +1,11 @@
 import { join } from "node:path";
 import { type Clock, sleepUnlessAborted } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
-import { hostPortText } from "../../base/host-port.ts";
 import { systemLater } from "../../base/later.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { runInSlices } from "../../base/steps.ts";
-import type { ListenAddress, StoreSettings } from "../../conf/store-settings.ts";
+import type { StoreSettings } from "../../conf/store-settings.ts";
 import { bootstrapPlan } from "../membership/bootstrap-plan.ts";
 import { StoreError } from "../proto/errors.ts";
 import { answerKnowsUsers } from "./auth-old-members.ts";
@@ -15,11 +14,10 @@ import { runAutoCompaction } from "./auto-compaction.ts";
 import { autoCompactionPolicy } from "./auto-compaction-policy.ts";
 import { bootstrapConfig } from "./bootstrap-config.ts";
 import { type CallMember, callMember as callPlainMember } from "./call-member.ts";
-import { ClientPorts, listenError } from "./client-ports.ts";
+import { type BoundAddress, bind, ClientListeners } from "./client-listeners.ts";
 import { checkInitialCorruption } from "./corruption-check-initial.ts";
 import { OwnAdapter } from "./grpc/own-adapter.ts";
-import type { GrpcAdapter, GrpcAdapterClass } from "./grpc-adapter.ts";
-import { Http1Server } from "./http/http1-server.ts";
+import type { GrpcAdapterClass } from "./grpc-adapter.ts";
 import { routeHttp } from "./http/routes.ts";
 import { HttpEndpoints } from "./http-endpoints.ts";
 import { lookUp } from "./look-up.ts";
@@ -44,11 +42,6 @@ export interface StoreServerOptions {
   readonly onFatal: (error: unknown) => void;
 }
 
-/** An address that is listened on; the port is the real one where 0 was asked for. */
-export interface BoundAddress extends ListenAddress {
-  readonly boundPort: number;
-}
-
 /** What a server is made of. */
 interface Parts {
   readonly metrics: StoreMetrics;
@@ -68,10 +61,7 @@ export class StoreServer implements AsyncDisposable {
   readonly #member: OpenedMember;
   readonly #clock: Clock;
   readonly #services: MemberServices;
-  readonly #grpc: GrpcAdapter;
-  readonly #http: Http1Server;
-  readonly #httpPorts: ClientPorts;
-  readonly #tls: MemberTls;
+  readonly #listeners: ClientListeners;
   readonly #stopping = new AbortController();
   readonly #compacting: Promise<void>;
   #closed: Promise<void> | undefined;
@@ -85,7 +75,6 @@ export class StoreServer implements AsyncDisposable {
     const { replica, transport } = member;
     this.#member = member;
     this.#clock = clock;
-    this.#tls = tls;
     const requestBytesMax = flags["max-request-bytes"];
     const { signal } = this.#stopping;
     this.#services = new MemberServices({
@@ -116,7 +105,7 @@ export class StoreServer implements AsyncDisposable {
     });
     const endpoints = new HttpEndpoints({ replica, metrics });
     const answerHttp = routeHttp([{ prefix: "", answer: endpoints.answer }], logger);
-    this.#grpc = new Adapter({
+    const grpc = new Adapter({
       table,
       answerHttp,
       logger,
@@ -126,8 +115,8 @@ export class StoreServer implements AsyncDisposable {
       keepaliveTimeoutMs: flags["grpc-keepalive-timeout"],
       onHandled: (path, kind, code) => metrics.handled(path, kind, code),
     });
-    this.#http = new Http1Server(answerHttp);
-    this.#httpPorts = new ClientPorts((socket, client) => this.#http.accept(socket, client), logger);
+    const answerMetrics = routeHttp([{ prefix: "", answer: endpoints.answer }], logger);
+    this.#listeners = new ClientListeners({ grpc, answerHttp, answerMetrics, tls: tls.client, logger });
     const policy = autoCompactionPolicy(settings.autoCompaction, clock.monotonicMs());
     this.#compacting =
       policy === undefined
@@ -208,33 +197,8 @@ export class StoreServer implements AsyncDisposable {
   }
 
   /** Listens on every address of the settings. Throws CodedError ELISTEN, naming address and flag. */
-  async listen(settings: StoreSettings): Promise<readonly BoundAddress[]> {
-    const bound: BoundAddress[] = [];
-    const tlsOf = ({ isSecure }: ListenAddress, protocols: readonly string[]) =>
-      isSecure ? this.#tls.client?.acceptor(protocols) : undefined;
-    for (const address of settings.clientAddresses) {
-      // `localhost` and 127.0.0.1 are two URLs, and one address.
-      if (
-        bound.some(
-          ({ host, port, isSecure }) =>
-            host === address.host && port === address.port && isSecure === address.isSecure,
-        )
-      )
-        continue;
-      bound.push(
-        await bind(address, () =>
-          this.#grpc.listen(hostPortText(address), tlsOf(address, ["h2", "http/1.1"])),
-        ),
-      );
-    }
-    for (const address of settings.httpAddresses) {
-      bound.push(
-        await bind(address, () =>
-          this.#httpPorts.listen(hostPortText(address), tlsOf(address, ["http/1.1"])),
-        ),
-      );
-    }
-    return bound;
+  listen(settings: StoreSettings): Promise<readonly BoundAddress[]> {
+    return this.#listeners.listen(settings);
   }
 
   /**
@@ -268,10 +232,7 @@ export class StoreServer implements AsyncDisposable {
   async #close(): Promise<void> {
     this.#services.serving.stop();
     this.#stopping.abort();
-    const stopped = [this.#grpc.stop(), this.#httpPorts.close(), this.#compacting];
-    this.#http.destroy();
-    this.#tls.client?.close();
-    await Promise.all(stopped);
+    await Promise.all([this.#listeners.close(), this.#compacting]);
     await this.#services.close();
     await this.#member.close();
   }
@@ -286,12 +247,4 @@ async function loadAdapter({ flags }: StoreSettings): Promise<GrpcAdapterClass> 
 /** etcd server/config ReqTimeout: for the disk, and for an election and the one that it takes to notice. */
 function requestTimeoutMs({ flags }: StoreSettings): number {
   return 5_000 + 2 * flags["election-timeout"];
-}
-
-async function bind(address: ListenAddress, listen: () => Promise<number>): Promise<BoundAddress> {
-  try {
-    return { ...address, boundPort: await listen() };
-  } catch (error) {
-    throw listenError(address, error);
-  }
 }

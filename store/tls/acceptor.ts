@@ -38,6 +38,7 @@ export class NodeTlsAcceptor implements TlsAcceptor {
   /** The serial numbers of each connection, if there is a list of revocations. */
   readonly #revocable = new Map<TLSSocket, readonly bigint[]>();
   readonly #revocationTimer: NodeJS.Timeout | undefined;
+  #localSockets = 0;
   #checked: Credentials | undefined;
   #serving: { readonly credentials: Credentials; readonly server: Server } | undefined;
 
@@ -49,7 +50,8 @@ export class NodeTlsAcceptor implements TlsAcceptor {
   }
 
   accept(socket: Socket, onSecure: OnConnection): void {
-    const key = keyOf(socket);
+    const isLocal = socket.remotePort === undefined;
+    const key = isLocal ? String(this.#localSockets++) : keyOf(socket);
     const handshake = { socket, onSecure };
     const isUnderWay = () => this.#handshakes.get(key) === handshake;
     const timer = setTimeout(() => {
@@ -63,7 +65,10 @@ export class NodeTlsAcceptor implements TlsAcceptor {
       if (isUnderWay()) this.#handshakes.delete(key);
     });
     void this.#options.files.current().then((credentials) => {
-      if (!socket.destroyed) this.#serverOf(credentials).emit("connection", socket);
+      if (socket.destroyed) return;
+      // A socket in the file system has no address to know it by, so it gets a server of its own.
+      const server = isLocal ? this.#newServer(credentials, () => key) : this.#serverOf(credentials);
+      server.emit("connection", socket);
     });
   }
 
@@ -73,7 +78,12 @@ export class NodeTlsAcceptor implements TlsAcceptor {
   }
 
   #serverOf(credentials: Credentials): Server {
-    if (this.#serving?.credentials === credentials) return this.#serving.server;
+    if (this.#serving?.credentials !== credentials)
+      this.#serving = { credentials, server: this.#newServer(credentials, keyOf) };
+    return this.#serving.server;
+  }
+
+  #newServer(credentials: Credentials, keyFor: (socket: Socket) => string): Server {
     const { files, protocols } = this.#options;
     const server = createServer({
       ...credentials.serving,
@@ -83,20 +93,18 @@ export class NodeTlsAcceptor implements TlsAcceptor {
       // A resumed session would pass with a certificate that has expired since.
       secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
     });
-    server.on("secureConnection", (socket) => void this.#admit(socket, credentials));
+    server.on("secureConnection", (socket) => void this.#admit(socket, keyFor(socket), credentials));
     server.on("tlsClientError", (error, socket) => this.#refuse(socket, tlsFailureText(error, socket)));
-    this.#serving = { credentials, server };
     return server;
   }
 
-  async #admit(socket: TLSSocket, { revoked }: Credentials): Promise<void> {
+  async #admit(socket: TLSSocket, key: string, { revoked }: Credentials): Promise<void> {
     const { settings } = this.#options.files;
-    const key = keyOf(socket);
     socket.on("error", () => socket.destroy());
     const other = otherSideOf(socket);
     let reason = other && refusalOf(other, settings, revoked);
-    if (other !== undefined && settings.checksAddress)
-      reason ??= await addressRefusalOf(other, socket.remoteAddress ?? "");
+    if (other !== undefined && settings.checksAddress && socket.remoteAddress !== undefined)
+      reason ??= await addressRefusalOf(other, socket.remoteAddress);
     const handshake = this.#handshakes.get(key);
     if (reason !== undefined) this.#refuse(socket, { kind: "certificate", reason });
     else if (handshake === undefined || socket.destroyed) socket.destroy();

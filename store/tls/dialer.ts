@@ -1,7 +1,6 @@
 import { once } from "node:events";
 import { isIP, type Socket } from "node:net";
 import { connect } from "node:tls";
-import type { HostPort } from "../../base/host-port.ts";
 import type { CredentialFiles } from "./credentials.ts";
 import { tlsFailureText } from "./failure-text.ts";
 import { otherSideOf, refusalOf } from "./other-side.ts";
@@ -9,16 +8,16 @@ import type { TlsDialer } from "./port.ts";
 
 /** The client's side of TLS, from one member to another. */
 export function tlsDialer(files: CredentialFiles): TlsDialer {
-  return { secure: (socket, to, { signal }) => secure(socket, { files, to, signal }) };
+  return { secure: (socket, host, { signal }) => secure(socket, { files, host, signal }) };
 }
 
 async function secure(
   plain: Socket,
   {
     files,
-    to: { host },
+    host,
     signal,
-  }: { readonly files: CredentialFiles; readonly to: HostPort; readonly signal: AbortSignal },
+  }: { readonly files: CredentialFiles; readonly host: string; readonly signal: AbortSignal },
 ): Promise<Socket> {
   plain.on("error", () => plain.destroy());
   const { dialing, revoked } = await files.current();

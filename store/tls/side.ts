@@ -10,10 +10,8 @@ import { ensureSelfSigned } from "./self-signed.ts";
 /** TLS towards clients, or towards members. */
 export interface TlsSide {
   readonly dialer: TlsDialer;
-  /** Makes the acceptor of one port. `protocols` are for ALPN. */
+  /** Makes the acceptor of one port. The port closes it. `protocols` are for ALPN. */
   acceptor(protocols: readonly string[]): TlsAcceptor;
-  /** Closes all acceptors. Idempotent. */
-  close(): void;
 }
 
 /** Reads the files, so that a bad one ends the start. Throws CodedError ETLS. */
@@ -23,16 +21,8 @@ export async function openTlsSide(
 ): Promise<TlsSide> {
   await ensureSelfSigned(settings, clock.wallMs());
   const files = await CredentialFiles.open(settings, logger);
-  const acceptors: TlsAcceptor[] = [];
   return {
     dialer: tlsDialer(files),
-    acceptor: (protocols) => {
-      const acceptor = new NodeTlsAcceptor({ files, protocols, clock, logger });
-      acceptors.push(acceptor);
-      return acceptor;
-    },
-    close: () => {
-      for (const acceptor of acceptors) acceptor.close();
-    },
+    acceptor: (protocols) => new NodeTlsAcceptor({ files, protocols, clock, logger }),
   };
 }

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { socketAddressText } from "../../base/socket-address.ts";
 import { FLAGS_REFUSED, FLAGS_WITHOUT_EFFECT } from "../../conf/etcd-flags.ts";
 import { parseGoDuration } from "../../conf/go-duration.ts";
 import { loadStoreConfig } from "../../conf/load-store-config.ts";
@@ -66,10 +67,7 @@ test("loadStoreConfig() gives etcd's defaults of membership, and this member alo
   const { peerAddresses, advertisePeerUrls, initialCluster, clusterToken, mayBootstrap, flags } = settings([
     "--name=a",
   ]);
-  assert.deepEqual(
-    peerAddresses.map(({ host, port }) => [host, port]),
-    [["127.0.0.1", 2380]],
-  );
+  assert.deepEqual(peerAddresses.map(socketAddressText), ["127.0.0.1:2380"]);
   assert.deepEqual(advertisePeerUrls, ["http://localhost:2380"]);
   assert.deepEqual([...initialCluster], [["a", ["http://localhost:2380"]]]);
   assert.deepEqual([clusterToken, mayBootstrap], ["etcd-cluster", true]);
@@ -324,8 +322,8 @@ test("loadStoreConfig() refuses values that are none, with flag, value and expec
       "error setting up initial cluster: URL must not contain a path: http://a:2380/x",
     ],
     [
-      ["--initial-cluster=a=unix://a:2380"],
-      "error setting up initial cluster: sockets on the file system are not in this release: unix://a:2380",
+      ["--listen-peer-urls=unix://"],
+      "Cannot use --listen-peer-urls unix://: expected a path of 1 to 107 bytes, not 0",
     ],
     [
       ["--listen-peer-urls=http://example.com:1"],

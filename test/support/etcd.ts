@@ -46,6 +46,7 @@ export async function startEtcd(options: EtcdOptions = {}): Promise<EtcdServer> 
 
 export interface EtcdctlOptions {
   readonly endpoint?: string;
+  readonly cwd?: string;
   readonly stdin?: string;
   readonly env?: Readonly<Record<string, string | undefined>>;
   readonly timeoutMs?: number;

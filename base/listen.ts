@@ -1,0 +1,34 @@
+import { once } from "node:events";
+import { lstat, unlink } from "node:fs/promises";
+import { connect, type Server } from "node:net";
+import { errorCode } from "./errors.ts";
+import type { SocketAddress } from "./socket-address.ts";
+
+/** A whole fleet connects at once after a restart. The kernel lowers this to net.core.somaxconn. */
+const BACKLOG_MAX = 65_535;
+
+/**
+ * Makes a server listen, and resolves with its port; a socket in the file system has port 0. The socket that a killed process has
+ * left is replaced. Any other file stays, and so does a socket that is in use. Rejects with Node's error (EADDRINUSE, EACCES, …).
+ */
+export async function listenOn(server: Server, address: SocketAddress): Promise<number> {
+  const place = "path" in address ? { path: address.path } : { host: address.host, port: address.port };
+  if (place.path !== undefined && (await isDeadSocket(place.path))) await unlink(place.path);
+  await once(server.listen({ ...place, backlog: BACKLOG_MAX }), "listening");
+  const bound = server.address();
+  return typeof bound === "object" && bound !== null ? bound.port : 0;
+}
+
+async function isDeadSocket(path: string): Promise<boolean> {
+  const stats = await lstat(path).catch(() => undefined);
+  if (stats?.isSocket() !== true) return false;
+  const probe = connect({ path });
+  try {
+    await once(probe, "connect");
+    return false;
+  } catch (error) {
+    return errorCode(error) === "ECONNREFUSED";
+  } finally {
+    probe.destroy();
+  }
+}
