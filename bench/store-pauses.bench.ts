@@ -87,7 +87,7 @@ async function slowest(
   work: () => Promise<unknown>,
   { port, folder }: { readonly port: number; readonly folder: string },
 ) {
-  using client = await LeanClient.connect(port);
+  using client = await LeanClient.connect({ port });
   await using file = await open(join(folder, "sector"), "w");
   const sync = () => file.write(SECTOR, 0, SECTOR.length, 0).then(() => file.datasync());
   await sync();

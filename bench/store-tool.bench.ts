@@ -1,12 +1,10 @@
 import type { Benchmark, Row } from "./runner/row.ts";
 import { inTurns } from "./runner/turns.ts";
 import { beside, bothStores, type Cluster, emptyServer } from "./store/cluster.ts";
-import { runEtcdTool } from "./store/etcd-tool.ts";
+import { CROWD, PUT, runEtcdTool } from "./store/etcd-tool.ts";
 import { LeanClient } from "./store/lean-client.ts";
 import { putOf } from "./store/lean-load.ts";
 
-const CROWD = ["--conns=100", "--clients=1000"];
-const PUT = ["put", "--key-size=8", "--val-size=256", "--sequential-keys", "--key-space-size=100000"];
 const KEY = "key";
 const RANGE = ["range", KEY, "--consistency=l"];
 const EMPTY = "a server that does nothing";
@@ -22,7 +20,7 @@ export const benchmark: Benchmark = async (setting) => {
     return runEtcdTool(cluster, args, total * scale);
   };
   const crowd = async (cluster: Cluster) => {
-    using client = await LeanClient.connect((await cluster.leader()).port);
+    using client = await LeanClient.connect(await cluster.leader());
     await client.call("KV/Put", putOf(KEY, Buffer.alloc(256, "v")));
     const put = await warm(cluster, [...CROWD, ...PUT], 100_000);
     const range = await warm(cluster, [...CROWD, ...RANGE], 30_000);

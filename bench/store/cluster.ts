@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { createSecureContext, type SecureContext } from "node:tls";
 import { StatusResponse } from "../../store/proto/gen/rpc.ts";
+import type { Authority } from "../../test/store/tls/tls-bed.ts";
 import { etcdProgram } from "../../test/support/etcd.ts";
 import {
   eventually,
@@ -12,21 +14,27 @@ import {
 } from "../../test/support/process.ts";
 import type { Row, Setting } from "../runner/row.ts";
 import { type Usage, usageOf } from "../runner/usage.ts";
-import { LeanClient } from "./lean-client.ts";
+import { LeanClient, type Target } from "./lean-client.ts";
 
 type Command = readonly [string, ...string[]];
 
 const READY_TIMEOUT_MS = 120_000;
 
+interface Layout {
+  readonly members: number;
+  /** With it, clients and members have TLS with certificates on both sides. Clients show root's. */
+  readonly authority?: Authority;
+}
+
 /** The contestants for `inTurns()`. Each turn has a new cluster, and both stores get the same flags. */
 export async function bothStores<Figures>(
   setting: Setting,
-  { members, flags = [] }: { readonly members: number; readonly flags?: readonly string[] },
+  { flags = [], ...layout }: Layout & { readonly flags?: readonly string[] },
   measure: (cluster: Cluster) => Promise<Figures>,
 ) {
   return {
-    ours: turnOf([...(await setting.command("logstore")), ...flags], members, measure),
-    etcd: turnOf([await etcdProgram("etcd"), ...flags], members, measure),
+    ours: turnOf([...(await setting.command("logstore")), ...flags], layout, measure),
+    etcd: turnOf([await etcdProgram("etcd"), ...flags], layout, measure),
   };
 }
 
@@ -35,7 +43,11 @@ export function emptyServer<Figures>(
   flags: readonly string[],
   measure: (cluster: Cluster) => Promise<Figures>,
 ) {
-  return turnOf([process.execPath, join(import.meta.dirname, "empty-server.ts"), ...flags], 1, measure);
+  return turnOf(
+    [process.execPath, join(import.meta.dirname, "empty-server.ts"), ...flags],
+    { members: 1 },
+    measure,
+  );
 }
 
 /** The cells of a row that compare one figure. */
@@ -46,9 +58,9 @@ export function beside<Figure extends string>(
   return { ours: ours[figure], peer: { name: "etcd", figure: etcd[figure] } };
 }
 
-function turnOf<Figures>(command: Command, members: number, measure: (cluster: Cluster) => Promise<Figures>) {
+function turnOf<Figures>(command: Command, layout: Layout, measure: (cluster: Cluster) => Promise<Figures>) {
   return async () => {
-    await using cluster = await Cluster.start(command, members);
+    await using cluster = await Cluster.start(command, layout);
     return await measure(cluster);
   };
 }
@@ -57,27 +69,32 @@ function turnOf<Figures>(command: Command, members: number, measure: (cluster: C
 export class Cluster implements AsyncDisposable {
   readonly members: Member[] = [];
   readonly folder: string;
+  readonly authority: Authority | undefined;
 
-  private constructor(folder: string) {
+  private constructor(folder: string, authority: Authority | undefined) {
+    this.authority = authority;
     this.folder = folder;
   }
 
-  static async start(command: Command, size: number): Promise<Cluster> {
-    const cluster = new Cluster(temporaryFolder("store"));
+  static async start(command: Command, { members, authority }: Layout): Promise<Cluster> {
+    const cluster = new Cluster(temporaryFolder("store"), authority);
+    const host = authority ? "https://127.0.0.1" : "http://127.0.0.1";
+    const secureContext = authority && createSecureContext(authority.contents("root"));
     const peers: string[] = [];
-    while (peers.length < size) peers.push(`http://127.0.0.1:${await freePort()}`);
+    while (peers.length < members) peers.push(`${host}:${await freePort()}`);
     for (const [i, peer] of peers.entries()) {
       const port = await freePort();
       const flags = [
         `--name=m${i}`,
         `--data-dir=${join(cluster.folder, `m${i}`)}`,
-        `--listen-client-urls=http://127.0.0.1:${port}`,
-        `--advertise-client-urls=http://127.0.0.1:${port}`,
+        `--listen-client-urls=${host}:${port}`,
+        `--advertise-client-urls=${host}:${port}`,
         `--listen-peer-urls=${peer}`,
         `--initial-advertise-peer-urls=${peer}`,
         `--initial-cluster=${peers.map((url, other) => `m${other}=${url}`).join(",")}`,
+        ...(["", "peer-"] as const).flatMap((side) => authority?.memberFlags(`m${i + 1}`, side) ?? []),
       ];
-      cluster.members.push(new Member([...command, ...flags], port));
+      cluster.members.push(new Member([...command, ...flags], { port, secureContext }));
     }
     await Promise.all(cluster.members.map((member) => member.start()));
     return cluster;
@@ -106,10 +123,12 @@ export class Cluster implements AsyncDisposable {
 
 export class Member {
   readonly port: number;
+  readonly secureContext: SecureContext | undefined;
   readonly #command: Command;
   #process: RunningProcess | undefined;
 
-  constructor(command: Command, port: number) {
+  constructor(command: Command, { port, secureContext }: Target) {
+    this.secureContext = secureContext;
     this.#command = command;
     this.port = port;
   }
@@ -131,7 +150,7 @@ export class Member {
   }
 
   async status(): Promise<StatusResponse> {
-    using client = await LeanClient.connect(this.port);
+    using client = await LeanClient.connect(this);
     return StatusResponse.decode(await client.call("Maintenance/Status", Buffer.alloc(0)));
   }
 

@@ -10,6 +10,9 @@ const RECIPE = join(import.meta.dirname, "etcd-benchmark");
 const PACKAGE = "go.etcd.io/etcd/v3/tools/benchmark";
 const RUN_TIMEOUT_MS = 300_000;
 
+export const CROWD = ["--conns=100", "--clients=1000"];
+export const PUT = ["put", "--key-size=8", "--val-size=256", "--sequential-keys", "--key-space-size=100000"];
+
 /** Builds etcd's own `benchmark` once, with Go, and returns its path. */
 export async function etcdTool(): Promise<string> {
   const folder = await ensurePart("etcd-benchmark", RECIPE, async (target) => {
@@ -25,9 +28,13 @@ export async function runEtcdTool(cluster: Cluster, args: readonly string[], tot
   const tool = await etcdTool();
   const endpoint = `--endpoints=127.0.0.1:${(await cluster.leader()).port}`;
   const before = { store: cluster.cpuSeconds, tool: usageOf(process.pid).cpuSeconds };
-  const { code, stdout, stderr } = await run(tool, [endpoint, ...args, `--total=${total}`], {
-    timeoutMs: RUN_TIMEOUT_MS,
-  });
+  const { code, stdout, stderr } = await run(
+    tool,
+    [endpoint, ...(cluster.authority?.clientFlags("root") ?? []), ...args, `--total=${total}`],
+    {
+      timeoutMs: RUN_TIMEOUT_MS,
+    },
+  );
   const rate = Number(/Requests\/sec:\s+([\d.]+)/.exec(stdout)?.[1]);
   assert.ok(code === 0 && rate > 0 && !stdout.includes("Error distribution"), stdout + stderr);
   return {

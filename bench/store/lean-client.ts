@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
+import { connect as connectTls, type SecureContext } from "node:tls";
 
 const FRAME = { data: 0, headers: 1, reset: 3, settings: 4, ping: 6, windowUpdate: 8 } as const;
 const END_STREAM = 1;
@@ -23,6 +24,13 @@ export interface Listener {
   /** Absent: the answers are dropped unread. */
   readonly onMessage?: (message: Buffer) => void;
   readonly onEnd: (hadAnswer: boolean) => void;
+}
+
+/** A store on the loopback. */
+export interface Target {
+  readonly port: number;
+  /** For TLS. */
+  readonly secureContext?: SecureContext | undefined;
 }
 
 interface Frame {
@@ -51,10 +59,14 @@ export class LeanClient implements Disposable {
     this.#socket = socket;
   }
 
-  static async connect(port: number): Promise<LeanClient> {
-    const socket = connect({ host: "127.0.0.1", port, noDelay: true, timeout: SILENCE_MS_MAX });
+  static async connect({ port, secureContext }: Target): Promise<LeanClient> {
+    const place = { host: "127.0.0.1", port, timeout: SILENCE_MS_MAX };
+    const socket = secureContext
+      ? connectTls({ ...place, secureContext, ALPNProtocols: ["h2"] })
+      : connect(place);
+    socket.setNoDelay();
     socket.on("timeout", () => socket.destroy(new Error("the store is silent")));
-    await once(socket, "connect");
+    await once(socket, secureContext ? "secureConnect" : "connect");
     const client = new LeanClient(socket);
     socket.on("data", (chunk: Buffer) => client.#read(chunk));
     socket.on("error", () => socket.destroy());

@@ -34,7 +34,7 @@ export async function leanLoad(
     });
   await Promise.all(
     Array.from({ length: CONNECTIONS }, async () => {
-      const client = clients.use(await LeanClient.connect(port));
+      const client = clients.use(await LeanClient.connect({ port }));
       await Promise.all(Array.from({ length: IN_FLIGHT }, () => caller(client)));
     }),
   );

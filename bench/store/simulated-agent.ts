@@ -10,7 +10,7 @@ import {
   TxnResponse,
   WatchRequest,
 } from "../../store/proto/gen/rpc.ts";
-import { LeanClient } from "./lean-client.ts";
+import { LeanClient, type Target } from "./lean-client.ts";
 import { rangeOf } from "./lean-load.ts";
 
 const LEASE_TTL_SECONDS = 30;
@@ -41,8 +41,8 @@ export class SimulatedAgent implements Disposable {
   }
 
   /** Resolves when it is served in full. An agent that comes back keeps its lease. */
-  async join(port: number): Promise<void> {
-    this.#client = await LeanClient.connect(port);
+  async join(target: Target): Promise<void> {
+    this.#client = await LeanClient.connect(target);
     await Promise.all([
       this.follow({ key: Buffer.from(this.configKey) }),
       this.follow({ key: Buffer.from(`${this.#statusKey}/`), rangeEnd: Buffer.from(`${this.#statusKey}0`) }),
@@ -52,10 +52,10 @@ export class SimulatedAgent implements Disposable {
   }
 
   /** In a crowd the kernel may reset a connection, and the store may refuse a write. Then the agent tries again. */
-  async comeBack(port: number): Promise<void> {
+  async comeBack(target: Target): Promise<void> {
     for (let tries = 1; ; tries += 1) {
       try {
-        return await this.join(port);
+        return await this.join(target);
       } catch (error) {
         this[Symbol.dispose]();
         if (tries === TRIES_MAX) throw error;

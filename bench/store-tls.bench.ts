@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { Authority } from "../test/store/tls/tls-bed.ts";
+import { etcdctl } from "../test/support/etcd.ts";
+import type { Benchmark, Row } from "./runner/row.ts";
+import { inTurns } from "./runner/turns.ts";
+import { bothStores, type Cluster } from "./store/cluster.ts";
+import { CROWD, PUT, runEtcdTool } from "./store/etcd-tool.ts";
+import { runFleet } from "./store/fleet-load.ts";
+
+const AGENTS = 2000;
+
+/** What TLS and logins cost. Each work runs on our store with them, on ours without them, and on etcd with them. */
+export const benchmark: Benchmark = async (setting) => {
+  const authority = await Authority.make();
+  const compare = async <Figure extends string>(
+    members: number,
+    measure: (cluster: Cluster) => Promise<Record<Figure, number>>,
+  ) => {
+    const secured = await bothStores(setting, { members, authority }, async (cluster) => {
+      await requireLogins(cluster, authority);
+      return measure(cluster);
+    });
+    const { ours: plain } = await bothStores(setting, { members }, measure);
+    const figures = await inTurns({ ...secured, plain }, setting);
+    return (figure: Figure, row: Pick<Row, "work" | "unit" | "better">): Row[] => [
+      { ...row, ours: figures.ours[figure], peer: { name: "we without", figure: figures.plain[figure] } },
+      {
+        ...row,
+        work: "the same",
+        ours: figures.ours[figure],
+        peer: { name: "etcd with", figure: figures.etcd[figure] },
+      },
+    ];
+  };
+  const puts = (total: number) => async (cluster: Cluster) => {
+    const run = () => runEtcdTool(cluster, [...CROWD, ...PUT], setting.isQuick ? total / 10 : total);
+    await run();
+    return run();
+  };
+  const one = await compare(1, puts(50_000));
+  const three = await compare(3, puts(20_000));
+  const fleet = await compare(1, (cluster) => runFleet(cluster, AGENTS));
+  const rate = { unit: "a second", better: "more" } as const;
+  return [
+    ...one("rate", { work: "etcd's `benchmark put`, 1,000 clients", ...rate }),
+    ...one("storeUs", { work: "the store's CPU for each put", unit: "µs", better: "less" }),
+    ...three("rate", { work: "`put`, 1,000 clients, three members", ...rate }),
+    ...fleet("kilobytes", {
+      work: "2,000 agents: growth of resident memory for each",
+      unit: "KB",
+      better: "less",
+    }),
+    ...fleet("returnSeconds", {
+      work: "2,000 agents: all connect at once after a restart",
+      unit: "s",
+      better: "less",
+    }),
+  ];
+};
+
+/** From here on, the name in a client's certificate is its user. */
+async function requireLogins(cluster: Cluster, authority: Authority): Promise<void> {
+  const endpoint = `https://127.0.0.1:${(await cluster.leader()).port}`;
+  for (const command of ["user add root --no-password", "auth enable"]) {
+    const { code, stderr } = await etcdctl([...authority.clientFlags("root"), ...command.split(" ")], {
+      endpoint,
+    });
+    assert.equal(code, 0, stderr);
+  }
+}
