@@ -11,9 +11,10 @@ import type { CallContext, Handler, ServiceTable } from "./service.ts";
  * - user: a login.
  * - keys: a login, and the right to the keys that it names. Apply checks what is proposed; the handler checks what it reads.
  * - watch: the stream is open to anyone, and each watch on it is checked (auth-watches.ts).
+ * - calls: the handler only makes other calls in the caller's name, and each is checked (local-calls.ts).
  * - root: the role root.
  */
-type Need = "anyone" | "token" | "user" | "keys" | "watch" | "root";
+type Need = "anyone" | "token" | "user" | "keys" | "watch" | "calls" | "root";
 type Rule = Need | ((request: Uint8Array) => Need);
 
 /** By service and method. A member does not start with a method that is not here. */
@@ -72,6 +73,14 @@ const RULES: Readonly<Record<string, Readonly<Record<string, Rule>>>> = {
     RoleGrantPermission: "root",
     RoleRevokePermission: "root",
   },
+  "v3lockpb.Lock": { Lock: "calls", Unlock: "calls" },
+  "v3electionpb.Election": {
+    Campaign: "calls",
+    Proclaim: "calls",
+    Leader: "calls",
+    Observe: "calls",
+    Resign: "calls",
+  },
   "grpc.health.v1.Health": { Check: "anyone", List: "anyone", Watch: "anyone" },
 };
 
@@ -88,7 +97,7 @@ function ruleOf(path: string): Rule {
 }
 
 function checked(handler: Handler, rule: Rule, callers: Callers): Handler {
-  if (rule === "anyone" || rule === "watch") return handler;
+  if (rule === "anyone" || rule === "watch" || rule === "calls") return handler;
   const { auth } = callers;
   if (handler.kind === "unary") {
     const { call } = handler;

@@ -14,6 +14,7 @@ import { type AuthSetup, DEFAULT_AUTH_SETUP, memberTokens } from "./auth-setup.t
 import { WatchGuard } from "./auth-watches.ts";
 import type { CallMember } from "./call-member.ts";
 import { clusterService } from "./cluster-service.ts";
+import { concurrencyServices } from "./concurrency/services.ts";
 import { checkCorruption, runAtLeader } from "./corruption-check.ts";
 import { CompactionHashCheck } from "./corruption-check-compactions.ts";
 import { healthService, ServingState } from "./health-service.ts";
@@ -158,6 +159,7 @@ export class MemberServices implements AsyncDisposable {
         snapshots: { backend, state, folder: options.scratchFolder },
       }),
       ...authService({ ...common, tokens, bcryptCost: authSetup.bcryptCost, signal }),
+      ...concurrencyServices({ ...common, signal, table: () => this.table }),
       ...healthService(this.serving),
     ]);
     this.#leaderLoss = new LeaderLoss(common);

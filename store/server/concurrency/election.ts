@@ -1,0 +1,125 @@
+// The methods of the service Election (election.proto).
+import { GRPC_CODE } from "../../proto/errors.ts";
+import {
+  CampaignRequest,
+  CampaignResponse,
+  type LeaderKey,
+  LeaderRequest,
+  LeaderResponse,
+  ProclaimRequest,
+  ProclaimResponse,
+  ResignRequest,
+  ResignResponse,
+} from "../../proto/gen/election.ts";
+import { Event_EventType, type KeyValue } from "../../proto/gen/kv.ts";
+import { ResponseHeader, WatchCreateRequest_FilterType } from "../../proto/gen/rpc.ts";
+import { decodeRequest } from "../decode-request.ts";
+import { LocalCalls } from "../local-calls.ts";
+import { type CallContext, CallError } from "../service.ts";
+import {
+  assertNotRefused,
+  firstOf,
+  keysOf,
+  leaseOrNew,
+  leave,
+  type Place,
+  setValue,
+  takeTurn,
+} from "./queue.ts";
+import type { ConcurrencyOptions, Method } from "./services.ts";
+
+/** Words of etcd, which clients match on. */
+const NOT_LEADER = "election: not leader";
+const NO_LEADER = "election: no leader";
+const NO_LEADER_KEY = '"leader" field must be provided';
+
+/** A leader's key, and the header of the answer that told of it. */
+interface Seen {
+  readonly header: ResponseHeader;
+  readonly kv: KeyValue;
+}
+
+export const campaign: Method = async (bytes, context, options) => {
+  const request = decodeRequest(CampaignRequest, bytes);
+  const turn = await takeTurn(request, context, options);
+  // etcd tells a candidate that it leads even when its lease has run out meanwhile. Then two would lead.
+  if (turn.header === undefined) throw new CallError(GRPC_CODE.unknown, NOT_LEADER);
+  const { header, key, createRevision: rev, lease } = turn.place;
+  return CampaignResponse.encode({ header, leader: { name: request.name, key, rev, lease } }).finish();
+};
+
+export const proclaim: Method = async (bytes, context, { table }) => {
+  const request = decodeRequest(ProclaimRequest, bytes);
+  const place = placeOf(request.leader);
+  const calls = new LocalCalls(table(), context);
+  const lease = await leaseOrNew(calls, place.lease);
+  const { header, succeeded } = await setValue(calls, { ...place, lease }, request.value);
+  if (!succeeded) throw new CallError(GRPC_CODE.unknown, NOT_LEADER);
+  return ProclaimResponse.encode({ header }).finish();
+};
+
+export const resign: Method = async (bytes, context, { table }) => {
+  const place = placeOf(decodeRequest(ResignRequest, bytes).leader);
+  const { header } = await leave(new LocalCalls(table(), context), place);
+  return ResignResponse.encode({ header }).finish();
+};
+
+export const leader: Method = async (bytes, context, { table }) => {
+  const { name } = decodeRequest(LeaderRequest, bytes);
+  const { header, kvs } = await new LocalCalls(table(), context).range(firstOf(name));
+  if (kvs[0] === undefined) throw new CallError(GRPC_CODE.unknown, NO_LEADER);
+  return LeaderResponse.encode({ header, kv: kvs[0] }).finish();
+};
+
+export interface Observer {
+  readonly requests: AsyncIterable<Uint8Array>;
+  readonly respond: (message: Uint8Array) => Promise<void>;
+  readonly context: CallContext;
+}
+
+/** Tells of the leader, of each new value of its key, and of each later leader. After a request it ends only by throwing. */
+export async function observe(
+  { requests, respond, context }: Observer,
+  { table }: ConcurrencyOptions,
+): Promise<void> {
+  const calls = new LocalCalls(table(), context);
+  for await (const bytes of requests) {
+    const { name } = decodeRequest(LeaderRequest, bytes);
+    for (;;) {
+      const first = await nextLeader(calls, name);
+      if (first === undefined) continue;
+      for await (const seen of valuesOf(calls, first)) await respond(LeaderResponse.encode(seen).finish());
+    }
+  }
+}
+
+/** The leader, or else the first to join the empty queue. Undefined: the history was compacted meanwhile. */
+async function nextLeader(calls: LocalCalls, name: Buffer): Promise<Seen | undefined> {
+  const { header = ResponseHeader.create(), kvs } = await calls.range(firstOf(name));
+  if (kvs[0] !== undefined) return { header, kv: kvs[0] };
+  const filters = [WatchCreateRequest_FilterType.NODELETE];
+  for await (const answer of calls.watch({ ...keysOf(name), startRevision: header.revision + 1, filters })) {
+    assertNotRefused(answer);
+    const kv = answer.events[0]?.kv;
+    if (kv !== undefined) return { header: { ...(answer.header ?? header), revision: kv.modRevision }, kv };
+  }
+  return undefined;
+}
+
+/** Ends when the leader's key is deleted, or its history is compacted. */
+async function* valuesOf(calls: LocalCalls, first: Seen): AsyncGenerator<Seen, void> {
+  yield first;
+  for await (const answer of calls.watch({ key: first.kv.key, startRevision: first.header.revision + 1 })) {
+    assertNotRefused(answer);
+    const { header = first.header, events } = answer;
+    for (const { type, kv } of events) {
+      if (type === Event_EventType.DELETE || kv === undefined) return;
+      yield { header, kv };
+    }
+  }
+}
+
+function placeOf(leaderKey: LeaderKey | undefined): Place {
+  if (leaderKey === undefined) throw new CallError(GRPC_CODE.unknown, NO_LEADER_KEY);
+  return { key: leaderKey.key, createRevision: leaderKey.rev, lease: leaderKey.lease };
+}

@@ -1,0 +1,23 @@
+// The methods of the service Lock (lock.proto).
+import { GRPC_CODE } from "../../proto/errors.ts";
+import { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from "../../proto/gen/lock.ts";
+import { decodeRequest } from "../decode-request.ts";
+import { LocalCalls } from "../local-calls.ts";
+import { CallError } from "../service.ts";
+import { takeTurn } from "./queue.ts";
+import type { Method } from "./services.ts";
+
+/** Words of etcd's concurrency package, which clients match on. */
+const EXPIRED = "mutex: session is expired";
+
+export const lock: Method = async (bytes, context, options) => {
+  const { place, header } = await takeTurn(decodeRequest(LockRequest, bytes), context, options);
+  if (header === undefined) throw new CallError(GRPC_CODE.unknown, EXPIRED);
+  return LockResponse.encode({ header, key: place.key }).finish();
+};
+
+export const unlock: Method = async (bytes, context, { table }) => {
+  const { key } = decodeRequest(UnlockRequest, bytes);
+  const { header } = await new LocalCalls(table(), context).deleteRange({ key });
+  return UnlockResponse.encode({ header }).finish();
+};

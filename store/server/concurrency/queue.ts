@@ -1,0 +1,184 @@
+// A lock and an election are the same queue, in the form that all clients of etcd share (ctl/concurrency/queue.ts). Each one who
+// waits has a key `<name>/<lease in hexadecimal>` under its lease. The key that was created first holds the lock, or leads.
+import { errorMessage } from "../../../base/errors.ts";
+import { invariant } from "../../../base/invariant.ts";
+import { GRPC_CODE } from "../../proto/errors.ts";
+import type { KeyValue } from "../../proto/gen/kv.ts";
+import {
+  Compare_CompareTarget,
+  RangeRequest_SortOrder,
+  RangeRequest_SortTarget,
+  type ResponseHeader,
+  type ResponseOp,
+  type TxnResponse,
+  WatchCreateRequest_FilterType,
+  type WatchResponse,
+} from "../../proto/gen/rpc.ts";
+import { LocalCalls } from "../local-calls.ts";
+import { type CallContext, CallError } from "../service.ts";
+import type { ConcurrencyOptions } from "./services.ts";
+
+/** Of the lease that a caller without one gets (etcd concurrency.Session). */
+export const DEFAULT_TTL_SECONDS = 60;
+
+/** A key in a queue. The revision tells it from a later key of the same name. */
+export interface Place {
+  readonly key: Buffer;
+  readonly createRevision: number;
+  readonly lease: bigint;
+}
+
+export interface Joined extends Place {
+  readonly header: ResponseHeader | undefined;
+}
+
+export interface Turn {
+  readonly place: Joined;
+  /** Of the answer that showed the key to be the first. Undefined: the key was deleted before its turn. */
+  readonly header: ResponseHeader | undefined;
+}
+
+export interface Candidate {
+  readonly name: Buffer;
+  readonly lease: bigint;
+  /** Without it, a key that is there already keeps its value. */
+  readonly value?: Buffer;
+}
+
+/** Joins the queue, and waits for all who came before. A caller that leaves or fails meanwhile is taken out of the queue. */
+export async function takeTurn(
+  candidate: Candidate,
+  context: CallContext,
+  options: ConcurrencyOptions,
+): Promise<Turn> {
+  const { callers, table, signal } = options;
+  const calls = new LocalCalls(table(), context);
+  await callers.prepare(context);
+  const username = callers.callerOf(context)?.username;
+  const lease = await leaseOrNew(calls, candidate.lease);
+  context.signal.throwIfAborted();
+  // A cancelled proposal may still be applied. So this one is awaited, even if the caller leaves.
+  const { place, earlier, isFirst } = await join(calls.withSignal(signal), { ...candidate, lease });
+  try {
+    const { value } = candidate;
+    if (value !== undefined && earlier?.value.equals(value) === false) await setValue(calls, place, value);
+    const header = isFirst ? place.header : await waitForEarlier(calls, candidate.name, place);
+    context.signal.throwIfAborted();
+    return { place, header };
+  } catch (error) {
+    // An earlier call has won with this key, and its caller relies on it.
+    if (earlier !== undefined && isFirst) throw error;
+    // The token may have run out during the wait. So the key is deleted in the name of the token's user.
+    const user = { metadata: new Map(), commonName: username, peer: context.peer, signal };
+    await leave(new LocalCalls(table(), user), place).catch((failure: unknown) =>
+      options.logger.warn(
+        { key: place.key.toString(), error: errorMessage(failure) },
+        "the key of a waiter that has left may stay until its lease ends",
+      ),
+    );
+    throw error;
+  }
+}
+
+export async function leaseOrNew(calls: LocalCalls, lease: bigint): Promise<bigint> {
+  return lease === 0n ? (await calls.leaseGrant({ TTL: DEFAULT_TTL_SECONDS })).ID : lease;
+}
+
+/** Does not succeed if the place is lost. */
+export function setValue(calls: LocalCalls, place: Place, value: Buffer): Promise<TxnResponse> {
+  const { key, lease } = place;
+  return calls.txn({
+    compare: [isCreatedAt(place)],
+    success: [{ request: { $case: "requestPut", value: { key, value, lease } } }],
+  });
+}
+
+export function leave(calls: LocalCalls, place: Place): Promise<TxnResponse> {
+  return calls.txn({
+    compare: [isCreatedAt(place)],
+    success: [{ request: { $case: "requestDeleteRange", value: { key: place.key } } }],
+  });
+}
+
+/** The range of a queue's keys. */
+export function keysOf(name: Buffer): { readonly key: Buffer; readonly rangeEnd: Buffer } {
+  return { key: Buffer.concat([name, Buffer.from("/")]), rangeEnd: Buffer.concat([name, Buffer.from("0")]) };
+}
+
+/** The request for the key that holds the lock, or leads. */
+export function firstOf(name: Buffer) {
+  const order = { sortTarget: RangeRequest_SortTarget.CREATE, sortOrder: RangeRequest_SortOrder.ASCEND };
+  return { ...keysOf(name), ...order, limit: 1 };
+}
+
+/** Throws if the watch has lost its right. A watch whose history is compacted just ends, and the caller reads again. */
+export function assertNotRefused({ cancelReason }: WatchResponse): void {
+  if (cancelReason !== "") throw new CallError(GRPC_CODE.unknown, cancelReason);
+}
+
+/** `earlier` is the key, if a call with the same lease has made it before. */
+async function join(
+  calls: LocalCalls,
+  { name, lease, value = Buffer.alloc(0) }: Candidate,
+): Promise<{ readonly place: Joined; readonly earlier: KeyValue | undefined; readonly isFirst: boolean }> {
+  const key = Buffer.concat([name, Buffer.from(`/${lease.toString(16)}`)]);
+  const readFirst = { request: { $case: "requestRange", value: firstOf(name) } } as const;
+  const { header, responses } = await calls.txn({
+    compare: [isCreatedAt({ key, createRevision: 0 })],
+    success: [{ request: { $case: "requestPut", value: { key, value, lease } } }, readFirst],
+    failure: [{ request: { $case: "requestRange", value: { key } } }, readFirst],
+  });
+  invariant(header !== undefined, "an answer has a header");
+  const [earlier, first] = responses.map(foundBy);
+  const createRevision = earlier?.createRevision ?? header.revision;
+  const isFirst = first?.createRevision === createRevision;
+  return { place: { key, createRevision, lease, header }, earlier, isFirst };
+}
+
+/** One read sees both that nobody is before the place, and that the place is still there. */
+async function waitForEarlier(calls: LocalCalls, name: Buffer, place: Place): Promise<Turn["header"]> {
+  const before = {
+    ...firstOf(name),
+    sortOrder: RangeRequest_SortOrder.DESCEND,
+    maxCreateRevision: place.createRevision - 1,
+    keysOnly: true,
+  };
+  for (;;) {
+    const { header, succeeded, responses } = await calls.txn({
+      compare: [isCreatedAt(place)],
+      success: [{ request: { $case: "requestRange", value: before } }],
+    });
+    if (!succeeded) return undefined;
+    invariant(header !== undefined, "an answer has a header");
+    const [last] = responses.map(foundBy);
+    if (last === undefined) return header;
+    // Each one watches the key before its own, so a release wakes one and not all.
+    await untilOneIsDeleted(calls, [last.key, place.key], header.revision + 1);
+  }
+}
+
+async function untilOneIsDeleted(
+  calls: LocalCalls,
+  keys: readonly Buffer[],
+  startRevision: number,
+): Promise<void> {
+  const done = new AbortController();
+  const watching = calls.withSignal(AbortSignal.any([calls.caller.signal, done.signal]));
+  const filters = [WatchCreateRequest_FilterType.NOPUT];
+  const untilDeleted = async (key: Buffer) => {
+    for await (const answer of watching.watch({ key, startRevision, filters })) {
+      assertNotRefused(answer);
+      if (answer.events.length > 0) return;
+    }
+  };
+  await Promise.race(keys.map(untilDeleted)).finally(() => done.abort());
+}
+
+function isCreatedAt({ key, createRevision }: Omit<Place, "lease">) {
+  const targetUnion = { $case: "createRevision", value: createRevision } as const;
+  return { key, target: Compare_CompareTarget.CREATE, targetUnion };
+}
+
+function foundBy({ response }: ResponseOp): KeyValue | undefined {
+  return response?.$case === "responseRange" ? response.value.kvs[0] : undefined;
+}

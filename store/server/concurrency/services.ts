@@ -1,0 +1,58 @@
+import type { Logger } from "../../../base/log.ts";
+import { GRPC_CODE, StoreError } from "../../proto/errors.ts";
+import type { Callers } from "../auth-callers.ts";
+import { type CallContext, CallError, type Handler, type ServiceTable } from "../service.ts";
+
+export interface ConcurrencyOptions {
+  /** The member's whole table, with all its checks. These services are a part of it. */
+  readonly table: () => ServiceTable;
+  readonly callers: Pick<Callers, "prepare" | "callerOf">;
+  readonly logger: Logger;
+  /** The member stops. */
+  readonly signal: AbortSignal;
+}
+
+/** A unary method over marshalled messages. */
+export type Method = (
+  bytes: Uint8Array,
+  context: CallContext,
+  options: ConcurrencyOptions,
+) => Promise<Buffer>;
+
+/** The services Lock and Election. Their code is loaded at the first call. */
+export function concurrencyServices(options: ConcurrencyOptions): ServiceTable {
+  const lock = () => import("./lock.ts");
+  const election = () => import("./election.ts");
+  const unary = <Name extends string>(
+    load: () => Promise<Record<NoInfer<Name>, Method>>,
+    name: Name,
+  ): Handler => ({
+    kind: "unary",
+    call: async (bytes, context) => (await load())[name](bytes, context, options).catch(asUnknown),
+  });
+  return new Map<string, Handler>([
+    ["/v3lockpb.Lock/Lock", unary(lock, "lock")],
+    ["/v3lockpb.Lock/Unlock", unary(lock, "unlock")],
+    ["/v3electionpb.Election/Campaign", unary(election, "campaign")],
+    ["/v3electionpb.Election/Proclaim", unary(election, "proclaim")],
+    ["/v3electionpb.Election/Leader", unary(election, "leader")],
+    ["/v3electionpb.Election/Resign", unary(election, "resign")],
+    [
+      "/v3electionpb.Election/Observe",
+      {
+        kind: "stream",
+        call: async (requests, respond, context) =>
+          (await election()).observe({ requests, respond, context }, options).catch(asUnknown),
+      },
+    ],
+  ]);
+}
+
+/**
+ * In these services etcd keeps the words of a refusal and loses its code. Here "unavailable" keeps its code, so that a client
+ * goes to another member.
+ */
+function asUnknown(error: unknown): never {
+  if (!(error instanceof StoreError) || error.grpcCode === GRPC_CODE.unavailable) throw error;
+  throw new CallError(GRPC_CODE.unknown, error.message);
+}
