@@ -1,0 +1,46 @@
+import { type AnswerHttp, type HttpAnswer, type HttpRequest, textAnswer } from "../http/exchange.ts";
+
+/** etcd's `--cors` and `--host-whitelist`. A list that is empty, or has "*", allows all. */
+export interface BrowserAccess {
+  readonly cors: readonly string[];
+  readonly "host-whitelist": readonly string[];
+}
+
+const PREFLIGHT: HttpAnswer = { status: 200, type: "", body: "" };
+
+/**
+ * The same answers, with the rules for web pages: which origins may read them, and under which names the member may be asked
+ * without TLS. The second keeps a page from reaching the member by pointing its own name at it.
+ */
+export function withBrowserAccess(answer: AnswerHttp, access: BrowserAccess): AnswerHttp {
+  const { cors: origins, "host-whitelist": hosts } = access;
+  return async (request) => {
+    const host = hostOf(request);
+    if (!request.isSecure && !allowsAll(hosts) && !hosts.includes(host))
+      return textAnswer(
+        421,
+        `The host ${JSON.stringify(host)} is not in --host-whitelist. Add it there, or use TLS.`,
+      );
+    const answered = request.method === "OPTIONS" ? PREFLIGHT : await answer(request);
+    const origin = allowsAll(origins) ? "*" : origins.find((name) => name === request.headers.get("origin"));
+    if (origin === undefined) return answered;
+    const headers = {
+      "access-control-allow-headers": "accept, content-type, authorization",
+      "access-control-allow-methods": "POST, GET, OPTIONS, PUT, DELETE",
+      "access-control-allow-origin": origin,
+      ...answered.headers,
+    };
+    return { ...answered, headers };
+  };
+}
+
+function allowsAll(names: readonly string[]): boolean {
+  return names.length === 0 || names.includes("*");
+}
+
+/** Without the port. */
+function hostOf({ headers }: HttpRequest): string {
+  const host = headers.get("host") ?? "";
+  const [, inBrackets, plain] = /^(?:\[([^\]]*)\]|([^:]*)):[^:]*$/.exec(host) ?? [];
+  return inBrackets ?? plain ?? host;
+}
