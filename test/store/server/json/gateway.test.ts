@@ -123,7 +123,7 @@ test("bad bodies get an answer that names the problem, and the log has no error"
     await call("kv/range", { key: base64("any") });
   }
   await call("kv/range", { key: base64("any") });
-  assert.doesNotMatch(store.process.output(), /"level":"error"/i);
+  assert.doesNotMatch(store.process.output(), /"level":[56]0/);
 });
 
 test("the store stops while a watch runs and a waiter waits", async () => {
@@ -135,5 +135,5 @@ test("the store stops while a watch runs and a waiter waits", async () => {
   await untilQueued("stop", 2);
   await eventually(() => assert.equal(watch.lines.length, 1));
   assert.equal((await store.process.stop()).code, 0);
-  assert.doesNotMatch(store.process.output(), /"level":"error"/i);
+  assert.doesNotMatch(store.process.output(), /"level":[56]0/);
 });
