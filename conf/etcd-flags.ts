@@ -11,7 +11,6 @@ export const FLAGS_WITHOUT_EFFECT = [
   "client-key-file",
   "compaction-batch-limit",
   "compaction-sleep-interval",
-  "cors",
   "discovery-fallback",
   "distributed-tracing-address",
   "distributed-tracing-instance-id",
@@ -19,7 +18,6 @@ export const FLAGS_WITHOUT_EFFECT = [
   "distributed-tracing-service-name",
   "downgrade-check-time",
   "enable-distributed-tracing",
-  "enable-grpc-gateway",
   "enable-log-rotation",
   "enable-pprof",
   "grpc-keepalive-min-time",
@@ -65,7 +63,6 @@ export const FLAGS_REFUSED: Readonly<Record<string, string>> = {
   "discovery-srv-name": NO_DISCOVERY,
   "discovery-token": NO_DISCOVERY,
   "discovery-user": NO_DISCOVERY,
-  "host-whitelist": "requests are not told apart by host name",
   "unsafe-no-fsync": "what is acknowledged is always on disk",
   "wal-dir": "the log is kept in the data folder",
 };

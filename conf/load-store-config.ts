@@ -108,7 +108,7 @@ function refuseBetrayal(name: string, value: unknown, origin: string): void {
   const text = typeof value === "object" ? JSON.stringify(value) : String(value);
   const isUnset = text === "" || text === "{}" || readBoolean(text) === false;
   // etcd's default, which scripts repeat.
-  const isDefault = name === "discovery-insecure-transport" || (name === "host-whitelist" && text === "*");
+  const isDefault = name === "discovery-insecure-transport";
   if (!isUnset && !isDefault) throw new UsageError(`Cannot use ${origin}: ${reason}`);
 }
 

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { AUTH_FLAGS } from "./auth-flags.ts";
 import { goBoolean, goDuration, goInteger, goText, urlList } from "./go-values.ts";
+import { HTTP_FLAGS } from "./http-flags.ts";
 import { readWord } from "./spelled-value.ts";
 import { TLS_FLAGS } from "./tls-flags.ts";
 
@@ -28,9 +29,11 @@ export const storeFlagsSchema = z.strictObject({
     .describe("URLs to listen on for other members."),
   "listen-client-urls": urlList
     .default(["http://localhost:2379"])
-    .describe("URLs to serve clients on: gRPC, and /health, /livez, /readyz, /version and /metrics."),
-  "listen-client-http-urls": urlList.default([]).describe("URLs that serve only those five."),
-  "listen-metrics-urls": urlList.default([]).describe("The same."),
+    .describe(
+      "URLs to serve clients on: gRPC, its JSON form, and /health, /livez, /readyz, /version and /metrics.",
+    ),
+  "listen-client-http-urls": urlList.default([]).describe("URLs that serve the same without gRPC."),
+  "listen-metrics-urls": urlList.default([]).describe("URLs that serve only those five paths."),
   "initial-advertise-peer-urls": urlList
     .default(["http://localhost:2380"])
     .describe("This member's peer URLs as others know them; its id is computed from them."),
@@ -115,6 +118,7 @@ export const storeFlagsSchema = z.strictObject({
     ),
   ...TLS_FLAGS,
   ...AUTH_FLAGS,
+  ...HTTP_FLAGS,
   "log-level": oneOf("debug", "info", "warn", "error", "panic", "fatal")
     .default("info")
     .describe("Least level that is logged; JSON lines on stderr."),

@@ -20,6 +20,8 @@ import { OwnAdapter } from "./grpc/own-adapter.ts";
 import type { GrpcAdapterClass } from "./grpc-adapter.ts";
 import { routeHttp } from "./http/routes.ts";
 import { HttpEndpoints } from "./http-endpoints.ts";
+import { withBrowserAccess } from "./json/browser-access.ts";
+import { jsonGateway } from "./json/gateway.ts";
 import { lookUp } from "./look-up.ts";
 import { measuredDisk } from "./measured-disk.ts";
 import { MemberServices } from "./member-services.ts";
@@ -104,16 +106,17 @@ export class StoreServer implements AsyncDisposable {
       countKeys: () => this.#services.countKeys(),
     });
     const endpoints = new HttpEndpoints({ replica, metrics });
-    const answerHttp = routeHttp([{ prefix: "", answer: endpoints.answer }], logger);
+    const calling = { table, logger, requestBytesMax, onHandled: metrics.handled.bind(metrics) };
+    const isEnabled = flags["enable-grpc-gateway"];
+    const gateway = jsonGateway({ ...calling, isEnabled, auth: replica.state.auth, clock });
+    const routes = [...gateway, { prefix: "", answer: endpoints.answer }];
+    const answerHttp = withBrowserAccess(routeHttp(routes, logger), flags);
     const grpc = new Adapter({
-      table,
+      ...calling,
       answerHttp,
-      logger,
-      requestBytesMax,
       concurrentStreamsMax: flags["max-concurrent-streams"],
       keepaliveIntervalMs: flags["grpc-keepalive-interval"],
       keepaliveTimeoutMs: flags["grpc-keepalive-timeout"],
-      onHandled: (path, kind, code) => metrics.handled(path, kind, code),
     });
     const answerMetrics = routeHttp([{ prefix: "", answer: endpoints.answer }], logger);
     this.#listeners = new ClientListeners({ grpc, answerHttp, answerMetrics, tls: tls.client, logger });
