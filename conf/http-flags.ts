@@ -7,9 +7,9 @@ export const HTTP_FLAGS = {
     .describe("Serve the API as JSON too: POST /v3/kv/put and the others."),
   cors: goText
     .transform(listOf)
-    .default(["*"])
+    .default([])
     .describe(
-      'Origins, such as https://app.example, whose web pages may read the answers of HTTP; empty or "*": all.',
+      'Origins, such as https://app.example, whose web pages may use the API; "*": all. Without it, any page may GET, and none may POST.',
     ),
   "host-whitelist": goText
     .transform(listOf)

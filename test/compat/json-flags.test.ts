@@ -39,11 +39,27 @@ test("--cors, --host-whitelist and --enable-grpc-gateway=false work as etcd's", 
           ];
         };
         const [expected, actual] = await Promise.all(stores.endpoints.map(ask));
-        assert.deepEqual(actual, expected, `${method} ${path} at ${host} from ${origin}`);
+        const isStrangePage = method === "POST" && origin === "https://b.example" && expected?.[0] !== 421;
+        assert.deepEqual(
+          actual,
+          isStrangePage ? [403, []] : expected,
+          `${method} ${path} at ${host} from ${origin}`,
+        );
       }
     }
   }
-  assert.deepEqual([...seen].sort(), [200, 404, 421]);
+  assert.deepEqual([...seen].sort(), [200, 403, 404, 421]);
+});
+
+test("a web page may write only if --cors allows it", async () => {
+  for (const [args, status] of [
+    [[], 403],
+    [["--cors=*"], 200],
+  ] as const) {
+    await using store = await startLogstore({ folder: temporaryFolder("logstore"), args });
+    const headers = { origin: "http://a.example" };
+    assert.equal((await send(`${store.endpoint}/v3/kv/put`, '{"key": "YQ=="}', { headers })).status, status);
+  }
 });
 
 test("over TLS any host is served, and a certificate with a name is refused once logins are required", async () => {

@@ -104,7 +104,7 @@ test("unknown paths, other methods and the old prefix", async () => {
   await same("/v3beta/kv/range", { key: k });
   await same("kv/range?limit=x", { key: k });
   for (const type of ["application/x-www-form-urlencoded", "text/plain", "application/json; charset=utf-8"])
-    await same("kv/range", { key: k }, { headers: { "content-type": type, origin: "http://a.example" } });
+    await same("kv/range", { key: k }, { headers: { "content-type": type } });
 });
 
 test("keys, transactions and compaction", async () => {
