@@ -1,0 +1,78 @@
+// etcd 3.4 out of Debian's packages. It judges what etcd 3.7 no longer has: the v2 API, and discovery by a URL.
+import path from "node:path";
+import { unpackPackages } from "../../deploy/debian-packages.js";
+import { ensurePart, onPath, PartError } from "../../deploy/part-cache.js";
+import {
+  freePort,
+  type RunningProcess,
+  type RunResult,
+  run,
+  startProcess,
+  temporaryFolder,
+} from "./process.ts";
+
+export interface OldEtcd extends AsyncDisposable {
+  /** `http://127.0.0.1:PORT` */
+  readonly endpoint: string;
+  readonly peerUrl: string;
+  readonly process: RunningProcess;
+}
+
+export interface OldEtcdOptions {
+  readonly name?: string;
+  /** The URL of a discovery service. Without one, the member is a cluster by itself. */
+  readonly discovery?: string;
+  /** More flags. */
+  readonly args?: readonly string[];
+}
+
+/** Starts a member with `--enable-v2`, and waits until it serves. With discovery, that takes the other members too. */
+export async function startOldEtcd({
+  name = "one",
+  discovery,
+  args = [],
+}: OldEtcdOptions = {}): Promise<OldEtcd> {
+  const endpoint = `http://127.0.0.1:${await freePort()}`;
+  const peerUrl = `http://127.0.0.1:${await freePort()}`;
+  const flags = [
+    `--name=${name}`,
+    "--enable-v2",
+    `--data-dir=${path.join(temporaryFolder("old-etcd"), "data")}`,
+    `--listen-client-urls=${endpoint}`,
+    `--advertise-client-urls=${endpoint}`,
+    `--listen-peer-urls=${peerUrl}`,
+    `--initial-advertise-peer-urls=${peerUrl}`,
+    discovery === undefined ? `--initial-cluster=${name}=${peerUrl}` : `--discovery=${discovery}`,
+    ...args,
+  ];
+  const process = await startProcess(await oldEtcdProgram("etcd"), flags, {
+    readyLine: /serving insecure client requests|serving client traffic insecurely/,
+    // etcd 3.4 refuses to start on arm64 without this. It ignores the variable elsewhere.
+    env: { ETCD_UNSUPPORTED_ARCH: "arm64" },
+  });
+  return { endpoint, peerUrl, process, [Symbol.asyncDispose]: async () => void (await process.stop()) };
+}
+
+/** Runs the old etcdctl with its v2 commands. A code other than 0 is a result, not an error. */
+export async function oldEtcdctl(endpoint: string, args: readonly string[]): Promise<RunResult> {
+  return run(await oldEtcdProgram("etcdctl"), [`--endpoints=${endpoint}`, ...args], {
+    env: { ETCDCTL_API: "2" },
+  });
+}
+
+/**
+ * Where a program of the old etcd is. Its packages are fetched and unpacked once.
+ *
+ * @throws {PartError}
+ */
+export async function oldEtcdProgram(name: "etcd" | "etcdctl"): Promise<string> {
+  const recipe = path.join(import.meta.dirname, "parts", "old-etcd");
+  const folder = await ensurePart("old-etcd", recipe, (target) => {
+    if (!(onPath("apt-get") && onPath("dpkg")))
+      throw new PartError(
+        "etcd 3.4 cannot be had: apt-get and dpkg, which fetch it, are not on the PATH. Run the test on Debian 12.",
+      );
+    return unpackPackages("etcd 3.4", recipe, target);
+  });
+  return path.join(folder, "usr", "bin", name);
+}
