@@ -1,0 +1,58 @@
+import type { KeyValue } from "../../../proto/gen/kv.ts";
+import { type Action, decodeRecord, type NodeRecord, nodeOf, type TreeNode } from "./layout.ts";
+
+/** What one revision did to the tree. The writer's answer and the watchers' event are both made from it. */
+export interface Change {
+  readonly action: Action;
+  readonly atMs: number;
+  /** Its modifiedIndex is the revision, also for a directory. */
+  readonly node: TreeNode;
+  readonly isRemoval: boolean;
+  readonly previous: TreeNode | undefined;
+}
+
+interface Happening {
+  readonly action: Action;
+  readonly atMs: number;
+  readonly revision: number;
+}
+
+export function writeChange(
+  write: Happening & {
+    readonly path: string;
+    readonly record: NodeRecord;
+    readonly previous: TreeNode | undefined;
+  },
+): Change {
+  const { action, atMs, revision, path, record, previous } = write;
+  const node = { ...nodeOf(path, record, revision), modifiedIndex: revision };
+  return { action, atMs, node, isRemoval: false, previous };
+}
+
+export function removalChange(previous: TreeNode, { action, atMs, revision }: Happening): Change {
+  const node = { ...previous, expiresMs: undefined, modifiedIndex: revision };
+  return { action, atMs, node, isRemoval: true, previous };
+}
+
+/**
+ * The removal that a watcher has seen a part of. `first` is the first node in its range that `revision` deleted, and `note` is
+ * the removal key at that revision. A v3 client leaves no note, and neither does a store that is full.
+ */
+export function seenRemoval(
+  first: TreeNode,
+  {
+    note,
+    revision,
+    nowMs,
+  }: { readonly note: KeyValue | undefined; readonly revision: number; readonly nowMs: number },
+): Change {
+  const record = note?.modRevision === revision ? decodeRecord(note.value) : undefined;
+  if (record?.event === undefined) return removalChange(first, { action: "delete", atMs: nowMs, revision });
+  const removed = record.value === first.path ? first : nodeOf(record.value, record, revision);
+  return removalChange(removed, { ...record.event, revision });
+}
+
+/** A name that begins with `_` hides its node, and all below it, from who looks at `above`. */
+export function isHiddenFrom(above: string, { path }: Pick<TreeNode, "path">): boolean {
+  return path.includes("/_", above.length);
+}

@@ -1,0 +1,135 @@
+import type { Clock } from "../../../base/clock.ts";
+import { StoreError } from "../../proto/errors.ts";
+import type { KeyValue } from "../../proto/gen/kv.ts";
+import type { RequestOp, TxnResponse } from "../../proto/gen/rpc.ts";
+import type { AsUser } from "./basic-logins.ts";
+import { isHiddenFrom } from "./core/change.ts";
+import { type Listing, ROOT_NODE } from "./core/json.ts";
+import type { Get } from "./core/key-request.ts";
+import {
+  chainOf,
+  decodeNode,
+  descendantsSpan,
+  nodeKey,
+  parentOf,
+  subtreeSpan,
+  type TreeNode,
+} from "./core/layout.ts";
+import { packed, type Read, rangesOf, readTxn } from "./core/operations.ts";
+import type { Plan } from "./core/plan.ts";
+import { findNode, type View } from "./core/view.ts";
+
+/** Keys in the first page of a listing. Each further page may have twice as many, because the store counts the rest for each. */
+const FIRST_PAGE_KEYS = 256;
+/** Tries of a listing whose revision is compacted between two of its pages. */
+const LISTING_TRIES_MAX = 3;
+
+export interface TreeOptions {
+  readonly clock: Clock;
+  /** etcd `--max-txn-ops`. */
+  readonly txnOpsMax: number;
+}
+
+export interface Writing<Result> {
+  readonly path: string;
+  readonly needsChildren?: boolean;
+  /** By the monotonic clock. No try begins after it. */
+  readonly deadlineMs: number;
+  readonly plan: (view: View, nowMs: number) => Plan<Result>;
+}
+
+/** The v2 tree as one user may read and write it. The methods throw V2Error and StoreError. */
+export class Tree {
+  readonly asUser: AsUser;
+  readonly #options: TreeOptions;
+
+  constructor(asUser: AsUser, options: TreeOptions) {
+    this.asUser = asUser;
+    this.#options = options;
+  }
+
+  /** Gives the keys of each read. A local read does not ask the leader. */
+  async read(
+    reads: readonly Read[],
+    { isLocal }: { readonly isLocal: boolean },
+  ): Promise<{ readonly revision: number; readonly found: readonly (readonly KeyValue[])[] }> {
+    const request = readTxn(reads, { isLocal, opsMax: this.#options.txnOpsMax });
+    const response = await this.asUser((calls) => calls.txn(request));
+    return { revision: response.header?.revision ?? 0, found: rangesOf(response).map(({ kvs }) => kvs) };
+  }
+
+  async get(request: Get): Promise<Listing & { readonly revision: number }> {
+    for (let tries = 1; ; tries += 1) {
+      const view = await this.#view(request.path, { isLocal: !request.needsQuorum });
+      const { revision } = view;
+      const node = request.path === "" ? ROOT_NODE : findNode(view, request.path);
+      try {
+        return { revision, node, below: node.isDirectory ? await this.#list(request, revision) : [] };
+      } catch (error) {
+        if (!(error instanceof StoreError && error.code === "Compacted") || tries >= LISTING_TRIES_MAX)
+          throw error;
+      }
+    }
+  }
+
+  /** Reads, plans and writes, and does so again as long as another writer comes between. */
+  async write<Result>(writing: Writing<Result>): Promise<Result> {
+    const { clock } = this.#options;
+    const { needsChildren = false } = writing;
+    let { path } = writing;
+    // After its own transaction, this member has all that was written before the request came.
+    for (let isLocal = false; clock.monotonicMs() < writing.deadlineMs; isLocal = true) {
+      const plan = writing.plan(await this.#view(path, { isLocal, needsChildren }), clock.wallMs());
+      const response = await this.#commit(plan);
+      if (response.succeeded) return plan.resultOf(response);
+      path = plan.path;
+    }
+    throw new StoreError("Timeout");
+  }
+
+  async #commit({ compare, ops, note }: Plan<unknown>): Promise<TxnResponse> {
+    const run = (all: readonly RequestOp[]) =>
+      this.asUser((calls) =>
+        calls.txn({ compare: [...compare], success: packed(all, this.#options.txnOpsMax) }),
+      );
+    if (note === undefined) return run(ops);
+    try {
+      return await run([...ops, note]);
+    } catch (error) {
+      if (!(error instanceof StoreError && error.code === "NoSpace")) throw error;
+      return run(ops);
+    }
+  }
+
+  async #view(
+    path: string,
+    options: { readonly isLocal: boolean; readonly needsChildren?: boolean },
+  ): Promise<View> {
+    const chain: Read[] = ["", ...chainOf(path)].map((step) => ({ key: nodeKey(step) }));
+    const child = options.needsChildren ? [{ ...descendantsSpan(path), limit: 1, keysOnly: true }] : [];
+    const { revision, found } = await this.read([...chain, ...child], options);
+    const nodes = found.slice(0, chain.length).flat().map(decodeNode);
+    const hasChildren = (found[chain.length]?.length ?? 0) > 0;
+    return { revision, nodes: new Map(nodes.map((node) => [node.path, node])), hasChildren };
+  }
+
+  /** A page that ends in a subtree which is not wanted is followed by one that begins behind that subtree. */
+  async #list({ path, isRecursive }: Get, revision: number): Promise<readonly TreeNode[]> {
+    const isShown = (below: string) =>
+      !isHiddenFrom(path, { path: below }) && (isRecursive || parentOf(below) === path);
+    const listed: TreeNode[] = [];
+    const { rangeEnd, key: first } = descendantsSpan(path);
+    for (let key = first, limit = FIRST_PAGE_KEYS; ; limit *= 2) {
+      const { found } = await this.read([{ key, rangeEnd, limit, revision }], { isLocal: true });
+      const page = found.flat().map(decodeNode);
+      for (const node of page) if (isShown(node.path)) listed.push(node);
+      const last = page[limit - 1];
+      if (last === undefined) return listed;
+      const below = chainOf(last.path).filter((step) => step.length > path.length);
+      const skipped = below.find((step) => !isRecursive || !isShown(step));
+      const next = Buffer.concat([last.kv.key, Buffer.from([0])]);
+      const behind = skipped === undefined ? next : subtreeSpan(skipped).rangeEnd;
+      key = behind.compare(next) > 0 ? behind : next;
+    }
+  }
+}

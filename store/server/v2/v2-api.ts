@@ -1,0 +1,82 @@
+import type { Clock } from "../../../base/clock.ts";
+import type { Logger } from "../../../base/log.ts";
+import { ROOT } from "../../auth/types.ts";
+import { idText } from "../../raft/id-text.ts";
+import type { Replica } from "../../replica/replica.ts";
+import type { AnswerHttp, HttpAnswer, HttpRequest } from "../http/exchange.ts";
+import type { ServiceTable } from "../service.ts";
+import { BasicLogins } from "./basic-logins.ts";
+import { cleanPath, decodePath, encodePath } from "./core/form.ts";
+import type { KeyMethod } from "./core/key-request.ts";
+import { runExpiry } from "./expiry.ts";
+import { answerKeys } from "./keys.ts";
+import { answerMembers } from "./members.ts";
+import { Tree } from "./tree.ts";
+import { WriteLines } from "./write-lines.ts";
+
+const KEY_METHODS: readonly KeyMethod[] = ["HEAD", "GET", "PUT", "POST", "DELETE"];
+
+export interface V2ApiOptions {
+  readonly table: ServiceTable;
+  readonly replica: Replica;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly requestBytesMax: number;
+  readonly requestTimeoutMs: number;
+  readonly txnOpsMax: number;
+  /** The member stops. */
+  readonly signal: AbortSignal;
+}
+
+export interface V2Api {
+  /** For the paths that begin with /v2/. */
+  readonly answer: AnswerHttp;
+  /** Resolves after the signal, when the work in the background has ended. A rejection is a bug. */
+  readonly stopped: Promise<void>;
+}
+
+/** The v2 API of one member. It is a client of the member's own v3 services, so it can do nothing that its caller could not. */
+export function startV2Api(options: V2ApiOptions): V2Api {
+  const { replica, signal } = options;
+  const logins = new BasicLogins({ ...options, auth: replica.state.auth });
+  const parts = { ...options, logins, lines: new WriteLines() };
+  // The user root exists whenever logins are required.
+  const asRoot = logins.userOf({ headers: new Map(), signal, peer: "this member", commonName: ROOT });
+  return {
+    answer: (request) => route(request, parts),
+    stopped: runExpiry({ ...options, tree: new Tree(asRoot, options) }),
+  };
+}
+
+async function route(
+  request: HttpRequest,
+  parts: V2ApiOptions & { readonly logins: BasicLogins; readonly lines: WriteLines },
+): Promise<HttpAnswer> {
+  const [, rawPath = "", query = ""] = /^([^?]*)\??(.*)$/s.exec(request.url) ?? [];
+  const path = decodePath(rawPath);
+  if (path === undefined) return plain(400, "400 Bad Request");
+  if (cleanPath(path) !== path) {
+    const Location = `${encodePath(cleanPath(path))}${query === "" ? "" : `?${query}`}`;
+    return { status: 301, type: "", headers: { Location }, body: "" };
+  }
+  const asUser = parts.logins.userOf(request);
+  let answer: HttpAnswer;
+  if (/^\/v2\/keys(?:\/|$)/.test(path)) {
+    const method = KEY_METHODS.find((known) => known === request.method);
+    if (method === undefined) return notAllowed(KEY_METHODS);
+    const target = { method, path: path.slice("/v2/keys".length).replace(/\/$/, ""), query };
+    answer = await answerKeys(request, target, { ...parts, tree: new Tree(asUser, parts) });
+  } else if (/^\/v2\/(?:members(?:\/|$)|machines$)/.test(path)) {
+    if (request.method !== "GET") return notAllowed(["GET"]);
+    answer = await answerMembers(path, { ...parts, asUser });
+  } else return plain(404, "404 page not found\n");
+  return { ...answer, headers: { "X-Etcd-Cluster-Id": idText(parts.replica.clusterId), ...answer.headers } };
+}
+
+function notAllowed(methods: readonly string[]): HttpAnswer {
+  return { ...plain(405, "Method Not Allowed\n"), headers: { Allow: methods.join(",") } };
+}
+
+function plain(status: number, body: string): HttpAnswer {
+  return { status, type: "text/plain; charset=utf-8", body };
+}

@@ -1,0 +1,26 @@
+import { textAnswer } from "../http/exchange.ts";
+import type { V2Api, V2ApiOptions } from "./v2-api.ts";
+
+const prefix = "/v2/";
+
+/** The route of the v2 API. Without `--enable-v2` it finds nothing, and the API's code is not loaded. */
+export function v2Route(
+  flags: {
+    readonly "enable-v2": boolean;
+    readonly "max-request-bytes": number;
+    readonly "max-txn-ops": number;
+  },
+  options: Omit<V2ApiOptions, "requestBytesMax" | "txnOpsMax"> & {
+    readonly onFatal: (error: unknown) => void;
+  },
+): V2Api & { readonly prefix: string } {
+  if (!flags["enable-v2"])
+    return { prefix, answer: async () => textAnswer(404, "404 page not found"), stopped: Promise.resolve() };
+  const limits = { requestBytesMax: flags["max-request-bytes"], txnOpsMax: flags["max-txn-ops"] };
+  const api = import("./v2-api.ts").then(({ startV2Api }) => startV2Api({ ...options, ...limits }));
+  return {
+    prefix,
+    answer: async (request) => (await api).answer(request),
+    stopped: api.then(({ stopped }) => stopped).catch(options.onFatal),
+  };
+}

@@ -1,0 +1,79 @@
+import type { Clock } from "../../../base/clock.ts";
+import { StoreError } from "../../proto/errors.ts";
+import { type Event, Event_EventType } from "../../proto/gen/kv.ts";
+import { type Change, isHiddenFrom, seenRemoval, writeChange } from "./core/change.ts";
+import { changeJson } from "./core/json.ts";
+import type { Wait } from "./core/key-request.ts";
+import { decodeNode, nodeKey, REMOVAL_KEY, subtreeSpan } from "./core/layout.ts";
+import { V2Error } from "./core/v2-error.ts";
+import type { Tree } from "./tree.ts";
+
+export interface WaitOptions {
+  readonly tree: Tree;
+  readonly clock: Pick<Clock, "wallMs">;
+  readonly state: { readonly compactRevision: number };
+}
+
+/**
+ * Checks the caller's rights and the index, and gives the revision of this moment and the lines of the answer. The lines end
+ * early if the watch can't go on. A client then asks again, and learns the reason. Throws V2Error and StoreError.
+ */
+export async function openWait(
+  request: Wait,
+  options: WaitOptions,
+): Promise<{ readonly revision: number; readonly lines: AsyncIterable<string> }> {
+  const { revision } = await options.tree.read([], { isLocal: true });
+  const from = request.waitIndex || revision + 1;
+  // The event of the compacted revision itself has lost its previous node.
+  const oldest = options.state.compactRevision + 1;
+  if (from < oldest)
+    throw new V2Error(
+      "HistoryCleared",
+      `the requested history has been cleared [${oldest}/${from}]`,
+      revision,
+    );
+  return { revision, lines: linesFrom(from, request, options) };
+}
+
+async function* linesFrom(
+  startRevision: number,
+  request: Wait,
+  options: WaitOptions,
+): AsyncGenerator<string> {
+  const { path, isRecursive, isStream } = request;
+  const span = isRecursive ? subtreeSpan(path) : { key: nodeKey(path) };
+  try {
+    const answers = await options.tree.asUser(async (calls) =>
+      calls.watch({ ...span, startRevision, prevKv: true }),
+    );
+    for await (const answer of answers) {
+      for (const events of Map.groupBy(answer.events, ({ kv }) => kv?.modRevision).values()) {
+        const change = await changeOf(events, options);
+        if (change === undefined || isHiddenFrom(path, change.node)) continue;
+        yield changeJson(change);
+        if (!isStream) return;
+      }
+    }
+  } catch (error) {
+    if (!(error instanceof StoreError)) throw error;
+  }
+}
+
+/** Of the events of one revision. Undefined: it was a refresh, or it made only directories on the way to another node. */
+async function changeOf(events: readonly Event[], { tree, clock }: WaitOptions): Promise<Change | undefined> {
+  for (const { type, kv, prevKv } of events) {
+    if (kv === undefined) continue;
+    const revision = kv.modRevision;
+    const previous = prevKv && decodeNode(prevKv);
+    if (type === Event_EventType.DELETE) {
+      if (previous === undefined) throw new StoreError("Compacted");
+      const { found } = await tree.read([{ key: REMOVAL_KEY, revision }], { isLocal: true });
+      return seenRemoval(previous, { note: found[0]?.[0], revision, nowMs: clock.wallMs() });
+    }
+    const node = decodeNode(kv);
+    if (node.event === undefined) continue;
+    if (previous === undefined && kv.version > 1) throw new StoreError("Compacted");
+    return writeChange({ ...node.event, revision, path: node.path, record: node, previous });
+  }
+  return undefined;
+}
