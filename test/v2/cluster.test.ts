@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { LocalCluster } from "../../deploy/cluster/local-cluster.ts";
 import { initialCluster, placeOf, READY, startMember } from "../store/tls/tls-bed.ts";
+import { etcdctl } from "../support/etcd.ts";
 import { eventually, temporaryFolder } from "../support/process.ts";
 import { summaryOf, type V2Answer, V2Client, type Waiter } from "./v2-client.ts";
 
@@ -124,11 +125,12 @@ test("each node expires once, across the loss of the leader and a restart of all
         ),
       SLOW,
     );
-  const expired = summaryOf(await historyOf("/lease")).filter((line) => line.startsWith("expire"));
-  assert.deepEqual(
-    expired.sort(),
-    keys.map((key) => `expire ${key}`),
-  );
+  const history = summaryOf(await historyOf("/lease"));
+  for (const key of keys) {
+    // A request that was sent again may have made its node again.
+    const life = history.filter((line) => line.endsWith(key)).map((line) => line.split(" ")[0]);
+    assert.match(life.join(""), /^(?:createexpire)+$/, key);
+  }
 });
 
 test("a follower removes what has expired if the leader runs without --enable-v2", async () => {
@@ -140,15 +142,19 @@ test("a follower removes what has expired if the leader runs without --enable-v2
     }),
   );
   const [withV2 = assert.fail(), without = assert.fail()] = places;
-  await using follower = await startMember(withV2, [
-    initialCluster(places),
-    "--enable-v2",
-    "--election-timeout=30000",
-  ]);
+  await using follower = await startMember(withV2, [initialCluster(places), "--enable-v2"]);
   await using leader = await startMember(without, [initialCluster(places)]);
   await Promise.all([follower, leader].map((member) => member.waitForLine(READY)));
   const client = new V2Client(withV2.clientUrl);
+  const id = await eventually(async () => {
+    const { text } = await client.ask({ method: "GET", path: "/v2/members" });
+    return /"id":"(\w+)","name":"without"/.exec(text)?.[1] ?? assert.fail(text);
+  }, SLOW);
+  const endpoint = places.map(({ clientUrl }) => clientUrl).join(",");
+  await eventually(
+    async () => assert.equal((await etcdctl(["move-leader", id], { endpoint })).code, 0),
+    SLOW,
+  );
   await decided(() => client.put("/key", "ttl=0"));
   await eventually(async () => assert.equal((await client.get("/key")).status, 404), SLOW);
-  assert.match((await client.ask({ method: "GET", path: "/v2/members/leader" })).text, /"name":"without"/);
 });

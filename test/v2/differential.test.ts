@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { seededRandom } from "../../base/random.ts";
-import { oldEtcdctl, startOldEtcd } from "../support/old-etcd.ts";
+import { startOldEtcd } from "../support/old-etcd.ts";
 import { eventually } from "../support/process.ts";
 import { type Known, RandomRequests } from "./random-requests.ts";
 import { Side } from "./side.ts";
-import { type Ask, startV2Store, summaryOf, type Waiter } from "./v2-client.ts";
+import { type Ask, startV2Store, summaryOf, v2ctl, type Waiter } from "./v2-client.ts";
 
 const SEED = Number(process.env.TEST_SEED ?? 1);
 const REQUESTS = Number(process.env.V2_REQUESTS ?? 900);
@@ -106,12 +106,12 @@ test("etcdctl with the v2 commands prints the same at both", async () => {
   ];
   const transcriptAt = async (endpoint: string) => {
     const transcript = [];
-    for (const line of lines) transcript.push({ line, ...(await oldEtcdctl(endpoint, line.split(" "))) });
+    for (const line of lines) transcript.push({ line, ...(await v2ctl(endpoint, line.split(" "))) });
     return transcript.map((result) => ({ ...result, stderr: result.stderr.replace(/\[\d+\]\n/, "") }));
   };
   const [expected, actual] = await Promise.all([transcriptAt(etcd.endpoint), transcriptAt(store.endpoint)]);
   assert.deepEqual(actual, expected);
-  const ctl = async (line: string) => (await oldEtcdctl(store.endpoint, line.split(" "))).stdout;
+  const ctl = async (line: string) => (await v2ctl(store.endpoint, line.split(" "))).stdout;
   assert.match(await ctl("member list"), /^[0-9a-f]+: name=one peerURLs=\S+ clientURLs=\S+ isLeader=true\n$/);
   assert.match(await ctl("cluster-health"), /cluster is healthy/);
   assert.equal(await ctl("watch /ctl --recursive --after-index 1"), "[set] /ctl/net/config\nhello\n");

@@ -3,9 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Authority, ctlAt, placeOf, READY, startMember } from "../store/tls/tls-bed.ts";
 import { etcdctl } from "../support/etcd.ts";
-import { oldEtcdctl } from "../support/old-etcd.ts";
 import { eventually } from "../support/process.ts";
-import { startV2Store, summaryOf, type V2Answer, V2Client } from "./v2-client.ts";
+import { startV2Store, summaryOf, type V2Answer, V2Client, v2ctl } from "./v2-client.ts";
 
 const GRANTS = { writer: "readwrite __v2/", reader: "read __v2/", other: "readwrite /other/" };
 
@@ -51,7 +50,7 @@ test("a v2 client has the rights of its v3 user, and loses them with that user",
   assertRefused(await new V2Client(endpoint, "reader").get("/key"));
   assertRefused(await reader.put("/key", "value=mine"));
   assertRefused(await reader.delete("/key"));
-  assert.equal((await oldEtcdctl(endpoint, ["--username=writer:p:w", "get", "/key"])).stdout, "private\n");
+  assert.equal((await v2ctl(endpoint, ["--username=writer:p:w", "get", "/key"])).stdout, "private\n");
 
   using watching = await reader.wait("/key?wait=true&stream=true");
   await writer.put("/key", "ttl=0");
@@ -66,7 +65,7 @@ test("a v2 client has the rights of its v3 user, and loses them with that user",
   assert.equal((await writer.get("/key")).status, 200);
   await root("user delete writer");
   assertRefused(await writer.get("/key"));
-  assert.doesNotMatch(store.process.output(), /p:w|"level":"error"/);
+  assert.doesNotMatch(store.process.output(), /p:w|"level":50/);
 });
 
 test("a certificate names the user, unless the request has a password", async () => {
@@ -79,7 +78,7 @@ test("a certificate names the user, unless the request has a password", async ()
   const set = (holder: string, ...more: string[]) => {
     const { cert, key } = authority.pair(holder);
     const flags = ["--no-sync", `--ca-file=${authority.ca}`, `--cert-file=${cert}`, `--key-file=${key}`];
-    return oldEtcdctl(place.clientUrl, [...flags, ...more, "set", "/key", "value"]);
+    return v2ctl(place.clientUrl, [...flags, ...more, "set", "/key", "value"]);
   };
   assert.equal((await set("root")).stdout, "value\n");
   assert.match((await set("agents/web1")).stderr, /110: The request requires user authentication/);

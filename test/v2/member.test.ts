@@ -5,9 +5,9 @@ import path from "node:path";
 import { after, test } from "node:test";
 import { startLogstore } from "../compat/logstore.ts";
 import { etcdctl } from "../support/etcd.ts";
-import { oldEtcdctl, startOldEtcd } from "../support/old-etcd.ts";
+import { startOldEtcd } from "../support/old-etcd.ts";
 import { eventually, temporaryFolder } from "../support/process.ts";
-import { startV2Store, summaryOf, V2Client, type V2Node } from "./v2-client.ts";
+import { startV2Store, summaryOf, V2Client, type V2Node, v2ctl } from "./v2-client.ts";
 
 const store = await startV2Store(["--max-request-bytes=100000"]);
 after(() => store[Symbol.asyncDispose]());
@@ -164,7 +164,7 @@ test("three members of etcd 3.4 find each other with the store as their discover
     registered,
     members.map(({ peerUrl }, at) => `${"abc"[at]}=${peerUrl}`),
   );
-  const { stdout } = await oldEtcdctl(members[0]?.endpoint ?? "", ["--total-timeout=30s", "member", "list"]);
+  const { stdout } = await v2ctl(members[0]?.endpoint ?? "", ["member", "list"]);
   for (const { peerUrl } of members) assert.ok(stdout.includes(peerUrl), stdout);
   await Promise.all(members.map(({ process }) => process.kill()));
 });

@@ -2,7 +2,8 @@ import { once } from "node:events";
 import { Agent, type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
 import { createInterface } from "node:readline";
 import { type Logstore, startLogstore } from "../compat/logstore.ts";
-import { temporaryFolder } from "../support/process.ts";
+import { oldEtcdctl } from "../support/old-etcd.ts";
+import { type RunResult, temporaryFolder } from "../support/process.ts";
 
 export interface V2Node {
   readonly key: string;
@@ -52,6 +53,11 @@ const agent = new Agent({ keepAlive: true, timeout: 20_000 });
 
 export function startV2Store(args: readonly string[] = []): Promise<Logstore> {
   return startLogstore({ folder: temporaryFolder("v2"), args: ["--enable-v2", ...args] });
+}
+
+/** The old etcdctl, with time enough for a busy machine. */
+export function v2ctl(endpoint: string, args: readonly string[]): Promise<RunResult> {
+  return oldEtcdctl(endpoint, ["--timeout=30s", "--total-timeout=30s", ...args]);
 }
 
 /** Asks one server. The `key` of a method is what follows /v2/keys. */
