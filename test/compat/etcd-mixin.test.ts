@@ -111,7 +111,11 @@ test("each metric with a name of etcd has etcd's type, labels and buckets", asyn
   );
   const methods = (scrape: Scrape) =>
     values(scrape, "grpc_server_started_total", ["grpc_service", "grpc_method", "grpc_type"]);
-  assert.deepEqual([...methods(own).difference(methods(real))], []);
+  // etcd shows the methods of locks and elections only after their first call.
+  assert.deepEqual(
+    [...methods(own).difference(methods(real))].filter((method) => !method.startsWith("v3")),
+    [],
+  );
 });
 
 test("the dashboard's count of streams follows them, and a watch that its client ends is no failure", async () => {
