@@ -4,6 +4,7 @@ import { goBoolean, goDuration, goInteger, goText, urlList } from "./go-values.t
 import { HTTP_FLAGS } from "./http-flags.ts";
 import { readWord } from "./spelled-value.ts";
 import { TLS_FLAGS } from "./tls-flags.ts";
+import { V2_FLAGS } from "./v2-flags.ts";
 
 const MAX_UINT32 = 2 ** 32 - 1;
 /** etcd server/etcdserver/server.go. */
@@ -119,6 +120,7 @@ export const storeFlagsSchema = z.strictObject({
   ...TLS_FLAGS,
   ...AUTH_FLAGS,
   ...HTTP_FLAGS,
+  ...V2_FLAGS,
   "log-level": oneOf("debug", "info", "warn", "error", "panic", "fatal")
     .default("info")
     .describe("Least level that is logged; JSON lines on stderr."),

@@ -30,6 +30,7 @@ import { StoreMetrics } from "./metrics.ts";
 import { type OpenedMember, openMember } from "./open-member.ts";
 import { fetchMembers, PeerCalls } from "./peer-calls.ts";
 import { withQuickWrites } from "./quick-writes.ts";
+import { v2Route } from "./v2/v2-route.ts";
 
 export interface StoreServerOptions {
   readonly settings: StoreSettings;
@@ -66,6 +67,7 @@ export class StoreServer implements AsyncDisposable {
   readonly #listeners: ClientListeners;
   readonly #stopping = new AbortController();
   readonly #compacting: Promise<void>;
+  readonly #v2Stopped: Promise<void>;
   #closed: Promise<void> | undefined;
 
   private constructor(
@@ -109,7 +111,15 @@ export class StoreServer implements AsyncDisposable {
     const calling = { table, logger, requestBytesMax, onHandled: metrics.handled.bind(metrics) };
     const isEnabled = flags["enable-grpc-gateway"];
     const gateway = jsonGateway({ ...calling, isEnabled, auth: replica.state.auth, clock });
-    const routes = [...gateway, { prefix: "", answer: endpoints.answer }];
+    const v2 = v2Route(flags, {
+      ...options,
+      table,
+      replica,
+      signal,
+      requestTimeoutMs: requestTimeoutMs(settings),
+    });
+    this.#v2Stopped = v2.stopped;
+    const routes = [...gateway, v2, { prefix: "", answer: endpoints.answer }];
     const answerHttp = withBrowserAccess(routeHttp(routes, logger), flags);
     const grpc = new Adapter({
       ...calling,
@@ -235,7 +245,7 @@ export class StoreServer implements AsyncDisposable {
   async #close(): Promise<void> {
     this.#services.serving.stop();
     this.#stopping.abort();
-    await Promise.all([this.#listeners.close(), this.#compacting]);
+    await Promise.all([this.#listeners.close(), this.#compacting, this.#v2Stopped]);
     await this.#services.close();
     await this.#member.close();
   }

@@ -195,10 +195,10 @@ test("loadStoreConfig() takes the keys of old releases from a config file, unles
   withFile(
     "discovery:\ndiscovery-fallback: proxy\nproxy: 'off'\nproxy-dial-timeout: 1000\nenable-v2: false\n",
     (path) => {
-      assert.equal(load(["--config-file", path]).warnings[0]?.names.length, 4);
+      assert.equal(load(["--config-file", path]).warnings[0]?.names.length, 3);
     },
   );
-  for (const line of ["proxy: 'on'", "discovery: https://example.com/token", "enable-v2: true"])
+  for (const line of ["proxy: 'on'", "discovery: https://example.com/token"])
     withFile(`${line}\n`, (path) => assert.match(refusal(["--config-file", path]), /is not in this release/));
 });
 

@@ -76,6 +76,7 @@ const PURE = [
   "store/lease/",
   "store/watch/",
   "store/apply/",
+  "store/server/v2/core/",
   "store/backup/bolt-reader.ts",
   "store/backup/bolt-writer.ts",
   "store/backup/etcd-buckets.ts",
