@@ -15,8 +15,12 @@ before(async () => {
 });
 after(() => service[Symbol.asyncDispose]());
 
-async function newUrl(token: string, size: string | undefined): Promise<string> {
-  const url = `${service.endpoint}/v2/keys/discovery/${token}`;
+async function newUrl(
+  token: string,
+  size: string | undefined,
+  { endpoint }: { readonly endpoint: string } = service,
+): Promise<string> {
+  const url = `${endpoint}/v2/keys/discovery/${token}`;
   if (size === undefined) return url;
   const response = await fetch(`${url}/_config/size`, {
     method: "PUT",
@@ -85,4 +89,14 @@ test("a member that cannot be among the first is refused", async () => {
   assert.deepEqual(idsOf(await planOf(b, flags(url))), idsOf(await first));
   await assert.rejects(planOf(c, flags(url)), /discovery: cluster is full/);
   await untilRegistered(url, 2);
+});
+
+test("members meet at a logstore with --enable-v2", async () => {
+  await using stack = new AsyncDisposableStack();
+  const [own, a, b] = await Promise.all([newSeat("service"), newSeat("a"), newSeat("b")] as const);
+  await launchAll("logstore", [own], { stack, args: ["--enable-v2"] });
+  const url = await newUrl("own", "2", own);
+  const first = planOf(a, [`--discovery=${url}`]);
+  await untilRegistered(url, 1);
+  assert.deepEqual(idsOf(await planOf(b, [`--discovery=${url}`])), idsOf(await first));
 });
