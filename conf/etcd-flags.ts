@@ -29,7 +29,6 @@ export const FLAGS_WITHOUT_EFFECT = [
   "max-snapshots",
   "max-wals",
   "memory-mlock",
-  "metrics",
   "pre-vote",
   "raft-read-timeout",
   "raft-write-timeout",
@@ -41,28 +40,11 @@ export const FLAGS_WITHOUT_EFFECT = [
   "warning-unary-request-duration",
 ] as const;
 
-const NO_DISCOVERY = "discovery is not in this release, name the members with --initial-cluster";
-
 /**
- * Flags of etcd 3.7 whose absence would betray who sets them (members that never meet, data elsewhere, writes
+ * Flags of etcd 3.7 whose absence would betray who sets them (data elsewhere, writes
  * that are not fsynced): refused, with the reason.
  */
 export const FLAGS_REFUSED: Readonly<Record<string, string>> = {
-  "discovery-cacert": NO_DISCOVERY,
-  "discovery-cert": NO_DISCOVERY,
-  "discovery-dial-timeout": NO_DISCOVERY,
-  "discovery-endpoints": NO_DISCOVERY,
-  "discovery-insecure-skip-tls-verify": NO_DISCOVERY,
-  "discovery-insecure-transport": NO_DISCOVERY,
-  "discovery-keepalive-time": NO_DISCOVERY,
-  "discovery-keepalive-timeout": NO_DISCOVERY,
-  "discovery-key": NO_DISCOVERY,
-  "discovery-password": NO_DISCOVERY,
-  "discovery-request-timeout": NO_DISCOVERY,
-  "discovery-srv": NO_DISCOVERY,
-  "discovery-srv-name": NO_DISCOVERY,
-  "discovery-token": NO_DISCOVERY,
-  "discovery-user": NO_DISCOVERY,
   "unsafe-no-fsync": "what is acknowledged is always on disk",
   "wal-dir": "the log is kept in the data folder",
 };
@@ -73,8 +55,6 @@ export const FLAGS_REFUSED: Readonly<Record<string, string>> = {
  */
 export const OLD_CONFIG_KEYS: Readonly<Record<string, string | undefined>> = {
   debug: undefined,
-  discovery: NO_DISCOVERY,
-  "discovery-proxy": undefined,
   "log-output": undefined,
   "log-package-levels": undefined,
   proxy: "the v2 proxy is not in this release",

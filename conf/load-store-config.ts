@@ -107,9 +107,7 @@ function refuseBetrayal(name: string, value: unknown, origin: string): void {
   if (reason === undefined) return;
   const text = typeof value === "object" ? JSON.stringify(value) : String(value);
   const isUnset = text === "" || text === "{}" || readBoolean(text) === false;
-  // etcd's default, which scripts repeat.
-  const isDefault = name === "discovery-insecure-transport";
-  if (!isUnset && !isDefault) throw new UsageError(`Cannot use ${origin}: ${reason}`);
+  if (!isUnset) throw new UsageError(`Cannot use ${origin}: ${reason}`);
 }
 
 /** Every flag that has an effect, with its default and what it does. */

@@ -1,4 +1,5 @@
 import { CodedError } from "../base/errors.ts";
+import { DISCOVERY_SECTION, discoverySectionValues } from "./discovery-flags.ts";
 import { BOOLEAN_FLAGS, FLAGS_REFUSED, FLAGS_WITHOUT_EFFECT, OLD_CONFIG_KEYS } from "./etcd-flags.ts";
 import { folderAsWritten } from "./folder-as-written.ts";
 import { missingBlank } from "./missing-blank.ts";
@@ -92,7 +93,7 @@ export function readConfigDocument(document: unknown, path: string): GivenValues
     );
   }
   for (const [key, value] of Object.entries(document)) {
-    const isSection = Object.hasOwn(TLS_SECTIONS, key);
+    const isSection = Object.hasOwn(TLS_SECTIONS, key) || key === DISCOVERY_SECTION;
     if (!(known.has(key) || isSection || Object.hasOwn(OLD_CONFIG_KEYS, key)) || key in COMMAND_FLAGS) {
       throw new UsageError(`Cannot use config file ${path}: unknown key "${key}"${hint(key)}`);
     }
@@ -112,6 +113,14 @@ function readSection(
   if (content === null || content === "") return given;
   if (typeof content !== "object" || Array.isArray(content))
     throw new UsageError(`Cannot use config file ${path}: "${section}" is not a mapping of keys to values`);
+  if (section === DISCOVERY_SECTION) {
+    for (const { path: key, flag, value } of discoverySectionValues(content)) {
+      if (flag === undefined)
+        throw new UsageError(`Cannot use config file ${path}: unknown key "${key}" in "${section}"`);
+      given.set(flag, givenInFile(value, `key "${section}.${key}" of ${path}`));
+    }
+    return given;
+  }
   for (const [key, value] of Object.entries(content)) {
     if (!Object.hasOwn(flags, key))
       throw new UsageError(

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { AUTH_FLAGS } from "./auth-flags.ts";
+import { DISCOVERY_FLAGS } from "./discovery-flags.ts";
 import { goBoolean, goDuration, goInteger, goText, urlList } from "./go-values.ts";
 import { HTTP_FLAGS } from "./http-flags.ts";
 import { readWord } from "./spelled-value.ts";
@@ -117,6 +118,10 @@ export const storeFlagsSchema = z.strictObject({
       '"<name>=true,…". CompactHashCheck: see --compact-hash-check-time. InitialCorruptCheck: a member with data compares it ' +
         "with the other members' before it takes part in anything, and does not start when they differ.",
     ),
+  metrics: goText
+    .default("basic")
+    .describe("extensive: /metrics also has the durations of calls, by method."),
+  ...DISCOVERY_FLAGS,
   ...TLS_FLAGS,
   ...AUTH_FLAGS,
   ...HTTP_FLAGS,

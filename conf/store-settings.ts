@@ -1,5 +1,6 @@
 import type { LogLevel } from "../base/log.ts";
 import type { TlsSettings } from "../base/tls-settings.ts";
+import { type Discovery, discoverySettings } from "./discovery-settings.ts";
 import { type FeatureGates, parseFeatureGates } from "./feature-gates.ts";
 import { parseGoDuration } from "./go-duration.ts";
 import { type InitialCluster, parseInitialCluster } from "./initial-cluster.ts";
@@ -42,6 +43,8 @@ export interface StoreSettings {
   readonly peerTls: TlsSettings | undefined;
   /** The first members of a new cluster, or those that there are when this one joins. */
   readonly initialCluster: InitialCluster;
+  /** Where a member without data asks for them instead. */
+  readonly discovery: Discovery | undefined;
   readonly clusterToken: string;
   /** True: a new cluster may be made where there is no data. */
   readonly mayBootstrap: boolean;
@@ -73,6 +76,7 @@ export function storeSettings(given: GivenValues): StoreSettings {
     peerAddresses: addressesOf("listen-peer-urls"),
     advertisePeerUrls: advertisedPeerUrls(flags),
     initialCluster: initialCluster(flags),
+    discovery: discoverySettings(flags),
     clusterToken: flags["initial-cluster-token"],
     mayBootstrap: flags["initial-cluster-state"] === "new",
     autoCompaction: autoCompaction(flags),

@@ -49,6 +49,8 @@ async function run({ settings, warnings }: Run): Promise<number> {
   const logger = createLogger({ name: "logstore", level: settings.logLevel });
   for (const { message, names } of warnings) logger.warn({ names }, message);
   const stop = stopRequest(logger);
+  const stopping = new AbortController();
+  void stop.then(() => stopping.abort());
   const removed = Promise.withResolvers<void>();
   const onFatal = (error: unknown) => dieOf(error, logger);
   process.once("uncaughtException", onFatal);
@@ -65,6 +67,7 @@ async function run({ settings, warnings }: Run): Promise<number> {
       clock: systemClock,
       random: systemRandom,
       logger,
+      signal: stopping.signal,
       onRemoved: removed.resolve,
       onWatchOpened: () => young.watchOpened(),
       onFatal,
@@ -79,9 +82,11 @@ async function run({ settings, warnings }: Run): Promise<number> {
     }
     await end;
   } catch (error) {
-    if (!(error instanceof CodedError)) throw error;
-    logger.fatal({ code: error.code, reason: error.message }, "cannot run");
-    return 1;
+    if (error instanceof CodedError) {
+      logger.fatal({ code: error.code, reason: error.message }, "cannot run");
+      return 1;
+    }
+    if (error !== stopping.signal.reason) throw error;
   } finally {
     ended.abort();
   }

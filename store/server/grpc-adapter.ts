@@ -22,6 +22,8 @@ export interface GrpcAdapterOptions {
   readonly keepaliveTimeoutMs: number;
   /** Told of every call's end, for metrics. */
   readonly onHandled: (path: string, kind: "unary" | "stream", code: GrpcCode) => void;
+  /** The size of each message is added here, for metrics. */
+  readonly traffic?: { sentBytes: number; receivedBytes: number };
 }
 
 /** Carries a service table as gRPC. `--grpc-transport` chooses between grpc/own-adapter.ts and grpc-js/grpc-js-adapter.ts. */

@@ -6,13 +6,12 @@ import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { runInSlices } from "../../base/steps.ts";
 import type { StoreSettings } from "../../conf/store-settings.ts";
-import { bootstrapPlan } from "../membership/bootstrap-plan.ts";
 import { StoreError } from "../proto/errors.ts";
 import { answerKnowsUsers } from "./auth-old-members.ts";
 import { type AuthSetup, readAuthSetup } from "./auth-setup.ts";
 import { runAutoCompaction } from "./auto-compaction.ts";
 import { autoCompactionPolicy } from "./auto-compaction-policy.ts";
-import { bootstrapConfig } from "./bootstrap-config.ts";
+import { bootstrapConfig, memberPlan } from "./bootstrap-config.ts";
 import { type CallMember, callMember as callPlainMember } from "./call-member.ts";
 import { type BoundAddress, bind, ClientListeners } from "./client-listeners.ts";
 import { checkInitialCorruption } from "./corruption-check-initial.ts";
@@ -22,11 +21,10 @@ import { routeHttp } from "./http/routes.ts";
 import { HttpEndpoints } from "./http-endpoints.ts";
 import { withBrowserAccess } from "./json/browser-access.ts";
 import { jsonGateway } from "./json/gateway.ts";
-import { lookUp } from "./look-up.ts";
-import { measuredDisk } from "./measured-disk.ts";
 import { MemberServices } from "./member-services.ts";
 import { type MemberTls, openMemberTls } from "./member-tls.ts";
-import { StoreMetrics } from "./metrics.ts";
+import { measuredDisk } from "./metrics/measured-disk.ts";
+import { StoreMetrics } from "./metrics/store-metrics.ts";
 import { type OpenedMember, openMember } from "./open-member.ts";
 import { fetchMembers, PeerCalls } from "./peer-calls.ts";
 import { withQuickWrites } from "./quick-writes.ts";
@@ -38,6 +36,8 @@ export interface StoreServerOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** Ends a start that waits for other members: `open` rejects with its reason. */
+  readonly signal?: AbortSignal;
   /** The member was removed from its cluster: the process is to end. May be called more than once. */
   readonly onRemoved: () => void;
   readonly onWatchOpened?: () => void;
@@ -101,14 +101,18 @@ export class StoreServer implements AsyncDisposable {
       progressIntervalMs: flags["watch-progress-notify-interval"],
       onProposalFailed: () => metrics.proposalFailed(),
     });
-    const { proposals, table } = this.#services;
+    const { proposals } = this.#services;
+    const table = metrics.calls.measured(this.#services.table, { level: flags.metrics, clock });
+    metrics.measure(member, { clock, signal }).catch(options.onFatal);
     metrics.observe({
       ...member,
       pendingProposals: () => proposals.pending,
       countKeys: () => this.#services.countKeys(),
     });
     const endpoints = new HttpEndpoints({ replica, metrics });
-    const calling = { table, logger, requestBytesMax, onHandled: metrics.handled.bind(metrics) };
+    const { traffic } = metrics.calls;
+    const onHandled = metrics.calls.handled.bind(metrics.calls);
+    const calling = { table, logger, requestBytesMax, onHandled, traffic };
     const isEnabled = flags["enable-grpc-gateway"];
     const gateway = jsonGateway({ ...calling, isEnabled, auth: replica.state.auth, clock });
     const v2 = v2Route(flags, {
@@ -164,10 +168,10 @@ export class StoreServer implements AsyncDisposable {
       dataFolder: settings.dataFolder,
       bootstrap,
       plan: (hasData) =>
-        bootstrapPlan(bootstrap, hasData, {
+        memberPlan(settings, hasData, {
+          ...options,
           fetchMembers: (url, dialing) => fetchMembers(url, withTls(dialing)),
-          lookup: lookUp,
-          signal: NEVER,
+          signal: options.signal ?? NEVER,
         }),
       ...(settings.featureGates.InitialCorruptCheck && {
         beforeStart: (state, memberId) =>

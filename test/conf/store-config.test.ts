@@ -198,8 +198,9 @@ test("loadStoreConfig() takes the keys of old releases from a config file, unles
       assert.equal(load(["--config-file", path]).warnings[0]?.names.length, 3);
     },
   );
-  for (const line of ["proxy: 'on'", "discovery: https://example.com/token"])
-    withFile(`${line}\n`, (path) => assert.match(refusal(["--config-file", path]), /is not in this release/));
+  withFile("proxy: 'on'\n", (path) =>
+    assert.match(refusal(["--config-file", path]), /is not in this release/),
+  );
 });
 
 test("loadStoreConfig() reads the two sections for TLS of a config file", () => {

@@ -103,7 +103,7 @@ export class GrpcJsAdapter implements GrpcAdapter {
       handle(call.request, contextOf(call, controller.signal, this.#namesUsers)).then(
         (response) => {
           end(GRPC_CODE.ok);
-          respond(null, response);
+          respond(null, this.#countSent(response));
         },
         (error: unknown) => {
           const status = this.#statusOf(error, path);
@@ -112,7 +112,7 @@ export class GrpcJsAdapter implements GrpcAdapter {
         },
       );
     };
-    this.#server.register(path, call, asBuffer, identity, "unary");
+    this.#server.register(path, call, asBuffer, this.#deserialize, "unary");
   }
 
   #addStream(path: string, handle: StreamHandler): void {
@@ -123,7 +123,7 @@ export class GrpcJsAdapter implements GrpcAdapter {
         this.#calls.delete(controller);
         this.#options.onHandled(path, "stream", code);
       };
-      const respond = (message: Uint8Array) => writeMessage(call, message, signal);
+      const respond = (message: Uint8Array) => writeMessage(call, this.#countSent(message), signal);
       handle(incomingMessages(call, signal), respond, contextOf(call, signal, this.#namesUsers)).then(
         () => {
           end(GRPC_CODE.ok);
@@ -137,8 +137,19 @@ export class GrpcJsAdapter implements GrpcAdapter {
         },
       );
     };
-    this.#server.register(path, call, asBuffer, identity, "bidi");
+    this.#server.register(path, call, asBuffer, this.#deserialize, "bidi");
   }
+
+  /** It is not done when a message is serialized, because large ones go another way. */
+  #countSent(message: Uint8Array): Uint8Array {
+    if (this.#options.traffic !== undefined) this.#options.traffic.sentBytes += message.length;
+    return message;
+  }
+
+  readonly #deserialize = (message: Buffer): Uint8Array => {
+    if (this.#options.traffic !== undefined) this.#options.traffic.receivedBytes += message.length;
+    return message;
+  };
 
   #begin(call: ServerUnaryCall<Uint8Array, Uint8Array> | ServerDuplexStream<Uint8Array, Uint8Array>) {
     const controller = new AbortController();
@@ -177,8 +188,4 @@ function contextOf(
 
 function firstValues(metadata: Metadata): ReadonlyMap<string, string> {
   return new Map(Object.entries(metadata.getMap()).map(([key, value]) => [key, value.toString()]));
-}
-
-function identity(bytes: Buffer): Uint8Array {
-  return bytes;
 }

@@ -132,8 +132,16 @@ export class Call extends Cancellation implements StreamListener, CallContext {
       .catch((error: unknown) => this.refuse(this.#statusOf(error)));
   }
 
+  /** The handler gets this message. */
+  countReceived(message: Uint8Array): void {
+    const { traffic } = this.#caller.options;
+    if (traffic !== undefined) traffic.receivedBytes += message.length;
+  }
+
   send(message: Uint8Array): void {
     if (this.isOver) return;
+    const { traffic } = this.#caller.options;
+    if (traffic !== undefined) traffic.sentBytes += message.length;
     if (!this.#hasBegun) this.stream.begin(ANSWER_HEAD);
     this.#hasBegun = true;
     this.stream.write(prefixOf(message.length), message);

@@ -71,6 +71,7 @@ export class StreamExchange implements Exchange, AsyncIterableIterator<Uint8Arra
   }
 
   #give(result: IteratorResult<Uint8Array>): void {
+    if (result.done !== true) this.#call.countReceived(result.value);
     this.#reader?.resolve(result);
     this.#reader = undefined;
     this.#isUnpacking = false;

@@ -31,6 +31,7 @@ export class UnaryExchange implements Exchange {
 
   #run(request: Buffer): void {
     const call = this.#call;
+    call.countReceived(request);
     const fail = (error: unknown) => call.fail("unary", error);
     try {
       this.#handle(request, call).then((answer) => {

@@ -4,7 +4,7 @@ import { type AnswerHttp, textAnswer } from "../http/exchange.ts";
 import type { Routes } from "../http/routes.ts";
 
 export interface JsonGatewayOptions
-  extends Pick<GrpcAdapterOptions, "table" | "logger" | "requestBytesMax" | "onHandled"> {
+  extends Pick<GrpcAdapterOptions, "table" | "logger" | "requestBytesMax" | "onHandled" | "traffic"> {
   /** etcd `--enable-grpc-gateway`. */
   readonly isEnabled: boolean;
   readonly auth: { readonly isEnabled: boolean };

@@ -103,6 +103,7 @@ export class JsonCall {
 
   #read(json: Buffer): Uint8Array {
     const message = readRequest(this.#method.input, json);
+    if (this.#options.traffic !== undefined) this.#options.traffic.receivedBytes += message.length;
     if (message.length <= this.#messageBytesMax) return message;
     throw new CallError(
       GRPC_CODE.resourceExhausted,
@@ -111,6 +112,7 @@ export class JsonCall {
   }
 
   #write(answer: Uint8Array, context: CallContext): Promise<string> {
+    if (this.#options.traffic !== undefined) this.#options.traffic.sentBytes += answer.length;
     if (answer.length <= ANSWER_BYTES_MAX)
       return this.#options.turns.run(writeAnswer(this.#method.output, answer), context);
     throw new CallError(

@@ -9,7 +9,7 @@ const STORE_STEPS: readonly (readonly string[])[] = [
   ["mvcc", "lease", "auth", "membership"],
   ["watch"],
   ["apply"],
-  ["peer", "backup"],
+  ["peer", "backup", "discovery"],
   ["replica"],
   ["server"],
   ["."],
@@ -47,7 +47,7 @@ const SOURCE_STEPS: readonly (readonly string[])[] = [
 ];
 
 /** The store's folders that may know an option's schema; those below are given what they need. */
-const STORE_FOLDERS_WITH_OPTIONS = ["server", "."];
+const STORE_FOLDERS_WITH_OPTIONS = ["discovery", "server", "."];
 /** These may use everything, and nothing may use them. */
 const OUTSIDE = ["test", "bench", "deploy"];
 
@@ -238,7 +238,8 @@ function refusedWithin(from: Place, to: Place): string | undefined {
   if (from.top === "store") {
     if (from.inner === "client")
       return to.inner === "proto" ? undefined : "store/client/ imports base, proto and conf only";
-    if (to.inner === "client") return "the store does not import its client";
+    if (to.inner === "client")
+      return from.inner === "discovery" ? undefined : "the store does not import its client";
     return upward(STORE_STEPS, from, to);
   }
   if (from.top === "logagent") return upward(AGENT_STEPS, from, to);
