@@ -13,14 +13,11 @@ import { runAutoCompaction } from "./auto-compaction.ts";
 import { autoCompactionPolicy } from "./auto-compaction-policy.ts";
 import { bootstrapConfig, memberPlan } from "./bootstrap-config.ts";
 import { type CallMember, callMember as callPlainMember } from "./call-member.ts";
-import { type BoundAddress, bind, ClientListeners } from "./client-listeners.ts";
+import { type BoundAddress, bind } from "./client-listeners.ts";
+import { type ClientSide, clientSide } from "./client-side.ts";
 import { checkInitialCorruption } from "./corruption-check-initial.ts";
 import { OwnAdapter } from "./grpc/own-adapter.ts";
 import type { GrpcAdapterClass } from "./grpc-adapter.ts";
-import { routeHttp } from "./http/routes.ts";
-import { HttpEndpoints } from "./http-endpoints.ts";
-import { withBrowserAccess } from "./json/browser-access.ts";
-import { jsonGateway } from "./json/gateway.ts";
 import { MemberServices } from "./member-services.ts";
 import { type MemberTls, openMemberTls } from "./member-tls.ts";
 import { measuredDisk } from "./metrics/measured-disk.ts";
@@ -28,7 +25,6 @@ import { StoreMetrics } from "./metrics/store-metrics.ts";
 import { type OpenedMember, openMember } from "./open-member.ts";
 import { fetchMembers, PeerCalls } from "./peer-calls.ts";
 import { withQuickWrites } from "./quick-writes.ts";
-import { v2Route } from "./v2/v2-route.ts";
 
 export interface StoreServerOptions {
   readonly settings: StoreSettings;
@@ -64,10 +60,9 @@ export class StoreServer implements AsyncDisposable {
   readonly #member: OpenedMember;
   readonly #clock: Clock;
   readonly #services: MemberServices;
-  readonly #listeners: ClientListeners;
+  readonly #clients: ClientSide;
   readonly #stopping = new AbortController();
   readonly #compacting: Promise<void>;
-  readonly #v2Stopped: Promise<void>;
   #closed: Promise<void> | undefined;
 
   private constructor(
@@ -79,7 +74,6 @@ export class StoreServer implements AsyncDisposable {
     const { replica, transport } = member;
     this.#member = member;
     this.#clock = clock;
-    const requestBytesMax = flags["max-request-bytes"];
     const { signal } = this.#stopping;
     this.#services = new MemberServices({
       ...options,
@@ -93,7 +87,7 @@ export class StoreServer implements AsyncDisposable {
       electionMs: flags["election-timeout"],
       requestTimeoutMs: requestTimeoutMs(settings),
       scratchFolder: join(settings.dataFolder, "member"),
-      requestBytesMax,
+      requestBytesMax: flags["max-request-bytes"],
       authSetup,
       txnOpsMax: flags["max-txn-ops"],
       corruptCheckMs: flags["corrupt-check-time"],
@@ -102,38 +96,23 @@ export class StoreServer implements AsyncDisposable {
       onProposalFailed: () => metrics.proposalFailed(),
     });
     const { proposals } = this.#services;
-    const table = metrics.calls.measured(this.#services.table, { level: flags.metrics, clock });
     metrics.measure(member, { clock, signal }).catch(options.onFatal);
     metrics.observe({
       ...member,
       pendingProposals: () => proposals.pending,
       countKeys: () => this.#services.countKeys(),
     });
-    const endpoints = new HttpEndpoints({ replica, metrics });
-    const { traffic } = metrics.calls;
-    const onHandled = metrics.calls.handled.bind(metrics.calls);
-    const calling = { table, logger, requestBytesMax, onHandled, traffic };
-    const isEnabled = flags["enable-grpc-gateway"];
-    const gateway = jsonGateway({ ...calling, isEnabled, auth: replica.state.auth, clock });
-    const v2 = v2Route(flags, {
+    this.#clients = clientSide({
       ...options,
-      table,
+      flags,
+      services: this.#services.table,
       replica,
-      signal,
+      metrics,
+      Adapter,
+      tls: tls.client,
       requestTimeoutMs: requestTimeoutMs(settings),
+      signal,
     });
-    this.#v2Stopped = v2.stopped;
-    const routes = [...gateway, v2, { prefix: "", answer: endpoints.answer }];
-    const answerHttp = withBrowserAccess(routeHttp(routes, logger), flags);
-    const grpc = new Adapter({
-      ...calling,
-      answerHttp,
-      concurrentStreamsMax: flags["max-concurrent-streams"],
-      keepaliveIntervalMs: flags["grpc-keepalive-interval"],
-      keepaliveTimeoutMs: flags["grpc-keepalive-timeout"],
-    });
-    const answerMetrics = routeHttp([{ prefix: "", answer: endpoints.answer }], logger);
-    this.#listeners = new ClientListeners({ grpc, answerHttp, answerMetrics, tls: tls.client, logger });
     const policy = autoCompactionPolicy(settings.autoCompaction, clock.monotonicMs());
     this.#compacting =
       policy === undefined
@@ -215,7 +194,7 @@ export class StoreServer implements AsyncDisposable {
 
   /** Listens on every address of the settings. Throws CodedError ELISTEN, naming address and flag. */
   listen(settings: StoreSettings): Promise<readonly BoundAddress[]> {
-    return this.#listeners.listen(settings);
+    return this.#clients.listeners.listen(settings);
   }
 
   /**
@@ -249,7 +228,7 @@ export class StoreServer implements AsyncDisposable {
   async #close(): Promise<void> {
     this.#services.serving.stop();
     this.#stopping.abort();
-    await Promise.all([this.#listeners.close(), this.#compacting, this.#v2Stopped]);
+    await Promise.all([this.#clients.listeners.close(), this.#clients.stopped, this.#compacting]);
     await this.#services.close();
     await this.#member.close();
   }
