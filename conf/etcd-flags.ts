@@ -35,19 +35,11 @@ export const FLAGS_WITHOUT_EFFECT = [
   "snapshot-catchup-entries",
   "socket-reuse-address",
   "socket-reuse-port",
+  "unsafe-no-fsync",
   "v2-deprecation",
   "warning-apply-duration",
   "warning-unary-request-duration",
 ] as const;
-
-/**
- * Flags of etcd 3.7 whose absence would betray who sets them (data elsewhere, writes
- * that are not fsynced): refused, with the reason.
- */
-export const FLAGS_REFUSED: Readonly<Record<string, string>> = {
-  "unsafe-no-fsync": "what is acknowledged is always on disk",
-  "wal-dir": "the log is kept in the data folder",
-};
 
 /**
  * Keys of older releases that config files still have, because etcd's sample had them. One with a reason is refused if it asks for

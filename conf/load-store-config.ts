@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { errorMessage } from "../base/errors.ts";
 import { decodeText } from "./decode-text.ts";
-import { FLAGS_REFUSED, FLAGS_WITHOUT_EFFECT, OLD_CONFIG_KEYS } from "./etcd-flags.ts";
+import { FLAGS_WITHOUT_EFFECT, OLD_CONFIG_KEYS } from "./etcd-flags.ts";
 import { gatesWithoutEffect } from "./feature-gates.ts";
 import { readBoolean } from "./spelled-value.ts";
 import {
@@ -103,7 +103,7 @@ function readConfigFile(path: string): GivenValues {
 
 /** Refused unless its value is the same as not setting it: empty, or false. */
 function refuseBetrayal(name: string, value: unknown, origin: string): void {
-  const reason = FLAGS_REFUSED[name] ?? OLD_CONFIG_KEYS[name];
+  const reason = OLD_CONFIG_KEYS[name];
   if (reason === undefined) return;
   const text = typeof value === "object" ? JSON.stringify(value) : String(value);
   const isUnset = text === "" || text === "{}" || readBoolean(text) === false;

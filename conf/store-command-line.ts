@@ -1,6 +1,6 @@
 import { CodedError } from "../base/errors.ts";
 import { DISCOVERY_SECTION, discoverySectionValues } from "./discovery-flags.ts";
-import { BOOLEAN_FLAGS, FLAGS_REFUSED, FLAGS_WITHOUT_EFFECT, OLD_CONFIG_KEYS } from "./etcd-flags.ts";
+import { BOOLEAN_FLAGS, FLAGS_WITHOUT_EFFECT, OLD_CONFIG_KEYS } from "./etcd-flags.ts";
 import { folderAsWritten } from "./folder-as-written.ts";
 import { missingBlank } from "./missing-blank.ts";
 import { nearestHint } from "./nearest.ts";
@@ -31,7 +31,6 @@ export const KNOWN_FLAGS: readonly string[] = [
   ...Object.keys(storeFlagsSchema.shape),
   ...Object.keys(COMMAND_FLAGS),
   ...FLAGS_WITHOUT_EFFECT,
-  ...Object.keys(FLAGS_REFUSED),
 ].sort();
 
 const known: ReadonlySet<string> = new Set(KNOWN_FLAGS);

@@ -26,6 +26,11 @@ function oneOf<const Words extends readonly [string, ...string[]]>(...words: Wor
 export const storeFlagsSchema = z.strictObject({
   name: goText.default("default").describe("Human-readable name of this member."),
   "data-dir": goText.default("").describe('Folder of the data. Default "<name>.etcd".'),
+  "wal-dir": goText
+    .default("")
+    .describe(
+      "Folder for the write-ahead log, as on a disk of its own. A log that is elsewhere moves there.",
+    ),
   "listen-peer-urls": urlList
     .default(["http://localhost:2380"])
     .describe("URLs to listen on for other members."),

@@ -48,7 +48,7 @@ export function addSnapshot(program: Command, session: Session): void {
       0,
     )
     .option("--mark-compacted", "refuse reads and watches below the raised revision", false)
-    .option("--wal-dir <folder>", "only <data-dir>/member/wal: the store keeps its log there", "")
+    .option("--wal-dir <folder>", "folder for the write-ahead log; default: in the data folder", "")
     .option(
       "--initial-memory-map-size <bytes>",
       "has no effect; for scripts that were written for etcdutl",

@@ -20,16 +20,14 @@ export interface RestoreFlags {
 
 /** `snapshot restore`. Like etcdutl it prints nothing on stdout. */
 export async function restore({ io, signal }: Session, path: string, flags: RestoreFlags): Promise<void> {
-  const { name, bumpRevision, skipHashCheck, walDir } = flags;
+  const { name, bumpRevision, skipHashCheck } = flags;
   if (bumpRevision > 0 !== flags.markCompacted) {
     throw new UsageError("--mark-compacted required if --revision-bump > 0");
   }
   const dataFolder = flags.dataDir === "" ? `${name}.etcd` : flags.dataDir;
-  if (walDir !== "" && resolve(walDir) !== resolve(dataFolder, "member", "wal")) {
-    throw new UsageError(
-      `Cannot use --wal-dir ${walDir}: the store keeps its log in the data folder. Leave the flag out`,
-    );
-  }
+  const isInDataFolder =
+    flags.walDir === "" || resolve(flags.walDir) === resolve(dataFolder, "member", "wal");
+  const walDir = isInDataFolder ? undefined : flags.walDir;
   const advertised = parsePeerUrls(flags.initialAdvertisePeerUrls.split(","));
   if ("problem" in advertised) throw new CommandFailed(advertised.problem);
   const cluster = {
@@ -38,7 +36,15 @@ export async function restore({ io, signal }: Session, path: string, flags: Rest
     initialCluster: parseInitialCluster(flags.initialCluster),
     clusterToken: flags.initialClusterToken,
   };
-  const restored = await restoreSnapshot({ path, dataFolder, cluster, skipHashCheck, bumpRevision, signal });
+  const restored = await restoreSnapshot({
+    path,
+    dataFolder,
+    walDir,
+    cluster,
+    skipHashCheck,
+    bumpRevision,
+    signal,
+  });
   io.err(
     `Restored revision ${restored.revision} into ${dataFolder}, ` +
       `for member ${restored.memberId.toString(16)} of cluster ${restored.clusterId.toString(16)}\n`,

@@ -17,7 +17,10 @@ import { openReadOnly } from "./read-only-file.ts";
 const WAL_NAME = /^[0-9a-f]{16}-[0-9a-f]{16}\.wal$/;
 
 /** The three steps of take-over.ts, for a folder that is etcd's. Throws CodedError with the reason alone. */
-export async function convertEtcdFolder(dataFolder: string, ports: FolderPorts): Promise<void> {
+export async function convertEtcdFolder(
+  dataFolder: string,
+  ports: FolderPorts & { readonly walFolder: string },
+): Promise<void> {
   const { disk, logger } = ports;
   const unfinished = join(dataFolder, UNFINISHED_FOLDER);
   await using database = await openReadOnly(join(dataFolder, MEMBER_FOLDER, "snap", "db"));
@@ -27,7 +30,7 @@ export async function convertEtcdFolder(dataFolder: string, ports: FolderPorts):
   }
   logger.info({ folder: dataFolder }, "taking over the data folder of etcd");
   await rm(unfinished, { recursive: true, force: true });
-  const member = await readMember(await openBolt(database), join(dataFolder, MEMBER_FOLDER, "wal"), ports);
+  const member = await readMember(await openBolt(database), ports.walFolder, ports);
   const revision = await writeMemberFolder(unfinished, member, ports).catch(async (error: unknown) => {
     await rm(unfinished, { recursive: true, force: true });
     throw error;
@@ -63,7 +66,7 @@ async function readLog(content: Content, folder: string, { disk, logger }: Folde
   if (names.length === 0) {
     throw new CodedError(
       "ENOENT",
-      `there is no log in ${folder}. If etcd ran with --wal-dir, copy the files of that folder there. ` +
+      `there is no log in ${folder}. If etcd ran with --wal-dir, give logstore the same flag. ` +
         `If the log is lost, run \`logctl snapshot restore --skip-hash-check ${content.path}\` with a new --data-dir`,
     );
   }

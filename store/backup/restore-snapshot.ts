@@ -7,6 +7,7 @@ import { lockFolder } from "../../base/folder-lock.ts";
 import { nodeDisk } from "../../base/node-disk.ts";
 import { systemRandom } from "../../base/random.ts";
 import { type BootstrapIdentity, type NewClusterConfig, newIdentity } from "../membership/bootstrap-plan.ts";
+import { placeLog } from "../wal/place-log.ts";
 import { MEMBER_FOLDER, UNFINISHED_FOLDER } from "./data-folder.ts";
 import { restoredPosition, writeMemberFolder } from "./member-folder.ts";
 import { openSnapshotFile } from "./snapshot-file.ts";
@@ -16,6 +17,8 @@ export interface RestoreOptions {
   readonly path: string;
   /** Absent or empty. */
   readonly dataFolder: string;
+  /** --wal-dir. */
+  readonly walDir?: string | undefined;
   /** The new cluster, and which of its members this one is. */
   readonly cluster: NewClusterConfig;
   readonly skipHashCheck: boolean;
@@ -45,6 +48,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
     // From now on no store starts on this folder as if it were new.
     await nodeDisk.makeFolder(unfinished);
     const revision = await writeRestored(unfinished, identity, options);
+    await placeLog(join(unfinished, "wal"), { walDir: options.walDir, disk: nodeDisk, random: systemRandom });
     await nodeDisk.rename(unfinished, join(dataFolder, MEMBER_FOLDER));
     await nodeDisk.syncFolder(dataFolder);
     await nodeDisk.syncFolder(dirname(resolve(dataFolder))).catch((error: unknown) => {

@@ -9,6 +9,11 @@ const LET_ETCD_FINISH =
   "Start etcd on this folder, wait until it is healthy, stop it with SIGTERM, and start logstore again. " +
   "Or restore a snapshot with `logctl snapshot restore`";
 
+export interface TakeOverOptions extends FolderPorts {
+  /** Where etcd has its log, if not in the data folder. */
+  readonly walDir?: string | undefined;
+}
+
 /**
  * Makes a data folder that etcd or etcdutl wrote one of this store, and does nothing to any other. The caller has locked it.
  *
@@ -18,7 +23,7 @@ const LET_ETCD_FINISH =
  *
  * etcd's files are only read. Throws CodedError ETAKEOVER with what to do, and EFOLDER for a restore that did not end.
  */
-export async function takeOverFromEtcd(dataFolder: string, ports: FolderPorts): Promise<void> {
+export async function takeOverFromEtcd(dataFolder: string, ports: TakeOverOptions): Promise<void> {
   const { disk } = ports;
   const names = await disk.list(dataFolder);
   if (!names.includes(MEMBER_FOLDER)) {
@@ -39,7 +44,8 @@ export async function takeOverFromEtcd(dataFolder: string, ports: FolderPorts): 
     }
     // Other starts do not wait for the code that reads etcd's files.
     const { convertEtcdFolder } = await import("./convert-etcd-folder.ts");
-    await convertEtcdFolder(dataFolder, ports);
+    const walFolder = ports.walDir ?? join(dataFolder, MEMBER_FOLDER, "wal");
+    await convertEtcdFolder(dataFolder, { ...ports, walFolder });
   } catch (error) {
     const code = errorCode(error);
     if (code === undefined) throw error;

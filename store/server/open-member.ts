@@ -23,6 +23,7 @@ import type { Replica } from "../replica/replica.ts";
 import type { ReplicaLimits } from "../replica/replica-limits.ts";
 import type { TlsDialer } from "../tls/port.ts";
 import type { WalStart } from "../wal/open-log.ts";
+import { placeLog } from "../wal/place-log.ts";
 import type { WalIdentity } from "../wal/wal.ts";
 import type { WatchHub } from "../watch/types.ts";
 import { MemberPeers } from "./member-peers.ts";
@@ -46,6 +47,8 @@ export interface OpenedMember extends AsyncDisposable {
 export interface MemberOptions {
   /** etcd `--data-dir`; made when absent. */
   readonly dataFolder: string;
+  /** etcd `--wal-dir`. */
+  readonly walDir?: string | undefined;
   readonly bootstrap: BootstrapConfig;
   /** How a member without data begins; asked once the folder is this process's. */
   readonly plan: (hasData: boolean) => Promise<BootstrapPlan>;
@@ -89,6 +92,7 @@ async function openLocked(options: MemberOptions, lock: FolderLock): Promise<Ope
   await takeOverFromEtcd(options.dataFolder, options);
   const folder = join(options.dataFolder, MEMBER_FOLDER);
   await mkdir(folder, { recursive: true, mode: 0o700 });
+  await placeLog(join(folder, "wal"), options);
   await removeSnapshotCopies(folder);
   const backend = await LmdbBackend.open(join(folder, "db"));
   try {

@@ -145,6 +145,7 @@ export class StoreServer implements AsyncDisposable {
     const member = await openMember({
       ...options,
       dataFolder: settings.dataFolder,
+      walDir: flags["wal-dir"] || undefined,
       bootstrap,
       plan: (hasData) =>
         memberPlan(settings, hasData, {

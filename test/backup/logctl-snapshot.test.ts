@@ -73,7 +73,6 @@ test("snapshot restore refuses wrong flags before it writes anything", async () 
   await refused([...restore, "--bump-revision=5"], 2, /--mark-compacted required/);
   await refused([...restore, "--mark-compacted"], 2, /--mark-compacted required/);
   await refused([...restore, "--bump-revision=-5", "--mark-compacted"], 2, /expected 0 or more/);
-  await refused([...restore, "--wal-dir=elsewhere"], 2, /keeps its log in the data folder/);
   await refused([...restore, "--name=other"], 1, /couldn't find local name "other"/);
   await refused([...restore, "--initial-advertise-peer-urls=http://127.0.0.1:1"], 1, /but missing from/);
   assert.equal(existsSync(dataFolder), false);

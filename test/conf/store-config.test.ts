@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { socketAddressText } from "../../base/socket-address.ts";
-import { FLAGS_REFUSED, FLAGS_WITHOUT_EFFECT } from "../../conf/etcd-flags.ts";
+import { FLAGS_WITHOUT_EFFECT } from "../../conf/etcd-flags.ts";
 import { parseGoDuration } from "../../conf/go-duration.ts";
 import { loadStoreConfig } from "../../conf/load-store-config.ts";
 import { KNOWN_FLAGS, UsageError } from "../../conf/store-command-line.ts";
@@ -179,18 +179,6 @@ test("loadStoreConfig() warns of unknown variables and of flags without effect",
   );
 });
 
-test("loadStoreConfig() refuses flags whose absence would betray who sets them", () => {
-  assert.equal(
-    refusal(["--unsafe-no-fsync"]),
-    "Cannot use --unsafe-no-fsync: what is acknowledged is always on disk",
-  );
-  assert.equal(
-    refusal([], { ETCD_WAL_DIR: "/w" }),
-    "Cannot use ETCD_WAL_DIR: the log is kept in the data folder",
-  );
-  settings(["--unsafe-no-fsync=false", "--wal-dir=", "--host-whitelist=*"]);
-});
-
 test("loadStoreConfig() takes the keys of old releases from a config file, unless they ask for something", () => {
   withFile(
     "discovery:\ndiscovery-fallback: proxy\nproxy: 'off'\nproxy-dial-timeout: 1000\nenable-v2: false\n",
@@ -360,11 +348,7 @@ test("loadStoreConfig() answers --version and --help before anything else is loo
 });
 
 test("every flag is in one class alone", () => {
-  const classes = [
-    Object.keys(storeFlagsSchema.shape),
-    FLAGS_WITHOUT_EFFECT,
-    Object.keys(FLAGS_REFUSED),
-  ].flat();
+  const classes = [Object.keys(storeFlagsSchema.shape), FLAGS_WITHOUT_EFFECT].flat();
   assert.equal(new Set(classes).size, classes.length);
   assert.equal(new Set(KNOWN_FLAGS).size, KNOWN_FLAGS.length);
 });
