@@ -21,7 +21,7 @@ export function* hashRecords(
   const { revision, compactRevision } = revisions;
   const keptAt = (yield* isAnythingInForce(from.index, revision)) ? revision : compactRevision;
   let hash = crc32c("key");
-  const end = encodeMainRevision(revision + 1);
+  const end = encodeMainRevision(Math.max(revision + 1, 0));
   let cursor = encodeMainRevision(0);
   for (;;) {
     const { pairs, rest } = readPage(from.backend, cursor, end);

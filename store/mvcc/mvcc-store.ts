@@ -219,9 +219,9 @@ export class MvccStore {
     return pair !== undefined;
   }
 
-  /** HashKV at a revision (0: the newest); throws Compacted, FutureRev. */
+  /** HashKV at a revision (0: the newest; below 0: of no record, as in etcd); throws Compacted, FutureRev. */
   *hash(revision: number): Generator<undefined, { readonly hash: number; readonly revision: number }> {
-    this.assertReadable(revision);
+    if (revision > 0) this.assertReadable(revision);
     const at = revision === 0 ? this.#revision : revision;
     const { compactRevision } = this;
     const parts = { index: this.#index, backend: this.#backend };

@@ -101,9 +101,9 @@ function status({ replica, headers }: MaintenanceServiceOptions): Buffer {
   return headers.before(replica.state.revision, body);
 }
 
-/** The text form of the message, which is what etcd puts into Status. */
+/** The text form of the message, which is what etcd puts into Status. It leaves out a field that is 0. */
 function alarmText({ memberID, alarm: type }: AlarmMember): string {
-  return `memberID:${memberID} alarm:${alarmName(type) ?? type}`;
+  return `${memberID === 0n ? "" : `memberID:${memberID} `}alarm:${alarmName(type) ?? type}`;
 }
 
 async function alarm(

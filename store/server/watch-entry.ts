@@ -12,7 +12,7 @@ export class WatchEntry implements WatchOutlet {
   readonly fragment: boolean;
   readonly progressNotify: boolean;
   readonly claim: WatchClaim | undefined;
-  /** Undefined only while the hub is being told of it. */
+  /** Undefined once its revision is compacted. */
   watcher: Watcher | undefined;
   /** No events since the last progress tick. */
   quiet = true;

@@ -52,11 +52,11 @@ export interface EventPiece {
 
 /**
  * Cuts batches into responses of about `bytesMax`: between revisions always, inside one only with `fragment`, where a piece
- * holds at least one event.
+ * holds at least one event. The last piece names the revision `through`, if that is given.
  */
 export function* cutIntoPieces(
   batches: readonly EventBatch[],
-  options: { readonly bytesMax: number; readonly fragment: boolean },
+  options: { readonly bytesMax: number; readonly fragment: boolean; readonly through?: number | undefined },
 ): Generator<EventPiece> {
   let revision = 0;
   let events: Uint8Array[] = [];
@@ -78,7 +78,7 @@ export function* cutIntoPieces(
       bytes += added;
     }
   }
-  if (events.length > 0) yield { revision, events, fragment: false };
+  if (events.length > 0) yield { revision: options.through ?? revision, events, fragment: false };
 }
 
 /** Bytes that events take in a response. */

@@ -76,8 +76,8 @@ export class WatchStream implements EntryHost, GuardedStream {
   }
 
   endWatches(reasonOf: (claim: WatchClaim | undefined) => string | undefined): void {
-    for (const { watchId, claim } of this.#entries.values()) {
-      const cancelReason = reasonOf(claim);
+    for (const { watchId, claim, watcher } of this.#entries.values()) {
+      const cancelReason = watcher === undefined ? undefined : reasonOf(claim);
       if (cancelReason !== undefined) this.#cancel(watchId, { cancelReason });
     }
   }
@@ -129,9 +129,7 @@ export class WatchStream implements EntryHost, GuardedStream {
     const entry = new WatchEntry(this, { watchId, fragment, progressNotify, claim: admitted });
     this.#entries.set(watchId, entry);
     this.#notify({ watchId, created: true });
-    const watcher = hub.watch(spec, entry);
-    // The hub may have ended it already, when it starts below the compacted revision.
-    if (this.#entries.get(watchId) === entry) entry.watcher = watcher;
+    entry.watcher = hub.watch(spec, entry);
     catchUp.kick();
     if (progressNotify) this.#startProgress();
   }
@@ -172,8 +170,9 @@ export class WatchStream implements EntryHost, GuardedStream {
         this.#notify({ watchId, revision: output.revision });
         break;
       case "compacted":
-        this.#entries.delete(watchId);
-        this.#notify({ watchId, canceled: true, compactRevision: output.compactRevision });
+        // As in etcd, the id is taken until the client cancels it, and the header names no revision.
+        entry.watcher = undefined;
+        this.#notify({ watchId, revision: 0, canceled: true, compactRevision: output.compactRevision });
         break;
       default:
         output satisfies never;
@@ -184,7 +183,7 @@ export class WatchStream implements EntryHost, GuardedStream {
   #queueEvents(
     watchId: number,
     entry: WatchEntry,
-    { batches }: Extract<WatchOutput, { kind: "events" }>,
+    { batches, through }: Extract<WatchOutput, { kind: "events" }>,
   ): void {
     const { headers, responseBytesMax } = this.#options;
     const { fragment } = entry;
@@ -192,7 +191,11 @@ export class WatchStream implements EntryHost, GuardedStream {
     this.#queue.put({
       bytes: batches.reduce((total, batch) => total + eventsBytes(batch.events), NOTICE_BYTES),
       encode: () =>
-        encodeEvents(headers, watchId, cutIntoPieces(batches, { bytesMax: responseBytesMax, fragment })),
+        encodeEvents(
+          headers,
+          watchId,
+          cutIntoPieces(batches, { bytesMax: responseBytesMax, fragment, through }),
+        ),
     });
   }
 

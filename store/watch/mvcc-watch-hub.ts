@@ -191,7 +191,7 @@ export class MvccWatchHub implements WatchHub {
     for (const watcher of readers) {
       if (!this.#unsynced.has(watcher)) continue;
       const own = batches.get(watcher);
-      if (own !== undefined && !watcher.outlet.offer({ kind: "events", batches: own })) {
+      if (own !== undefined && !watcher.outlet.offer({ kind: "events", batches: own, through })) {
         this.#setAside(watcher, watcher.nextRevision);
       } else if (this.#unsynced.has(watcher)) {
         this.#unsynced.delete(watcher);

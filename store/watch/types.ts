@@ -24,7 +24,8 @@ export interface EventBatch {
 }
 
 export type WatchOutput =
-  | { readonly kind: "events"; readonly batches: readonly EventBatch[] }
+  /** `through`: history was read up to this revision, and has no further event for the watcher. */
+  | { readonly kind: "events"; readonly batches: readonly EventBatch[]; readonly through?: number }
   /** Every event up to `revision` has been given. */
   | { readonly kind: "progress"; readonly revision: number }
   | { readonly kind: "compacted"; readonly compactRevision: number };

@@ -308,6 +308,15 @@ it("StateMachine.readTxn() reads every range at its revision, though that is com
   while (bed.state.compactStep());
 });
 
+it("StateMachine.hashKv() below revision 0 hashes no record, also after a compaction", () => {
+  const bed = new StateBed();
+  const { hash } = bed.hash();
+  bed.put("a", "1");
+  bed.compact(bed.state.revision);
+  for (const hashRevision of [-1, -9])
+    assert.deepEqual(runAtOnce(bed.state.hashKv(hashRevision)), { hash, hashRevision, compactRevision: 2 });
+});
+
 it("StateMachine.hashKv() comes in steps, and compaction waits for it", () => {
   const bed = new StateBed();
   for (let i = 0; i < 1500; i++) bed.put(`k${i % 10}`, `${i}`);

@@ -304,6 +304,16 @@ suite("Maintenance, Cluster, Auth and Health", () => {
     assert.deepEqual((await alarm({})).alarms, []);
   });
 
+  test("Status names no member for an alarm that has none", async () => {
+    await using bed = await MemberBed.open();
+    await bed.call(`${MAINTENANCE}/Alarm`, [AlarmRequest, AlarmResponse], {
+      action: 1,
+      alarm: AlarmType.NOSPACE,
+    });
+    const status = await bed.call(`${MAINTENANCE}/Status`, [StatusRequest, StatusResponse]);
+    assert.deepEqual(status.errors, ["alarm:NOSPACE"]);
+  });
+
   test("a write over the quota raises NOSPACE; reads and deletes go on; disarmed with room, writes do too", async () => {
     await using bed = await MemberBed.open({ quotaBytes: 2 * 1024 * 1024 });
     const write = async () => {

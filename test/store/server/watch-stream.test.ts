@@ -243,15 +243,28 @@ test("WatchStream answers a cancel once, and nothing for a watcher it does not h
   );
 });
 
-test("WatchStream tells a compacted watcher the oldest revision that is kept, and forgets it", async () => {
+test("WatchStream tells a compacted watcher the oldest revision that is kept, and keeps its id until a cancel", async () => {
   const bed = new Bed();
   await bed.send(create({ startRevision: 1, watchId: 4 }));
   assert.ok(bed.watcher(0).outlet.offer({ kind: "compacted", compactRevision: 6 }));
-  await bed.send(create({ watchId: 4 }));
+  await bed.send(create({ watchId: 4 }), cancel(4), create({ watchId: 4 }));
   await bed.end();
-  const [, ended, again] = bed.received;
-  assert.deepEqual([ended?.watchId, ended?.canceled, ended?.compactRevision], [4, true, 6]);
+  const [, ended, refused, cancelled, again] = bed.received;
+  assert.deepEqual(
+    [ended?.watchId, ended?.canceled, ended?.compactRevision, ended?.header?.revision],
+    [4, true, 6, 0],
+  );
+  assert.match(refused?.cancelReason ?? "", /duplicate watch ID/);
+  assert.deepEqual([cancelled?.watchId, cancelled?.canceled], [4, true]);
   assert.deepEqual([again?.watchId, again?.created, again?.canceled], [4, true, false]);
+});
+
+test("WatchStream names the revision up to which history was read in the header", async () => {
+  const bed = new Bed();
+  await bed.send(create({ startRevision: 3 }));
+  assert.ok(bed.watcher(0).outlet.offer({ kind: "events", batches: [batch(3, event(3))], through: 6 }));
+  await bed.end();
+  assert.equal(bed.received[1]?.header?.revision, 6);
 });
 
 test("WatchStream sets watchers aside while its client does not read, and resumes them when it does", async () => {
