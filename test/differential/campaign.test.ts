@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { beginning, type Progress, playRounds } from "./campaign.ts";
+import { generate, ROUND_OPERATIONS } from "./generate.ts";
+import type { Operation } from "./operations.ts";
+import { shrink } from "./shrink.ts";
+import { emptyTally, operationsIn } from "./tally.ts";
+
+test("generate() gives the same operations for the same seed and round, and others for others", () => {
+  const of = (seed: number, round: number, count = 50) => JSON.stringify(generate({ seed, round, count }));
+  assert.equal(of(1, 0), JSON.stringify(generate({ seed: 1, round: 0, count: 80 }).slice(0, 50)));
+  assert.equal(new Set([of(1, 0), of(1, 1), of(2, 0)]).size, 3);
+});
+
+test("playRounds() stops at a failure, and goes on from saved progress with the rounds that are missing", async () => {
+  const played: number[] = [];
+  const play = async (operations: readonly Operation[]) => {
+    played.push(operations.length);
+    const tally = { ...emptyTally(), operations: { any: operations.length } };
+    return played.length === 2 ? { tally, failure: { index: 4, place: "here", message: "" } } : { tally };
+  };
+  const first = beginning({ seed: 1, operations: ROUND_OPERATIONS + 30 });
+  const failed = await playRounds(first, { parallel: 1, play });
+  assert.deepEqual(
+    failed.map(({ round, operations }) => [round, operations.length]),
+    [[1, 5]],
+  );
+  const saved: Progress = JSON.parse(JSON.stringify(first));
+  assert.deepEqual(await playRounds(saved, { parallel: 1, play }), []);
+  assert.deepEqual(played, [ROUND_OPERATIONS, 30, 30]);
+  assert.equal(operationsIn(saved.tally), ROUND_OPERATIONS + 30);
+});
+
+test("shrink() keeps only the steps that a failure needs, and stops at its limit", async () => {
+  const steps = Array.from({ length: 10_000 }, (_, index) => index);
+  let tries = 0;
+  const fails = async (part: readonly number[]) => {
+    tries += 1;
+    return [17, 6_000, 9_999].every((needed) => part.includes(needed));
+  };
+  assert.deepEqual(await shrink(steps, fails, 150), [17, 6_000, 9_999]);
+  tries = 0;
+  assert.ok((await shrink(steps, fails, 20)).length < steps.length);
+  assert.equal(tries, 20);
+});

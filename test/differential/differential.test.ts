@@ -1,0 +1,68 @@
+import assert from "node:assert/strict";
+import process from "node:process";
+import { test } from "node:test";
+import { beginning, FOLDER, failureText, playRounds, shrinkToFile } from "./campaign.ts";
+import { operationsIn, tallyText } from "./tally.ts";
+
+const OPERATIONS = 20_000;
+/** Always the same, so that a failure comes from a change. The long run tries others. */
+const SEED = Number(process.env.TEST_SEED ?? 1);
+const SHRINK_TRIES_MAX = 25;
+
+/** A part of the text of each. */
+const ERRORS = [
+  "key is not provided",
+  "key not found",
+  "value is provided",
+  "lease is provided",
+  "too many operations",
+  "duplicate key",
+  "invalid sort option",
+  "request is too large",
+  "larger than max",
+  "error unmarshalling",
+  "has been compacted",
+  "future revision",
+  "space exceeded",
+  "corrupt cluster",
+  "lease not found",
+  "lease already exists",
+  "too large lease TTL",
+  "permission denied",
+  "invalid auth token",
+  "user name is empty",
+  "duplicate watch ID",
+  "watcher range is empty",
+];
+const SEEN = [
+  "put event with the value before",
+  "delete event with the value before",
+  "fragment",
+  "watch from the past",
+  "watch of a compacted revision",
+  "call that needs no root, with logins on",
+  "start after a stop",
+  "start after a kill",
+];
+
+test(`our store and etcd give the same answers, events and hashes in ${OPERATIONS} operations`, async (t) => {
+  const progress = beginning({ seed: SEED, operations: OPERATIONS });
+  const [failed] = await playRounds(progress, { parallel: 1 });
+  if (failed !== undefined) {
+    // Shrinking may take longer than a test is allowed to.
+    console.error(failureText(failed));
+    const { text } = await shrinkToFile(failed, { triesMax: SHRINK_TRIES_MAX, folder: FOLDER });
+    assert.fail(`${failureText(failed)}\n${text}`);
+  }
+  const { tally } = progress;
+  t.diagnostic(tallyText(tally));
+  assert.equal(operationsIn(tally), OPERATIONS);
+  const errors = Object.keys(tally.errors).join("\n");
+  const methods = Object.keys(tally.operations).filter((name) => /^[A-Z]/.test(name));
+  const missing = [
+    ...ERRORS.filter((text) => !errors.includes(text)),
+    ...SEEN.filter((name) => tally.seen[name] === undefined),
+    ...methods.filter((name) => tally.answered[name] === undefined),
+  ];
+  assert.deepEqual(missing, [], "the operations have met each of these");
+});
