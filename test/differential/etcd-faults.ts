@@ -2,15 +2,16 @@ import type { PutRequest, RangeRequest, TxnRequest } from "../../store/proto/gen
 
 // Requests for which etcd can't be the judge. explained.ts has the reasons.
 
-/** etcd's check for keys that are written twice overlooks a delete without an end. */
+/**
+ * etcd's check for keys that are written twice overlooks a delete without an end. A put of such a key crashes etcd
+ * if it keeps value or lease. Otherwise a compaction at that revision loses its record, and the next read crashes.
+ */
 export function mayEndEtcd(txn: Partial<TxnRequest>): boolean {
   const parts = partsOf(txn) as { $case?: string; value?: unknown }[];
   const requests = (name: string) => parts.filter(({ $case }) => $case === name).map(({ value }) => value);
-  const keeping = (requests("requestPut") as PutRequest[]).filter(
-    (put) => put.ignoreValue || put.ignoreLease,
-  );
+  const puts = requests("requestPut") as PutRequest[];
   return (requests("requestDeleteRange") as Span[]).some(
-    ({ key, rangeEnd }) => isOpenEnd(rangeEnd) && keeping.some((put) => put.key.compare(key) >= 0),
+    ({ key, rangeEnd }) => isOpenEnd(rangeEnd) && puts.some((put) => put.key.compare(key) >= 0),
   );
 }
 

@@ -25,7 +25,7 @@ export const EXPLAINED = {
   "sorted stream":
     "A range stream with a sort target and no order makes etcd go on from a wrong key, and count wrongly. It is not sent.",
   "ends etcd":
-    "etcd crashes on an unknown alarm action, and on a transaction that keeps the value or lease of a key it has deleted. They are not sent.",
+    "etcd crashes on an unknown alarm action, and after a transaction that deletes a key and puts it again. They are not sent.",
 } as const;
 
 export type Explained = keyof typeof EXPLAINED;

@@ -72,7 +72,7 @@ export async function playRound(operations: readonly Operation[], fault?: Fault)
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     const place = error instanceof Difference ? error.place : error.message;
-    return { tally, failure: { index, place, message: error.message } };
+    return { tally, failure: { index, place, message: error.message + stores.etcdCrash() } };
   } finally {
     clearTimeout(timer);
   }
@@ -106,8 +106,10 @@ class Round {
         );
         return void (await calls.send(operation.as, "LeaseKeepAlive", requests));
       }
-      case "watch":
-        return this.#watches.create(operation.as, resolve(operation.request, calls) as object);
+      case "watch": {
+        const request = resolve(operation.request, calls) as object;
+        return this.#watches.create(this.#callerFor(operation.as, request), request);
+      }
       case "cancel":
         return this.#watches.cancel(operation.as, operation.nth);
       case "progress":
@@ -139,10 +141,7 @@ class Round {
       return calls.note("second grant");
     if (method === "Txn" && mayEndEtcd(request)) return calls.note("ends etcd");
     if (method === "RangeStream" && isSortedUnasked(request)) return calls.note("sorted stream");
-    const needsRoot =
-      calls.requiresLogins && (caller === "alice" || caller === "bob") && hasEmptyRange(request);
-    if (needsRoot) calls.note("empty range");
-    const as = needsRoot ? "root" : caller;
+    const as = this.#callerFor(caller, request);
     const answers = await calls.call<object>(as, method, request);
     if (answers[0].code !== GRPC_CODE.ok) return;
     if (calls.requiresLogins && as !== "root")
@@ -151,6 +150,13 @@ class Round {
     if (TAKES_RIGHTS.has(method))
       await this.#watches.followLostRights({ endsTokens: ENDS_TOKENS.has(method) });
     if (method === "LeaseGrant") await this.#revokeIfPassing(request, answers);
+  }
+
+  #callerFor(caller: Caller, request: object): Caller {
+    const isUser = this.#calls.requiresLogins && (caller === "alice" || caller === "bob");
+    if (!isUser || !hasEmptyRange(request)) return caller;
+    this.#calls.note("empty range");
+    return "root";
   }
 
   async #prepare(method: Method): Promise<void> {

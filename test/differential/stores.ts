@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, mkdtempSync, rmSync, statfsSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statfsSync } from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import process from "node:process";
@@ -10,6 +10,7 @@ import { REQUEST_BYTES_MAX, TXN_OPS_MAX } from "./requests.ts";
 
 export type Both<T> = readonly [etcd: T, ours: T];
 
+const CRASH_REPORT_CHARACTERS = 2_000;
 const MEMORY_FOLDER = "/dev/shm";
 /** Each store takes two files of 64 MiB for its log, and a container often has 64 MiB in all. */
 const MEMORY_BYTES_MIN = 4 * 1024 ** 3;
@@ -76,6 +77,13 @@ export class Stores implements AsyncDisposable {
 
   /** Our store does that when the machine has held it up. */
   readonly hasExtendedLeases = (): boolean => this.#ourLog().includes("leases are extended");
+
+  /** If etcd has crashed, the beginning of its report. Otherwise it is empty. */
+  etcdCrash(): string {
+    const log = readFileSync(path.join(this.#folder, "etcd", "etcd.log"), "utf8");
+    const at = log.search(/^(?:panic:|fatal error:|\{"level":"(?:panic|fatal)")/m);
+    return at === -1 ? "" : `\netcd has crashed: ${log.slice(at, at + CRASH_REPORT_CHARACTERS)}`;
+  }
 
   async restart(how: "stop" | "kill"): Promise<void> {
     await this.#end(how);

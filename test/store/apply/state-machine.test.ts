@@ -308,6 +308,29 @@ it("StateMachine.readTxn() reads every range at its revision, though that is com
   while (bed.state.compactStep());
 });
 
+it("StateMachine keeps a key that one revision deletes and puts again, over a compaction there and a restart", async () => {
+  const bed = new StateBed();
+  const key = bytes("a");
+  bed.put("a", "old");
+  bed.txn({
+    success: [
+      { request: { $case: "requestDeleteRange", value: { key, rangeEnd: bytes("\0") } } },
+      { request: { $case: "requestPut", value: { key, value: bytes("new") } } },
+    ],
+  });
+  bed.compact(bed.state.revision);
+  while (bed.state.compactStep());
+  const values = () => bed.range("a").kvs.map(({ value, version }) => [String(value), version]);
+  assert.deepEqual(values(), [["new", 1]]);
+  await bed.state.flush();
+  const { state } = openStateMachine({ backend: bed.backend, quotaBytes: 0, minLeaseTtlSeconds: 2 });
+  const { kvs } = runAtOnce(state.range(RangeRequest.create({ key })));
+  assert.deepEqual(
+    kvs.map((kv) => String(fromRecord(kv).value)),
+    ["new"],
+  );
+});
+
 it("StateMachine.hashKv() below revision 0 hashes no record, also after a compaction", () => {
   const bed = new StateBed();
   const { hash } = bed.hash();
