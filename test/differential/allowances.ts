@@ -30,6 +30,8 @@ export interface Circumstances {
 
 const NO_MESSAGE = "grpc: error unmarshalling request";
 const TOO_LARGE = /^(?:grpc: r|R)eceived message larger than max \((\d+) vs\.? (\d+)\)$/;
+/** What a new etcd says until it has written down its version. */
+const EARLY_STORAGE_VERSIONS: ReadonlySet<string> = new Set(["", "3.5.0", "3.6.0"]);
 const textsOf = (...errors: (readonly [number, string])[]) => new Set(errors.map(([, text]) => text));
 const LOGIN_ERRORS = textsOf(
   AUTH_ERRORS.UserEmpty,
@@ -62,6 +64,11 @@ export function comparable(answers: Both<Answer>, circumstances: Circumstances):
   if (refusal !== undefined) {
     note(refusal);
     return [etcd, etcd];
+  }
+  if (method === "Status") {
+    const [theirs, mine] = [etcd.messages[0], ours.messages[0]] as (StatusResponse | undefined)[];
+    if (theirs && mine && EARLY_STORAGE_VERSIONS.has(theirs.storageVersion))
+      theirs.storageVersion = mine.storageVersion;
   }
   if (method === "LeaseTimeToLive") {
     const [theirs, mine] = [etcd.messages[0], ours.messages[0]] as (LeaseTimeToLiveResponse | undefined)[];

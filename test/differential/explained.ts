@@ -4,7 +4,7 @@
  */
 export const EXPLAINED = {
   "own numbers":
-    "Terms, log indexes, file sizes, tokens, chosen lease ids and the seconds left of a lease differ between two runs of etcd too. A pause of our process extends its leases.",
+    "Terms, log indexes, file sizes, tokens, chosen lease ids, the seconds left of a lease and the first storage version differ between two runs of etcd too. A pause of our process extends its leases.",
   "no order":
     "etcd lists alarms and the keys of a lease in the order of a Go map, and leases by their own clock.",
   pieces:
