@@ -308,6 +308,38 @@ it("StateMachine.readTxn() reads every range at its revision, though that is com
   while (bed.state.compactStep());
 });
 
+it("StateMachine keeps a key that one revision deletes and puts again, over a compaction there and a restart", async () => {
+  const bed = new StateBed();
+  const key = bytes("a");
+  bed.put("a", "old");
+  bed.txn({
+    success: [
+      { request: { $case: "requestDeleteRange", value: { key, rangeEnd: bytes("\0") } } },
+      { request: { $case: "requestPut", value: { key, value: bytes("new") } } },
+    ],
+  });
+  bed.compact(bed.state.revision);
+  while (bed.state.compactStep());
+  const values = () => bed.range("a").kvs.map(({ value, version }) => [String(value), version]);
+  assert.deepEqual(values(), [["new", 1]]);
+  await bed.state.flush();
+  const { state } = openStateMachine({ backend: bed.backend, quotaBytes: 0, minLeaseTtlSeconds: 2 });
+  const { kvs } = runAtOnce(state.range(RangeRequest.create({ key })));
+  assert.deepEqual(
+    kvs.map((kv) => String(fromRecord(kv).value)),
+    ["new"],
+  );
+});
+
+it("StateMachine.hashKv() below revision 0 hashes no record, also after a compaction", () => {
+  const bed = new StateBed();
+  const { hash } = bed.hash();
+  bed.put("a", "1");
+  bed.compact(bed.state.revision);
+  for (const hashRevision of [-1, -9])
+    assert.deepEqual(runAtOnce(bed.state.hashKv(hashRevision)), { hash, hashRevision, compactRevision: 2 });
+});
+
 it("StateMachine.hashKv() comes in steps, and compaction waits for it", () => {
   const bed = new StateBed();
   for (let i = 0; i < 1500; i++) bed.put(`k${i % 10}`, `${i}`);
