@@ -1,18 +1,20 @@
-import { open as openFile, rename, rm, stat } from "node:fs/promises";
+import { open as openFile, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { asBuffer } from "../../base/as-buffer.ts";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
 import { nodeDisk } from "../../base/node-disk.ts";
 import { checkFormatVersion } from "./format.ts";
+import type { CheckedFile } from "./lmdb-check.ts";
 import { copyLent } from "./lmdb-encoding.ts";
-import { type LmdbBucket, LmdbEnvironment, lockFileOf } from "./lmdb-environment.ts";
-import { checkLmdbFile } from "./lmdb-file.ts";
+import { type LmdbBucket, LmdbEnvironment, lockFileOf, renewSealOfCopy } from "./lmdb-environment.ts";
+import { checkLmdbFile, checkRecords, exists } from "./lmdb-file.ts";
 import { LmdbRewrite, removeRewrite } from "./lmdb-rewrite.ts";
+import { requireRoomForFile, reserveForCommit } from "./lmdb-room.ts";
 import { Overlay } from "./overlay.ts";
-import { type Backend, type BackendKey, type BackendPair, BUCKETS, type Bucket } from "./port.ts";
+import type { Backend, BackendKey, BackendPair, Bucket } from "./port.ts";
 import { diskFreeBytes, type FreeBytes } from "./reserved-file.ts";
-import type { WriteLayer } from "./write-layer.ts";
+import { WriteLayer } from "./write-layer.ts";
 
 const REPLACED = "a snapshot takes its place";
 
@@ -21,6 +23,8 @@ const REPLACED = "a snapshot takes its place";
  * then reads find it in the overlay. One commit is one transaction, written and synced by LMDB's own thread.
  */
 export class LmdbBackend implements Backend {
+  /** What the file was like when it was opened. */
+  readonly checked: CheckedFile;
   readonly #path: string;
   readonly #overlay = new Overlay();
   readonly #copies = new Set<Promise<void>>();
@@ -40,7 +44,8 @@ export class LmdbBackend implements Backend {
   #size: { readonly totalBytes: number; readonly inUseBytes: number };
   #closed: Promise<void> | undefined;
 
-  private constructor(path: string, env: LmdbEnvironment, freeBytes: FreeBytes) {
+  private constructor(path: string, env: LmdbEnvironment, checked: CheckedFile, freeBytes: FreeBytes) {
+    this.checked = checked;
     this.#path = path;
     this.#env = env;
     this.#freeBytes = freeBytes;
@@ -49,15 +54,28 @@ export class LmdbBackend implements Backend {
 
   /**
    * Opens the file, or makes it; its folder must exist and belong to this process alone (base/folder-lock.ts). Throws
-   * CodedError: EFORMAT for a file that is not ours or of a newer version, ENOENT, EACCES, EOPEN.
+   * CodedError: EFORMAT for a file that is not ours or of a newer version, EDAMAGED, ENOENT, EACCES, EOPEN.
    */
   static async open(path: string, freeBytes: FreeBytes = diskFreeBytes): Promise<LmdbBackend> {
-    await checkLmdbFile(path);
+    return LmdbBackend.#open(path, await checkRecords(path), freeBytes);
+  }
+
+  /** As {@link open}, but records that differ from the seal are taken as they are. `checked.mismatch` tells of them. */
+  static async salvage(path: string): Promise<LmdbBackend> {
+    return LmdbBackend.#open(path, await checkLmdbFile(path), diskFreeBytes);
+  }
+
+  static async #open(path: string, checked: CheckedFile, freeBytes: FreeBytes): Promise<LmdbBackend> {
     await removeRewrite(path);
-    const backend = new LmdbBackend(path, LmdbEnvironment.open(path), freeBytes);
+    if (checked.buckets.size === 0) await requireRoomForFile(path, 0);
+    const env = LmdbEnvironment.open(path, { summaries: checked.buckets });
+    const backend = new LmdbBackend(path, env, checked, freeBytes);
     try {
       checkFormatVersion(backend, path);
+      // A new file has a new list of free pages. Without room for one, the old file does all but copies.
+      if (checked.strayPages > 0) await Promise.allSettled([backend.defragment()]);
       await backend.commit();
+      await backend.#seal(checked);
     } catch (error) {
       await backend.#env.close();
       throw error;
@@ -108,9 +126,10 @@ export class LmdbBackend implements Backend {
     if (await exists(path)) {
       throw new CodedError("EEXIST", `Cannot copy backend to ${path}: it exists, expected a new file`);
     }
+    await requireRoomForFile(path, this.#size.inUseBytes);
     this.#requireOpen();
     // A read transaction in a thread of libuv's: LMDB gives it the last commit, and lets writers go on.
-    const copying = this.#env.root.backup(path, true);
+    const copying = this.#env.root.backup(path, true).then(() => renewSealOfCopy(path));
     this.#copies.add(copying);
     await copying.finally(() => this.#copies.delete(copying));
   }
@@ -130,6 +149,7 @@ export class LmdbBackend implements Backend {
     await this.#endDefragment(REPLACED);
     await this.#commits;
     await Promise.allSettled(this.#copies);
+    const checked = await checkRecords(path);
     // While somebody holds it, giving back the blocks of the old file is not this thread's work.
     const old = await openFile(this.#path);
     try {
@@ -142,11 +162,13 @@ export class LmdbBackend implements Backend {
     } finally {
       await old.close();
     }
-    this.#env = LmdbEnvironment.open(this.#path);
-    this.#isInstalling = false;
+    this.#env = LmdbEnvironment.open(this.#path, { summaries: checked.buckets });
     this.#isDetached = false;
     checkFormatVersion(this, this.#path);
     this.#size = this.#env.measure();
+    this.#commits = this.#seal(checked);
+    await this.#commits;
+    this.#isInstalling = false;
   }
 
   async defragment(): Promise<void> {
@@ -227,43 +249,31 @@ export class LmdbBackend implements Backend {
 
   async #write(layer: WriteLayer): Promise<void> {
     if (!layer.isEmpty) {
-      await this.#writeInOneTransaction(layer);
-      this.#size = this.#env.measure();
+      await this.#transact(layer);
       this.#rewrite?.follow(layer);
     }
     this.#overlay.drop(layer);
   }
 
-  /** LMDB's binding puts all writes of one turn of the event loop into one transaction, and gives them one promise. */
-  async #writeInOneTransaction(layer: WriteLayer): Promise<void> {
-    let committed: Promise<boolean> | undefined;
-    for (const bucket of BUCKETS) {
-      const database = this.#bucket(bucket);
-      layer.in(bucket).visit((key, write) => {
-        committed = write === null ? database.remove(key) : database.put(key, asBuffer(write));
-      });
-    }
+  /** Gives a file that an older release has written to a seal, for its records as they are. */
+  async #seal({ sealedTxn }: CheckedFile): Promise<void> {
+    if (sealedTxn !== this.#env.lastTxn) await this.#transact(new WriteLayer());
+  }
+
+  async #transact(layer: WriteLayer): Promise<void> {
     try {
-      await committed;
+      await reserveForCommit(this.#path, this.#size, layer.bytes);
+      await this.#env.commit(layer);
     } catch (error) {
       throw new CodedError("ECOMMIT", `Cannot commit to backend ${this.#path}: ${errorMessage(error)}`, {
         cause: error,
       });
     }
+    this.#size = this.#env.measure();
   }
 
   #bucket(bucket: Bucket): LmdbBucket {
     if (this.#isDetached) invariant(false, "nothing is read while a file is installed");
     return this.#env.bucket(bucket);
-  }
-}
-
-async function exists(path: string): Promise<boolean> {
-  try {
-    await stat(path);
-    return true;
-  } catch (error) {
-    if (errorCode(error) === "ENOENT") return false;
-    throw error;
   }
 }

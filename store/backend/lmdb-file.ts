@@ -1,19 +1,58 @@
-import { constants } from "node:fs";
+import { constants, readSync } from "node:fs";
 import { access, open, stat } from "node:fs/promises";
 import { dirname } from "node:path";
-import { CodedError, errorCode } from "../../base/errors.ts";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
+import { damagedBackend } from "./damaged-backend.ts";
+import { type CheckedFile, checkPages } from "./lmdb-check.ts";
+import { DATA_VERSION, META, META_MAGIC } from "./lmdb-layout.ts";
+import type { PageSource } from "./lmdb-pages.ts";
 
-/** Where a meta page of an LMDB 1.0 file has its magic number and data version (liblmdb mdb.c, MDB_page, MDB_meta). */
-const META_MAGIC_OFFSET = 24;
-const META_MAGIC = 0xbeefc0de;
-const META_DATA_VERSION = 2;
-const META_HEAD_BYTES = META_MAGIC_OFFSET + 8;
+const HEAD_BYTES = META.version + 4;
+const NO_FILE: CheckedFile = { buckets: new Map(), sealedTxn: undefined, mismatch: undefined, strayPages: 0 };
 
 /**
- * Refuses, with a sentence, a path that LMDB would crash on or wait for: a folder that is not there or not writable, and
- * a file that is not LMDB's. Throws CodedError ENOENT, EACCES or EFORMAT.
+ * Refuses, with a sentence, a path that LMDB would crash on or wait for: a folder that is not there or not writable, a file that is
+ * not LMDB's, and one with a damaged page. Throws CodedError EFORMAT, EDAMAGED, and the system's codes.
  */
-export async function checkLmdbFile(path: string): Promise<void> {
+export async function checkLmdbFile(path: string): Promise<CheckedFile> {
+  await checkFolder(path);
+  try {
+    await using file = await open(path, constants.O_RDWR);
+    const { size } = await file.stat();
+    if (size === 0) return NO_FILE;
+    const source = { path, bytes: size, read: (target: Buffer, at: number) => fill(file.fd, target, at) };
+    checkHead(source);
+    for (const steps = checkPages(source); ; await nextTurn()) {
+      const step = steps.next();
+      if (step.done === true) return step.value;
+    }
+  } catch (error) {
+    const code = errorCode(error);
+    if (code === "ENOENT") return NO_FILE;
+    if (code === undefined || error instanceof CodedError) throw error;
+    throw new CodedError(code, `Cannot open backend ${path}: ${errorMessage(error)}`, { cause: error });
+  }
+}
+
+/** The same, and it also refuses records that differ from the seal. */
+export async function checkRecords(path: string): Promise<CheckedFile> {
+  const checked = await checkLmdbFile(path);
+  if (checked.mismatch !== undefined) throw damagedBackend(path, checked.mismatch);
+  return checked;
+}
+
+export async function exists(path: string): Promise<boolean> {
+  try {
+    await stat(path);
+    return true;
+  } catch (error) {
+    if (errorCode(error) === "ENOENT") return false;
+    throw error;
+  }
+}
+
+async function checkFolder(path: string): Promise<void> {
   const folder = dirname(path);
   try {
     await access(folder, constants.W_OK | constants.X_OK);
@@ -23,38 +62,28 @@ export async function checkLmdbFile(path: string): Promise<void> {
       cause: error,
     });
   }
-  const head = await readHead(path);
-  if (head === undefined) return;
-  const expected = `expected an LMDB file of data version ${META_DATA_VERSION}`;
-  if (head.length < META_HEAD_BYTES) {
-    throw new CodedError("EFORMAT", `Cannot open backend ${path}: it has ${head.length} bytes, ${expected}`);
-  }
-  const magic = head.readUInt32LE(META_MAGIC_OFFSET);
-  const version = head.readUInt32LE(META_MAGIC_OFFSET + 4);
-  if (magic !== META_MAGIC) {
-    throw new CodedError("EFORMAT", `Cannot open backend ${path}: magic number ${hex(magic)}, ${expected}`);
-  }
-  if (version !== META_DATA_VERSION) {
-    throw new CodedError("EFORMAT", `Cannot open backend ${path}: LMDB data version ${version}, ${expected}`);
-  }
 }
 
-/** The first bytes of a file; undefined when there is none, or an empty one. */
-async function readHead(path: string): Promise<Buffer | undefined> {
-  try {
-    const { size } = await stat(path);
-    if (size === 0) return undefined;
-    await using file = await open(path, constants.O_RDWR);
-    const head = Buffer.alloc(META_HEAD_BYTES);
-    const { bytesRead } = await file.read(head, 0, head.length, 0);
-    return head.subarray(0, bytesRead);
-  } catch (error) {
-    const code = errorCode(error);
-    if (code === "ENOENT") return undefined;
-    throw new CodedError(code ?? "EIO", `Cannot open backend ${path}: ${code}`, { cause: error });
-  }
+function checkHead(file: PageSource): void {
+  const foreign = (found: string) =>
+    new CodedError(
+      "EFORMAT",
+      `Cannot open backend ${file.path}: ${found}, expected an LMDB file of data version ${DATA_VERSION}`,
+    );
+  if (file.bytes < HEAD_BYTES) throw foreign(`it has ${file.bytes} bytes`);
+  const head = Buffer.alloc(HEAD_BYTES);
+  file.read(head, 0);
+  const magic = head.readUInt32LE(META.magic);
+  const version = head.readUInt32LE(META.version);
+  if (magic !== META_MAGIC) throw foreign(`magic number 0x${magic.toString(16)}`);
+  if (version !== DATA_VERSION) throw foreign(`LMDB data version ${version}`);
 }
 
-function hex(value: number): string {
-  return `0x${value.toString(16)}`;
+/** It waits for the disk on this thread, as LMDB's own reads do. */
+function fill(descriptor: number, target: Buffer, position: number): void {
+  for (let at = 0; at < target.length; ) {
+    const read = readSync(descriptor, target, at, target.length - at, position + at);
+    if (read === 0) throw Object.assign(new Error(`it ends at byte ${position + at}`), { code: "EIO" });
+    at += read;
+  }
 }

@@ -1,8 +1,9 @@
 import { chmod, rename, rm, stat } from "node:fs/promises";
-import { asBuffer } from "../../base/as-buffer.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Abortable } from "../../base/until-aborted.ts";
+import { damagedBackend } from "./damaged-backend.ts";
 import { latin1FromBytes } from "./latin1.ts";
+import { findMismatch } from "./lmdb-check.ts";
 import { LmdbEnvironment, lockFileOf } from "./lmdb-environment.ts";
 import { type BackendPair, BUCKETS, type Bucket } from "./port.ts";
 import { type FreeBytes, ReservedFile } from "./reserved-file.ts";
@@ -91,12 +92,14 @@ export class LmdbRewrite {
     const path = rewriteOf(this.#path);
     const written = this.#opened();
     this.#compare(written);
+    await this.#file.reserve(written.measure().totalBytes + STEP_PAGES * written.pageBytes);
+    written.sealSync(written.sums);
     const { totalBytes } = written.measure();
     this.#target = undefined;
     await written.close();
     await chmod(path, (await stat(this.#path)).mode);
     await this.#file.finish(totalBytes);
-    const target = LmdbEnvironment.open(path);
+    const target = LmdbEnvironment.open(path, { summaries: written.summaries });
     this.#target = target;
     // A lock file holds nothing that a start needs, so a crash between the two does no harm.
     await rename(lockFileOf(path), lockFileOf(this.#path));
@@ -126,7 +129,7 @@ export class LmdbRewrite {
       const step = this.#steps.shift();
       if (step === undefined) return;
       await this.#file.reserve(bytesAfter(target, step));
-      writeStep(target, step);
+      target.writeSync(step.bucket, step.writes, { append: step.isAppend });
       this.#waitingBytes -= step.bytes;
       this.#writtenBytes += step.bytes;
     }
@@ -176,6 +179,9 @@ export class LmdbRewrite {
         `bucket ${bucket} of the new file has ${written} pairs, expected ${expected}`,
       );
     }
+    // A new seal must not cover a record that has changed on the disk since the start.
+    const mismatch = findMismatch(this.#source.sums, target.summaries);
+    if (mismatch !== undefined) throw damagedBackend(this.#path, mismatch);
   }
 }
 
@@ -197,15 +203,4 @@ function isFull({ writes, bytes }: Step): boolean {
 function bytesAfter(target: LmdbEnvironment, { isAppend, writes, bytes }: Step): number {
   const pages = STEP_PAGES + (isAppend ? 0 : 2 * writes.length);
   return target.measure().totalBytes + 2 * bytes + pages * target.pageBytes;
-}
-
-function writeStep(target: LmdbEnvironment, { bucket, isAppend, writes }: Step): void {
-  const database = target.bucket(bucket);
-  const options = { append: isAppend };
-  target.root.transactionSync(() => {
-    for (const [key, write] of writes) {
-      if (write === null) database.removeSync(key);
-      else database.putSync(key, asBuffer(write), options);
-    }
-  });
 }

@@ -43,12 +43,12 @@ export interface Backend {
   size(): { readonly totalBytes: number; readonly inUseBytes: number };
   /**
    * A consistent copy of what is committed, into a new file; compact, and not synced: it is there to be read, or sent.
-   * Neither reads nor commits wait for it. Throws CodedError EEXIST when there is a file.
+   * Neither reads nor commits wait for it. Throws CodedError EEXIST when there is a file, and ENOSPC.
    */
   copy(path: string): Promise<void>;
   /**
    * Opens a file that `copy` made (here or on another member) as a backend of its own, which is closed before the file is
-   * moved or installed. Throws CodedError ENOENT, EFORMAT.
+   * moved or installed. Throws CodedError ENOENT, EFORMAT, EDAMAGED.
    */
   openCopy(path: string): Promise<Backend>;
   /**

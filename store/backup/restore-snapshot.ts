@@ -19,6 +19,8 @@ export interface RestoreOptions {
   /** The new cluster, and which of its members this one is. */
   readonly cluster: NewClusterConfig;
   readonly skipHashCheck: boolean;
+  /** Is told of damage that `skipHashCheck` lets pass. Without it, such a file is refused. */
+  readonly onDamage?: (sentence: string) => void;
   /** Above 0: the revision goes up by this, and all before it counts as compacted. */
   readonly bumpRevision: number;
   readonly signal: AbortSignal;
@@ -62,9 +64,9 @@ async function writeRestored(
   identity: BootstrapIdentity,
   options: RestoreOptions,
 ): Promise<number> {
-  const { path, skipHashCheck, bumpRevision, signal } = options;
+  const { path, skipHashCheck, bumpRevision, onDamage, signal } = options;
   const hash = skipHashCheck ? "ignored" : "required";
-  await using content = await openSnapshotFile(path, { hash, scratchFolder: folder, signal });
+  await using content = await openSnapshotFile(path, { hash, scratchFolder: folder, onDamage, signal });
   const { clusterId, memberId, members } = identity;
   const member = {
     content,

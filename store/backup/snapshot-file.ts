@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { CodedError } from "../../base/errors.ts";
 import { LmdbBackend } from "../backend/lmdb-backend.ts";
+import { META, META_MAGIC } from "../backend/lmdb-layout.ts";
 import { BUCKETS } from "../backend/port.ts";
-import { readNumber } from "./bolt-format.ts";
 import { openBolt } from "./bolt-reader.ts";
 import { backendBatches, type Content } from "./content.ts";
 import { damaged } from "./damaged.ts";
@@ -13,8 +13,6 @@ import { openReadOnly, type ReadOnlyFile } from "./read-only-file.ts";
 import { HASH_BYTES, hasHash } from "./snapshot-hash.ts";
 
 const READ_BYTES = 1024 * 1024;
-/** The first meta page of an LMDB file: where it has its magic number, its page size and its last page. */
-const LMDB = { magic: 0xbeefc0de, magicAt: 24, pageBytesAt: 48, lastPageAt: 144, headBytes: 152 } as const;
 
 export interface SnapshotFile extends Content, AsyncDisposable {}
 
@@ -23,6 +21,8 @@ export interface SnapshotFileOptions {
   readonly hash: "required" | "checkedIfThere" | "ignored";
   /** A file of the first release is opened as a copy, in a new folder in this one. */
   readonly scratchFolder: string;
+  /** With it, a backend file whose hash is ignored may have records that differ from its seal. It gets a sentence about them. */
+  readonly onDamage?: ((sentence: string) => void) | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -57,9 +57,9 @@ async function checkHash(file: ReadOnlyFile, options: SnapshotFileOptions): Prom
 }
 
 async function isLmdb(file: ReadOnlyFile): Promise<boolean> {
-  if (file.bytes < LMDB.headBytes) return false;
-  const head = await file.read(0, LMDB.headBytes);
-  return head.readUInt32LE(LMDB.magicAt) === LMDB.magic;
+  if (file.bytes < META.bytes) return false;
+  const head = await file.read(0, META.bytes);
+  return head.readUInt32LE(META.magic) === META_MAGIC;
 }
 
 async function openLmdb(
@@ -67,13 +67,24 @@ async function openLmdb(
   options: SnapshotFileOptions,
   opened: AsyncDisposableStack,
 ): Promise<Content> {
-  await refuseCutLmdb(file);
   const folder = await mkdtemp(join(options.scratchFolder, "snapshot-"));
   opened.defer(() => rm(folder, { recursive: true, force: true }));
   const path = join(folder, "db");
   await writeFile(path, chunksOf(file, options));
-  const backend = await LmdbBackend.open(path);
+  const onDamage = options.hash === "ignored" ? options.onDamage : undefined;
+  const opening = onDamage === undefined ? LmdbBackend.open(path) : LmdbBackend.salvage(path);
+  const backend = await opening.catch((error: unknown) => {
+    if (!(error instanceof CodedError)) throw error;
+    throw new CodedError(
+      error.code,
+      error.message.replaceAll(path, () => file.path),
+      { cause: error },
+    );
+  });
   opened.defer(() => backend.close());
+  const { mismatch } = backend.checked;
+  if (mismatch !== undefined)
+    onDamage?.(`${file.path} is damaged: ${mismatch}. Its records are taken as they are`);
   return {
     path: file.path,
     buckets: BUCKETS.toSorted(),
@@ -86,17 +97,6 @@ async function openLmdb(
       }
     },
   };
-}
-
-/** LMDB would crash on a page that is not there. */
-async function refuseCutLmdb(file: ReadOnlyFile): Promise<void> {
-  const first = await file.read(0, LMDB.headBytes);
-  const pageBytes = first.readUInt32LE(LMDB.pageBytesAt);
-  const second = await file.read(pageBytes, LMDB.headBytes);
-  const bytes =
-    (Math.max(...[first, second].map((meta) => readNumber(meta, LMDB.lastPageAt))) + 1) * pageBytes;
-  if (bytes > file.bytes)
-    throw damaged(file.path, `it is cut off after ${file.bytes} bytes, expected ${bytes}`);
 }
 
 async function* chunksOf(file: ReadOnlyFile, { signal }: SnapshotFileOptions): AsyncGenerator<Buffer> {

@@ -1,0 +1,129 @@
+import { asBuffer } from "../../base/as-buffer.ts";
+import { PAGE, readNumber, readSigned, readTree, TREE_BYTES, type Tree } from "./lmdb-layout.ts";
+import { LmdbPages, type PageSource } from "./lmdb-pages.ts";
+import { type FoundRecord, walkTree } from "./lmdb-walk.ts";
+import { checksumInPage, decodeSeal, SEAL_KEY, type Seal } from "./seal.ts";
+
+/** The flags of the list of free pages: its keys are numbers. The file's flag "no subfolder" may stand beside it. */
+const FREE_TREE_FLAGS = 0x0008;
+const NO_SUBFOLDER_FLAG = 0x4000;
+const NUMBER_BYTES = 8;
+
+/** What a bucket holds. */
+export interface BucketSummary {
+  /** As in a seal. */
+  sum: number;
+  /** No key of the bucket is above this one. It is a latin1 string. */
+  lastKey: string;
+}
+
+/** Of a file whose pages are sound, so that LMDB can open it. */
+export interface CheckedFile {
+  readonly buckets: ReadonlyMap<string, BucketSummary>;
+  /** The last transaction, if it wrote a seal. Otherwise the records could not be checked. */
+  readonly sealedTxn: number | undefined;
+  /** Says which records differ from the seal; undefined if none do. */
+  readonly mismatch: string | undefined;
+  /** Pages that are neither in use nor free, or free twice. LMDB refuses to copy such a file. */
+  readonly strayPages: number;
+}
+
+/**
+ * Reads all that the last commit of an LMDB file left, in steps. LMDB itself checks nearly nothing: it serves a changed value, and
+ * ends the process at a changed length. Throws CodedError EDAMAGED.
+ */
+export function* checkPages(file: PageSource): Generator<undefined, CheckedFile> {
+  const pages = new LmdbPages(file);
+  const { trees, seal } = yield* readMainTree(pages);
+  const buckets = new Map<string, BucketSummary>();
+  for (const [name, tree] of trees) buckets.set(name, yield* sumBucket(pages, tree, `bucket ${name}`));
+  yield* readFreeTree(pages);
+  const current = seal?.txn === pages.txn ? seal : undefined;
+  return {
+    buckets,
+    sealedTxn: current?.txn,
+    mismatch: current && findMismatch(current.sums, buckets),
+    strayPages: pages.countStrayPages(),
+  };
+}
+
+/** Names the first bucket whose records do not have the sum that is expected. */
+export function findMismatch(
+  sums: Seal["sums"],
+  buckets: ReadonlyMap<string, BucketSummary>,
+): string | undefined {
+  for (const [name, expected] of Object.entries(sums)) {
+    const found = buckets.get(name)?.sum ?? 0;
+    if (found !== expected)
+      return `the records of bucket ${name} have checksum ${found}, expected ${expected}`;
+  }
+  return undefined;
+}
+
+function* readMainTree(
+  pages: LmdbPages,
+): Generator<undefined, { trees: ReadonlyMap<string, Tree>; seal: Seal | undefined }> {
+  const trees = new Map<string, Tree>();
+  let seal: Seal | undefined;
+  const visit = ({ page, keyStart, keyEnd, value, isTree }: FoundRecord) => {
+    // The library ends the name of a bucket with a zero.
+    const name = page.toString("latin1", keyStart, keyEnd).replace(/\0$/, "");
+    if (isTree && value.length === TREE_BYTES) trees.set(name, readTree(asBuffer(value), 0));
+    else if (isTree || name !== SEAL_KEY) pages.fail(`${JSON.stringify(name)} is neither bucket nor seal`);
+    else seal = decodeSeal(value) ?? pages.fail("its seal has a wrong CRC32C");
+  };
+  const name = "the list of buckets";
+  requireFlags(pages, name, pages.mainTree.flags);
+  yield* walkTree(pages, pages.mainTree, { name, keys: "bytes", visit });
+  requireFreshRoot(pages);
+  return { trees, seal };
+}
+
+/** Each commit writes the root anew. An older one is what a disk leaves that has lost a write. */
+function requireFreshRoot(pages: LmdbPages): void {
+  const { root, depth } = pages.mainTree;
+  const header = Buffer.alloc(PAGE.headerBytes);
+  if (root !== undefined) pages.read(header, root, depth > 1 ? "branch" : "leaf");
+  const txn = readNumber(header, PAGE.txn);
+  if (txn !== (pages.isCopy ? 1 : pages.txn))
+    pages.fail(`the list of buckets is of transaction ${txn}, and the last one is ${pages.txn}`);
+}
+
+function* sumBucket(pages: LmdbPages, tree: Tree, name: string): Generator<undefined, BucketSummary> {
+  requireFlags(pages, name, tree.flags);
+  let sum = 0;
+  const visit = (record: FoundRecord) => {
+    if (record.isTree) pages.fail(`a record of ${name} claims to be a bucket`);
+    sum = (sum + checksumInPage(record)) | 0;
+  };
+  const lastKey = yield* walkTree(pages, tree, { name, keys: "bytes", visit });
+  return { sum: sum >>> 0, lastKey: lastKey.toString("latin1") };
+}
+
+/** A record is a count, and so many numbers: a page, 0 for nothing, or minus the length of a run before its first page. */
+function* readFreeTree(pages: LmdbPages): Generator<undefined, void> {
+  const name = "the list of free pages";
+  requireFlags(pages, name, (pages.freeTree.flags & ~NO_SUBFOLDER_FLAG) ^ FREE_TREE_FLAGS);
+  const visit = ({ page, keyStart, value, isTree }: FoundRecord) => {
+    const txn = readNumber(page, keyStart);
+    const numbers = asBuffer(value);
+    const numberAt = (index: number) =>
+      (index + 1) * NUMBER_BYTES <= numbers.length
+        ? readSigned(numbers, index * NUMBER_BYTES)
+        : pages.fail(`record ${txn} of ${name} is cut off`);
+    const count = numberAt(0);
+    if (isTree || txn > pages.txn || count < 0) pages.fail(`record ${txn} of ${name} is no list of pages`);
+    for (let index = 1; index <= count; index += 1) {
+      const number = numberAt(index);
+      if (number > 0) pages.free(number, 1);
+      if (number >= 0) continue;
+      index += 1;
+      pages.free(numberAt(index), -number);
+    }
+  };
+  yield* walkTree(pages, pages.freeTree, { name, keys: "numbers", visit });
+}
+
+function requireFlags(pages: LmdbPages, name: string, strange: number): void {
+  if (strange !== 0) pages.fail(`${name} has the wrong flags 0x${strange.toString(16)}`);
+}

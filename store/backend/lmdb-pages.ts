@@ -1,0 +1,136 @@
+import { damagedBackend } from "./damaged-backend.ts";
+import {
+  DATA_VERSION,
+  META,
+  META_MAGIC,
+  META_PAGES,
+  PAGE,
+  PAGE_KIND,
+  readNumber,
+  readTree,
+  type Tree,
+} from "./lmdb-layout.ts";
+
+const PAGE_BYTES_MIN = 512;
+const PAGE_BYTES_MAX = 64 * 1024;
+/** LMDB does not write pages that one transaction takes and frees again. So the file may end before its last page. */
+const UNWRITTEN_PAGES_MAX = 1024 * 1024;
+const OWNER = { nobody: 0, tree: 1, freeList: 2 } as const;
+
+/** A file that nobody writes to while it is read. */
+export interface PageSource {
+  readonly path: string;
+  readonly bytes: number;
+  /** Fills `target` with bytes that are in the file. */
+  read(target: Buffer, position: number): void;
+}
+
+/** The pages of an LMDB file as its last commit left them, and who has each. Every method throws CodedError EDAMAGED. */
+export class LmdbPages {
+  readonly pageBytes: number;
+  /** The last transaction. */
+  readonly txn: number;
+  readonly mainTree: Tree;
+  readonly freeTree: Tree;
+  /** Nothing was written to the file since LMDB made it as a copy. All its pages then claim to be of transaction 1. */
+  readonly isCopy: boolean;
+  readonly #file: PageSource;
+  readonly #owners: Uint8Array;
+  #freedTwice = 0;
+
+  constructor(file: PageSource) {
+    this.#file = file;
+    const first = this.#readMeta(0, 0);
+    this.pageBytes = first.readUInt32LE(META.pageBytes);
+    const second = this.#readMeta(1, this.pageBytes);
+    if (second.readUInt32LE(META.pageBytes) !== this.pageBytes)
+      this.fail("the meta pages differ in page size");
+    const [even, odd] = [readNumber(first, META.txn), readNumber(second, META.txn)];
+    this.isCopy = even === 0 && odd > 1;
+    const isInTurn = even % 2 === 0 && (Math.abs(even - odd) === 1 || (even === 0 && odd % 2 === 1));
+    if (!isInTurn && even + odd > 0)
+      this.fail(`the meta pages are of transactions ${even} and ${odd}, expected two in a row`);
+    const meta = even >= odd ? first : second;
+    this.txn = Math.max(even, odd);
+    this.mainTree = readTree(meta, META.mainTree);
+    this.freeTree = readTree(meta, META.freeTree);
+    const count = readNumber(meta, META.lastPage) + 1;
+    if (count < META_PAGES || count > file.bytes / this.pageBytes + UNWRITTEN_PAGES_MAX)
+      this.fail(`it has ${file.bytes} bytes, and claims to have ${count} pages`);
+    this.#owners = new Uint8Array(count).fill(OWNER.tree, 0, META_PAGES);
+  }
+
+  /** Gives so many pages from `number` on to a tree. Each page is taken once, so no walk runs in a circle. */
+  take(number: number, count: number): void {
+    if ((number + count) * this.pageBytes > this.#file.bytes)
+      this.fail(`it ends after ${this.#file.bytes} bytes, before the end of page ${number + count - 1}`);
+    this.#requirePages(number, count);
+    for (let page = number; page < number + count; page += 1) {
+      if (this.#owners[page] !== OWNER.nobody) this.fail(`page ${page} is used twice`);
+      this.#owners[page] = OWNER.tree;
+    }
+  }
+
+  /** Gives pages to the list of free pages. */
+  free(number: number, count: number): void {
+    this.#requirePages(number, count);
+    for (let page = number; page < number + count; page += 1) {
+      if (this.#owners[page] === OWNER.tree) this.fail(`page ${page} is in use, and listed as free`);
+      if (this.#owners[page] === OWNER.freeList) this.#freedTwice += 1;
+      this.#owners[page] = OWNER.freeList;
+    }
+    if (this.#freedTwice > this.#owners.length) this.fail("more pages are listed as free than there are");
+  }
+
+  /** Pages that nobody has, or that are free twice. They harm no record. */
+  countStrayPages(): number {
+    let count = this.#freedTwice;
+    for (
+      let at = this.#owners.indexOf(OWNER.nobody);
+      at >= 0;
+      at = this.#owners.indexOf(OWNER.nobody, at + 1)
+    )
+      count += 1;
+    return count;
+  }
+
+  /** Fills `target` from a page on that was taken, and checks the page's header. */
+  read(target: Buffer, number: number, kind: keyof typeof PAGE_KIND): void {
+    this.#file.read(target, number * this.pageBytes);
+    const own = readNumber(target, PAGE.number);
+    if (own !== number) this.fail(`page ${number} calls itself page ${own}`);
+    const found = target.readUInt16LE(PAGE.kind);
+    if (found !== PAGE_KIND[kind]) this.fail(`page ${number} is of kind ${found}, expected a ${kind} page`);
+    this.requirePast(readNumber(target, PAGE.txn), number);
+  }
+
+  /** LMDB takes a page of a later transaction for its own, and writes into memory that may only be read. */
+  requirePast(txn: number, page: number): void {
+    if (txn > this.txn) this.fail(`page ${page} names transaction ${txn}, and the last one is ${this.txn}`);
+  }
+
+  fail(reason: string): never {
+    throw damagedBackend(this.#file.path, reason);
+  }
+
+  #requirePages(number: number, count: number): void {
+    if (number < META_PAGES || number + count > this.#owners.length)
+      this.fail(`it names page ${number + count - 1}, expected ${META_PAGES} to ${this.#owners.length - 1}`);
+  }
+
+  #readMeta(number: number, position: number): Buffer {
+    if (position + META.bytes > this.#file.bytes)
+      this.fail(`it ends after ${this.#file.bytes} bytes, before the end of page ${number}`);
+    const meta = Buffer.alloc(META.bytes);
+    this.#file.read(meta, position);
+    const isMeta =
+      meta.readUInt16LE(PAGE.kind) === PAGE_KIND.meta &&
+      meta.readUInt32LE(META.magic) === META_MAGIC &&
+      meta.readUInt32LE(META.version) === DATA_VERSION;
+    if (!isMeta) this.fail(`page ${number} is no meta page`);
+    const bytes = meta.readUInt32LE(META.pageBytes);
+    if (bytes < PAGE_BYTES_MIN || bytes > PAGE_BYTES_MAX || (bytes & (bytes - 1)) !== 0)
+      this.fail(`meta page ${number} has a page size of ${bytes}`);
+    return meta;
+  }
+}

@@ -1,0 +1,203 @@
+import { NODE, NODE_KIND, OVERFLOW, PAGE, readNumber, type Tree } from "./lmdb-layout.ts";
+import type { LmdbPages } from "./lmdb-pages.ts";
+
+/** LMDB's cursors go no deeper. */
+const DEPTH_MAX = 32;
+/** Between two yields: about a millisecond. */
+const STEP_BYTES = 512 * 1024;
+/** The keys of the list of free pages are numbers of transactions. */
+const NUMBER_KEY_BYTES = 8;
+
+/** A record where it lies. It holds until the visitor returns. */
+export interface FoundRecord {
+  page: Buffer;
+  keyStart: number;
+  keyEnd: number;
+  value: Uint8Array;
+  /** The value describes a tree of its own. */
+  isTree: boolean;
+}
+
+export interface WalkOptions {
+  /** For messages: "bucket key". */
+  readonly name: string;
+  readonly keys: "bytes" | "numbers";
+  readonly visit: (record: Readonly<FoundRecord>) => void;
+}
+
+/**
+ * Visits the records of a tree in order, in steps, and checks all that LMDB takes on trust: lengths, the order of keys, and the tree's
+ * counts. Returns the last key, which is empty if there is none. Throws CodedError EDAMAGED.
+ */
+export function walkTree(pages: LmdbPages, tree: Tree, options: WalkOptions): Generator<undefined, Buffer> {
+  return new TreeWalk(pages, options).run(tree);
+}
+
+class TreeWalk {
+  readonly #pages: LmdbPages;
+  readonly #options: WalkOptions;
+  readonly #counted = { branchPages: 0, leafPages: 0, overflowPages: 0, records: 0 };
+  /** A buffer for each height. Leaves have height 1. */
+  readonly #buffers: Buffer[] = [];
+  readonly #record: FoundRecord;
+  /** The last key that was passed. If it is a branch's, the next one may equal it. */
+  readonly #last: { bytes: Buffer; start: number; end: number; isBranch: boolean };
+  #large = Buffer.alloc(0);
+  #spareLeaf: Buffer;
+  #stepBytes = 0;
+
+  constructor(pages: LmdbPages, options: WalkOptions) {
+    this.#pages = pages;
+    this.#options = options;
+    const page = Buffer.alloc(pages.pageBytes);
+    this.#spareLeaf = page;
+    this.#record = { page, keyStart: 0, keyEnd: 0, value: page, isTree: false };
+    this.#last = { bytes: page, start: 0, end: 0, isBranch: false };
+  }
+
+  *run(tree: Tree): Generator<undefined, Buffer> {
+    const { name } = this.#options;
+    if (tree.depth > DEPTH_MAX || (tree.depth === 0) !== (tree.root === undefined))
+      this.#pages.fail(`${name} has depth ${tree.depth}, and its root is page ${tree.root ?? "none"}`);
+    if (tree.root !== undefined && tree.depth === 1) this.#leaf(tree.root);
+    else if (tree.root !== undefined) yield* this.#branch(tree.root, tree.depth);
+    for (const what of ["records", "leafPages", "branchPages", "overflowPages"] as const) {
+      if (this.#counted[what] === tree[what]) continue;
+      const noun = what.replace("Pages", " pages");
+      this.#pages.fail(`${name} has ${this.#counted[what]} ${noun}, expected ${tree[what]}`);
+    }
+    return this.#last.bytes.subarray(this.#last.start, this.#last.end);
+  }
+
+  *#branch(number: number, height: number): Generator<undefined, void> {
+    const page = this.#buffer(height);
+    const count = this.#load(page, number, "branch");
+    this.#counted.branchPages += 1;
+    for (let index = 0; index < count; index += 1) {
+      const at = nodeAt(page, index);
+      const start = at + NODE.headerBytes;
+      // LMDB never looks at the first key of a branch.
+      if (index > 0) this.#pass(page, number, start, start + uint16(page, at + NODE.keyBytes), true);
+      const child = page.readUIntLE(at, 6);
+      if (height > 2) yield* this.#branch(child, height - 1);
+      else this.#leaf(child);
+      if (this.#stepBytes < STEP_BYTES) continue;
+      this.#stepBytes = 0;
+      yield;
+    }
+  }
+
+  #leaf(number: number): void {
+    // Two buffers take turns, because the last key may lie in the leaf before.
+    const page = this.#buffer(1);
+    this.#buffers[1] = this.#spareLeaf;
+    this.#spareLeaf = page;
+    const count = this.#load(page, number, "leaf");
+    this.#counted.leafPages += 1;
+    this.#counted.records += count;
+    const record = this.#record;
+    const { buffer, byteOffset } = page;
+    record.page = page;
+    for (let index = 0; index < count; index += 1) {
+      const at = nodeAt(page, index);
+      const kind = uint16(page, at + NODE.kind);
+      const size = page.readUInt32LE(at + NODE.size);
+      record.keyStart = at + NODE.headerBytes;
+      record.keyEnd = record.keyStart + uint16(page, at + NODE.keyBytes);
+      this.#pass(page, number, record.keyStart, record.keyEnd, false);
+      record.isTree = kind === NODE_KIND.tree;
+      record.value =
+        kind === NODE_KIND.overflow
+          ? this.#readLarge(page.subarray(record.keyEnd), size)
+          : new Uint8Array(buffer, byteOffset + record.keyEnd, size);
+      this.#options.visit(record);
+    }
+  }
+
+  /** Reads a page, checks that its nodes fill the room behind its unused middle, and returns their number. */
+  #load(page: Buffer, number: number, kind: "branch" | "leaf"): number {
+    this.#pages.take(number, 1);
+    this.#pages.read(page, number, kind);
+    this.#stepBytes += page.length;
+    const lower = uint16(page, PAGE.lower);
+    const first = PAGE.headerBytes + uint16(page, PAGE.upper);
+    if (lower === 0 || lower % 2 !== 0 || PAGE.headerBytes + lower > first || first > page.length)
+      this.#fail(number, "has a wrong number of records");
+    let filled = 0;
+    for (let index = 0; index < lower / 2; index += 1) {
+      const at = nodeAt(page, index);
+      const isInside = at >= first && at % 2 === 0 && at + NODE.headerBytes <= page.length;
+      const bytes = isInside ? nodeBytes(page, at, kind) : Number.POSITIVE_INFINITY;
+      if (at + bytes > page.length)
+        this.#fail(number, `has a record ${index} of a wrong kind, place or size`);
+      filled += bytes + (bytes % 2);
+    }
+    if (first + filled !== page.length)
+      this.#fail(number, `has records of ${filled} bytes, expected ${page.length - first}`);
+    return lower / 2;
+  }
+
+  #readLarge(reference: Buffer, size: number): Uint8Array {
+    const number = readNumber(reference, OVERFLOW.page);
+    const count = readNumber(reference, OVERFLOW.pages);
+    const bytes = PAGE.headerBytes + size;
+    if (bytes > count * this.#pages.pageBytes) this.#fail(number, `begins ${count} pages for ${size} bytes`);
+    this.#pages.take(number, count);
+    this.#pages.requirePast(readNumber(reference, OVERFLOW.txn), number);
+    if (this.#large.length < bytes) this.#large = Buffer.alloc(bytes);
+    this.#pages.read(this.#large.subarray(0, bytes), number, "overflow");
+    const own = this.#large.readUInt32LE(PAGE.pages);
+    if (own !== count) this.#fail(number, `begins a value of ${own} pages, expected ${count}`);
+    this.#counted.overflowPages += count;
+    this.#stepBytes += bytes;
+    return this.#large.subarray(PAGE.headerBytes, bytes);
+  }
+
+  /** Keys of leaves and branches ascend together. Otherwise a search would miss a record that is there. */
+  #pass(page: Buffer, number: number, start: number, end: number, isBranch: boolean): void {
+    const last = this.#last;
+    let order = end - start - (last.end - last.start);
+    if (this.#options.keys === "numbers") {
+      if (end - start !== NUMBER_KEY_BYTES) this.#fail(number, `has a key of ${end - start} bytes`);
+      order = readNumber(page, start) - (last.end === 0 ? 0 : readNumber(last.bytes, last.start));
+    } else {
+      const other = last.bytes;
+      for (let i = start, j = last.start; i < end && j < last.end; i += 1, j += 1) {
+        if (page[i] === other[j]) continue;
+        order = page[i]! - other[j]!;
+        break;
+      }
+    }
+    if (order < 0 || (order === 0 && !last.isBranch)) this.#fail(number, "has a key that is out of order");
+    last.bytes = page;
+    last.start = start;
+    last.end = end;
+    last.isBranch = isBranch;
+  }
+
+  #buffer(height: number): Buffer {
+    this.#buffers[height] ??= Buffer.alloc(this.#pages.pageBytes);
+    return this.#buffers[height];
+  }
+
+  #fail(page: number, what: string): never {
+    return this.#pages.fail(`page ${page} of ${this.#options.name} ${what}`);
+  }
+}
+
+function uint16(page: Buffer, at: number): number {
+  return page[at]! | (page[at + 1]! << 8);
+}
+
+function nodeAt(page: Buffer, index: number): number {
+  return PAGE.headerBytes + uint16(page, PAGE.headerBytes + 2 * index);
+}
+
+/** Infinite for a node of an unknown kind. */
+function nodeBytes(page: Buffer, at: number, pageKind: "branch" | "leaf"): number {
+  const head = NODE.headerBytes + uint16(page, at + NODE.keyBytes);
+  if (pageKind === "branch") return head;
+  const kind = uint16(page, at + NODE.kind);
+  if (kind === NODE_KIND.overflow) return head + OVERFLOW.bytes;
+  return kind > NODE_KIND.tree ? Number.POSITIVE_INFINITY : head + page.readUInt32LE(at + NODE.size);
+}
