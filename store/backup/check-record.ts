@@ -3,6 +3,7 @@ import { errorCode, errorMessage } from "../../base/errors.ts";
 import type { BackendPair } from "../backend/port.ts";
 import { decodeLease, encodeLeaseKey } from "../lease/lease-record.ts";
 import { decodeRevisionKey } from "../mvcc/revision.ts";
+import { Role, User } from "../proto/gen/auth.ts";
 import { KeyValue } from "../proto/gen/kv.ts";
 import { AlarmMember } from "../proto/gen/rpc.ts";
 import type { Content } from "./content.ts";
@@ -10,6 +11,11 @@ import { damaged } from "./damaged.ts";
 
 /** A revision as a key, in hexadecimal: two numbers below 2^53, "_" between them, and "t" behind a deletion's. */
 const REVISION = /^00[01][0-9a-f]{13}5f00[01][0-9a-f]{13}(?:74)?$/;
+/** The values of the bucket `auth`, in hexadecimal. */
+const AUTH_SETTINGS = new Map([
+  ["authEnabled", /^0[01]$/],
+  ["authRevision", /^00[01][0-9a-f]{13}$/],
+]);
 const KEY_BYTES_SHOWN = 40;
 
 type Source = Pick<Content, "path">;
@@ -54,6 +60,21 @@ export function checkLease(source: Source, pair: BackendPair): bigint {
 
 export function checkAlarm(source: Source, pair: BackendPair): void {
   decoded(source, "alarm", pair, () => AlarmMember.decode(pair.key));
+}
+
+export function checkUser(source: Source, pair: BackendPair): void {
+  decoded(source, "authUsers", pair, () => User.decode(pair.value));
+}
+
+export function checkRole(source: Source, pair: BackendPair): void {
+  decoded(source, "authRoles", pair, () => Role.decode(pair.value));
+}
+
+/** A damaged `authEnabled` would turn logins off without a word. */
+export function checkAuthSetting(source: Source, { key, value }: BackendPair): void {
+  const expected = AUTH_SETTINGS.get(asBuffer(key).toString());
+  if (expected === undefined || expected.test(asBuffer(value).toString("hex"))) return;
+  throw damaged(source.path, `the record ${asBuffer(key)} of bucket "auth" has the bytes ${shown(value)}`);
 }
 
 function decoded<Message>(

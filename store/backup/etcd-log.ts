@@ -65,6 +65,8 @@ export class EtcdLog {
     }
     // etcd writes the hard state behind the entries, and may have ended between the two.
     const newest = Math.max(term, tail.at(-1)?.term ?? applied.term);
+    if (!Number.isSafeInteger(newest) || tail.some((entry, i) => entry.term < (tail[i - 1]?.term ?? 0)))
+      throw refusal(`the terms of its log behind entry ${applied.index} are out of order or out of range`);
     return {
       applied,
       hardState: {

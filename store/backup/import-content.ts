@@ -2,7 +2,7 @@ import { CodedError } from "../../base/errors.ts";
 import { type Backend, type BackendPair, BUCKETS, type Bucket } from "../backend/port.ts";
 import { encodeLease, encodeLeaseKey } from "../lease/lease-record.ts";
 import { encodeRevisionKey } from "../mvcc/revision.ts";
-import { checkAlarm, checkChange, checkLease, checkRevision } from "./check-record.ts";
+import { checkAlarm, checkAuthSetting, checkRole, checkUser, checkChange, checkLease, checkRevision } from "./check-record.ts";
 import { type Content, readBucket } from "./content.ts";
 
 /** What is written waits in memory up to this, and is then committed. Small records count by their number. */
@@ -41,6 +41,9 @@ export async function importContent(
   let newest = 0;
   const checks: Readonly<Record<string, (pair: BackendPair) => void>> = {
     alarm: (pair) => checkAlarm(content, pair),
+    auth: (pair) => checkAuthSetting(content, pair),
+    authUsers: (pair) => checkUser(content, pair),
+    authRoles: (pair) => checkRole(content, pair),
     lease: (pair) => leases.add(checkLease(content, pair)),
     key: (pair) => {
       const { revision, key, lease } = checkChange(content, pair);

@@ -30,7 +30,7 @@ export function writeSafeUint64(target: Buffer, value: number, at: number): void
   target.writeUInt32LE(Math.floor(value / 2 ** 32), at + 4);
 }
 
-/** 64 bits as a number; above 2^53 it is inexact, which the CRC of what holds it rules out. */
+/** 64 bits as a number; above 2^53 it is inexact. */
 export function readSafeUint64(source: Buffer, at: number): number {
   return source.readUInt32LE(at + 4) * 2 ** 32 + source.readUInt32LE(at);
 }

@@ -1,5 +1,4 @@
 import { crc32c } from "@node-rs/crc32";
-import { invariant } from "../../base/invariant.ts";
 import type { Entry, EntryKind, HardState } from "../raft/types.ts";
 import {
   countZeroSectors,
@@ -91,18 +90,20 @@ export function decodeFrameHeader(sector: Buffer, salt: number): FrameHeader | u
   };
 }
 
-/** The entries in a payload whose CRC is right; their data are parts of `payload`. */
-export function* decodeEntries(payload: Buffer, entryCount: number): Generator<Entry> {
+/** The entries in a payload whose CRC is right; their data are parts of `payload`. Undefined: it does not hold so many. */
+export function decodeEntries(payload: Buffer, entryCount: number): Entry[] | undefined {
+  const entries: Entry[] = [];
   let at = 0;
-  for (let i = 0; i < entryCount; i += 1) {
-    const dataBytes = payload.readUInt32LE(at);
+  while (entries.length < entryCount && at + ENTRY_HEADER_BYTES <= payload.length) {
+    const end = at + ENTRY_HEADER_BYTES + payload.readUInt32LE(at);
     const kind = KINDS[payload.readUInt32LE(at + 4)];
-    invariant(kind !== undefined, `entry kind ${payload.readUInt32LE(at + 4)} in a checked frame is known`);
-    const data = payload.subarray(at + ENTRY_HEADER_BYTES, at + ENTRY_HEADER_BYTES + dataBytes);
-    yield { term: readSafeUint64(payload, at + 8), index: readSafeUint64(payload, at + 16), kind, data };
-    at += ENTRY_HEADER_BYTES + dataBytes;
+    const term = readSafeUint64(payload, at + 8);
+    if (kind === undefined || !Number.isSafeInteger(term)) return undefined;
+    const data = payload.subarray(at + ENTRY_HEADER_BYTES, end);
+    entries.push({ term, index: readSafeUint64(payload, at + 16), kind, data });
+    at = end;
   }
-  invariant(at === payload.length, `${entryCount} entries fill ${payload.length} bytes, found ${at}`);
+  return entries.length === entryCount && at === payload.length ? entries : undefined;
 }
 
 /** CRC32C of a payload behind the frame with CRC `chain`. */

@@ -64,7 +64,13 @@ export class Replay {
     payload: Buffer,
     place: { readonly path: string; readonly offset: number },
   ): void {
-    for (const entry of decodeEntries(payload, header.entryCount)) {
+    const entries = decodeEntries(payload, header.entryCount);
+    const { term, commit } = header.hardState;
+    if (entries === undefined || !Number.isSafeInteger(term) || !Number.isSafeInteger(commit)) {
+      const expected = `expected a hard state and ${header.entryCount} entries`;
+      throw corrupt(place.path, place.offset, `frame ${header.number} has a right CRC32C and nonsense in it, ${expected}`);
+    }
+    for (const entry of entries) {
       if (entry.index > this.#last.index + 1 || entry.index === 0) {
         throw corrupt(
           place.path,

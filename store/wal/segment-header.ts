@@ -69,17 +69,22 @@ export function decodeSegmentHeader(bytes: Buffer, path: string): SegmentHeader 
   }
   requireKnownVersion(bytes.readUInt32LE(8), path);
   requireCrc(bytes.subarray(0, CRC_AT), bytes.readUInt32LE(CRC_AT), path);
+  const numberAt = (at: number): number => {
+    const number = readSafeUint64(bytes, at);
+    if (Number.isSafeInteger(number)) return number;
+    throw corrupt(path, at, `the header has the number ${number}, expected less than 2^53`);
+  };
   return {
     salt: bytes.readUInt32LE(12),
-    sequence: readSafeUint64(bytes, 16),
+    sequence: numberAt(16),
     clusterId: bytes.readBigUInt64LE(24),
     memberId: bytes.readBigUInt64LE(32),
-    firstFrame: readSafeUint64(bytes, 40),
-    previous: { index: readSafeUint64(bytes, 48), term: readSafeUint64(bytes, 56) },
+    firstFrame: numberAt(40),
+    previous: { index: numberAt(48), term: numberAt(56) },
     hardState: {
-      term: readSafeUint64(bytes, 64),
+      term: numberAt(64),
       vote: bytes.readBigUInt64LE(72),
-      commit: readSafeUint64(bytes, 80),
+      commit: numberAt(80),
     },
     chain: bytes.readUInt32LE(88),
     logId: decodeLogId(bytes, path),
