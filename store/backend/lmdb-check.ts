@@ -1,8 +1,8 @@
-import { asBuffer } from "../../base/as-buffer.ts";
 import { PAGE, readNumber, readSigned, readTree, TREE_BYTES, type Tree } from "./lmdb-layout.ts";
 import { LmdbPages, type PageSource } from "./lmdb-pages.ts";
 import { type FoundRecord, walkTree } from "./lmdb-walk.ts";
-import { checksumInPage, decodeSeal, SEAL_KEY, type Seal } from "./seal.ts";
+import { checksumInPage } from "./record-checksum.ts";
+import { decodeSeal, SEAL_KEY, type Seal } from "./seal.ts";
 
 /** The flags of the list of free pages: its keys are numbers. The file's flag "no subfolder" may stand beside it. */
 const FREE_TREE_FLAGS = 0x0008;
@@ -11,7 +11,7 @@ const NUMBER_BYTES = 8;
 
 /** What a bucket holds. */
 export interface BucketSummary {
-  /** As in a seal. */
+  /** As in a seal, but with a sign. */
   sum: number;
   /** No key of the bucket is above this one. It is a latin1 string. */
   lastKey: string;
@@ -53,7 +53,7 @@ export function findMismatch(
   buckets: ReadonlyMap<string, BucketSummary>,
 ): string | undefined {
   for (const [name, expected] of Object.entries(sums)) {
-    const found = buckets.get(name)?.sum ?? 0;
+    const found = (buckets.get(name)?.sum ?? 0) >>> 0;
     if (found !== expected)
       return `the records of bucket ${name} have checksum ${found}, expected ${expected}`;
   }
@@ -65,10 +65,12 @@ function* readMainTree(
 ): Generator<undefined, { trees: ReadonlyMap<string, Tree>; seal: Seal | undefined }> {
   const trees = new Map<string, Tree>();
   let seal: Seal | undefined;
-  const visit = ({ page, keyStart, keyEnd, value, isTree }: FoundRecord) => {
+  const visit = (record: FoundRecord) => {
+    const { page, keyStart, keyEnd, isTree } = record;
+    const value = bytesOfValue(record);
     // The library ends the name of a bucket with a zero.
     const name = page.toString("latin1", keyStart, keyEnd).replace(/\0$/, "");
-    if (isTree && value.length === TREE_BYTES) trees.set(name, readTree(asBuffer(value), 0));
+    if (isTree && value.length === TREE_BYTES) trees.set(name, readTree(value, 0));
     else if (isTree || name !== SEAL_KEY) pages.fail(`${JSON.stringify(name)} is neither bucket nor seal`);
     else seal = decodeSeal(value) ?? pages.fail("its seal has a wrong CRC32C");
   };
@@ -97,16 +99,17 @@ function* sumBucket(pages: LmdbPages, tree: Tree, name: string): Generator<undef
     sum = (sum + checksumInPage(record)) | 0;
   };
   const lastKey = yield* walkTree(pages, tree, { name, keys: "bytes", visit });
-  return { sum: sum >>> 0, lastKey: lastKey.toString("latin1") };
+  return { sum, lastKey: lastKey.toString("latin1") };
 }
 
 /** A record is a count, and so many numbers: a page, 0 for nothing, or minus the length of a run before its first page. */
 function* readFreeTree(pages: LmdbPages): Generator<undefined, void> {
   const name = "the list of free pages";
   requireFlags(pages, name, (pages.freeTree.flags & ~NO_SUBFOLDER_FLAG) ^ FREE_TREE_FLAGS);
-  const visit = ({ page, keyStart, value, isTree }: FoundRecord) => {
+  const visit = (record: FoundRecord) => {
+    const { page, keyStart, isTree } = record;
     const txn = readNumber(page, keyStart);
-    const numbers = asBuffer(value);
+    const numbers = bytesOfValue(record);
     const numberAt = (index: number) =>
       (index + 1) * NUMBER_BYTES <= numbers.length
         ? readSigned(numbers, index * NUMBER_BYTES)
@@ -122,6 +125,10 @@ function* readFreeTree(pages: LmdbPages): Generator<undefined, void> {
     }
   };
   yield* walkTree(pages, pages.freeTree, { name, keys: "numbers", visit });
+}
+
+function bytesOfValue({ values, valueStart, valueEnd }: FoundRecord): Buffer {
+  return Buffer.from(values.buffer, values.byteOffset + valueStart, valueEnd - valueStart);
 }
 
 function requireFlags(pages: LmdbPages, name: string, strange: number): void {

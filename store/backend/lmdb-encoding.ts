@@ -9,11 +9,17 @@ export const BUCKET_ENCODING = {
       else for (let i = 0; i < key.length; i++) target[start + i] = key.charCodeAt(i);
       return start + key.length;
     },
-    readKey: (source: Uint8Array, start: number, end: number) => Buffer.from(source.subarray(start, end)),
+    readKey(source: Uint8Array, start: number, end: number): Buffer {
+      const key = Buffer.allocUnsafe(end - start);
+      for (let at = start; at < end; at++) key[at - start] = source[at]!;
+      return key;
+    },
   },
 } as const;
 
 /** LMDB lends its own buffer and sets its `length`. Its own copies take new memory each, which makes collections long. */
 export function copyLent(lent: Uint8Array, length = lent.length): Buffer {
-  return Buffer.from(lent.subarray(0, length));
+  const copy = Buffer.allocUnsafe(length);
+  Buffer.prototype.copy.call(lent, copy, 0, 0, length);
+  return copy;
 }

@@ -8,7 +8,8 @@ import { BUCKET_ENCODING } from "./lmdb-encoding.ts";
 import { META_PAGES } from "./lmdb-layout.ts";
 import { makeLockFile } from "./lmdb-room.ts";
 import { BUCKETS, type Bucket } from "./port.ts";
-import { checksumOf, decodeSeal, encodeSeal, SEAL_KEY, type Seal } from "./seal.ts";
+import { checksumOf } from "./record-checksum.ts";
+import { decodeSeal, encodeSeal, SEAL_KEY, type Seal } from "./seal.ts";
 import type { Write, WriteLayer } from "./write-layer.ts";
 
 /** A key is bytes, or the same as a latin1 string. Keys that are read are bytes. */
@@ -122,7 +123,7 @@ export class LmdbEnvironment {
   }
 
   get sums(): Seal["sums"] {
-    return Object.fromEntries(Array.from(this.summaries, ([bucket, { sum }]) => [bucket, sum]));
+    return Object.fromEntries(Array.from(this.summaries, ([bucket, { sum }]) => [bucket, sum >>> 0]));
   }
 
   get lastTxn(): number {
@@ -180,5 +181,5 @@ function follow(summary: BucketSummary, database: LmdbBucket, key: string, write
     const lent = database.getBinaryFast(key);
     if (lent !== undefined) sum -= checksumOf(key, lent.subarray(0, lent.length));
   }
-  summary.sum = sum >>> 0;
+  summary.sum = sum | 0;
 }

@@ -13,7 +13,10 @@ export interface FoundRecord {
   page: Buffer;
   keyStart: number;
   keyEnd: number;
-  value: Uint8Array;
+  /** The page again, or the pages of a large value. */
+  values: DataView;
+  valueStart: number;
+  valueEnd: number;
   /** The value describes a tree of its own. */
   isTree: boolean;
 }
@@ -51,7 +54,15 @@ class TreeWalk {
     this.#options = options;
     const page = Buffer.alloc(pages.pageBytes);
     this.#spareLeaf = page;
-    this.#record = { page, keyStart: 0, keyEnd: 0, value: page, isTree: false };
+    this.#record = {
+      page,
+      keyStart: 0,
+      keyEnd: 0,
+      values: viewOf(page),
+      valueStart: 0,
+      valueEnd: 0,
+      isTree: false,
+    };
     this.#last = { bytes: page, start: 0, end: 0, isBranch: false };
   }
 
@@ -96,20 +107,20 @@ class TreeWalk {
     this.#counted.leafPages += 1;
     this.#counted.records += count;
     const record = this.#record;
-    const { buffer, byteOffset } = page;
+    const view = viewOf(page);
     record.page = page;
     for (let index = 0; index < count; index += 1) {
       const at = nodeAt(page, index);
       const kind = uint16(page, at + NODE.kind);
-      const size = page.readUInt32LE(at + NODE.size);
+      const size = view.getUint32(at + NODE.size, true);
       record.keyStart = at + NODE.headerBytes;
       record.keyEnd = record.keyStart + uint16(page, at + NODE.keyBytes);
       this.#pass(page, number, record.keyStart, record.keyEnd, false);
       record.isTree = kind === NODE_KIND.tree;
-      record.value =
-        kind === NODE_KIND.overflow
-          ? this.#readLarge(page.subarray(record.keyEnd), size)
-          : new Uint8Array(buffer, byteOffset + record.keyEnd, size);
+      const isLarge = kind === NODE_KIND.overflow;
+      record.values = isLarge ? this.#readLarge(page.subarray(record.keyEnd), size) : view;
+      record.valueStart = isLarge ? PAGE.headerBytes : record.keyEnd;
+      record.valueEnd = record.valueStart + size;
       this.#options.visit(record);
     }
   }
@@ -137,7 +148,7 @@ class TreeWalk {
     return lower / 2;
   }
 
-  #readLarge(reference: Buffer, size: number): Uint8Array {
+  #readLarge(reference: Buffer, size: number): DataView {
     const number = readNumber(reference, OVERFLOW.page);
     const count = readNumber(reference, OVERFLOW.pages);
     const bytes = PAGE.headerBytes + size;
@@ -150,7 +161,7 @@ class TreeWalk {
     if (own !== count) this.#fail(number, `begins a value of ${own} pages, expected ${count}`);
     this.#counted.overflowPages += count;
     this.#stepBytes += bytes;
-    return this.#large.subarray(PAGE.headerBytes, bytes);
+    return viewOf(this.#large);
   }
 
   /** Keys of leaves and branches ascend together. Otherwise a search would miss a record that is there. */
@@ -183,6 +194,10 @@ class TreeWalk {
   #fail(page: number, what: string): never {
     return this.#pages.fail(`page ${page} of ${this.#options.name} ${what}`);
   }
+}
+
+function viewOf({ buffer, byteOffset, length }: Buffer): DataView {
+  return new DataView(buffer, byteOffset, length);
 }
 
 function uint16(page: Buffer, at: number): number {

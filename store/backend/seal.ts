@@ -5,9 +5,6 @@ import { asBuffer } from "../../base/as-buffer.ts";
 export const SEAL_KEY = "seal";
 
 const CRC_BYTES = 4;
-/** FNV-1a, 32 bits. */
-const KEY_BASIS = 0x811c9dc5;
-const KEY_PRIME = 0x01000193;
 
 /** Each commit writes one (docs/formats/backend.md). */
 export interface Seal {
@@ -36,24 +33,4 @@ export function decodeSeal(record: Uint8Array): Seal | undefined {
   } catch {
     return undefined;
   }
-}
-
-/** The checksum of a record whose key is a latin1 string. The key is hashed here, because a second call of the library costs more. */
-export function checksumOf(key: string, value: Uint8Array): number {
-  let seed = KEY_BASIS;
-  for (let at = 0; at < key.length; at += 1) seed = Math.imul(seed ^ (key.charCodeAt(at) & 0xff), KEY_PRIME);
-  return crc32c(value, seed >>> 0);
-}
-
-/** The same of a record whose key lies in a page. */
-export function checksumInPage(record: {
-  readonly page: Uint8Array;
-  readonly keyStart: number;
-  readonly keyEnd: number;
-  readonly value: Uint8Array;
-}): number {
-  const { page, keyEnd } = record;
-  let seed = KEY_BASIS;
-  for (let at = record.keyStart; at < keyEnd; at += 1) seed = Math.imul(seed ^ page[at]!, KEY_PRIME);
-  return crc32c(record.value, seed >>> 0);
 }

@@ -2,7 +2,15 @@ import { CodedError } from "../../base/errors.ts";
 import { type Backend, type BackendPair, BUCKETS, type Bucket } from "../backend/port.ts";
 import { encodeLease, encodeLeaseKey } from "../lease/lease-record.ts";
 import { encodeRevisionKey } from "../mvcc/revision.ts";
-import { checkAlarm, checkAuthSetting, checkRole, checkUser, checkChange, checkLease, checkRevision } from "./check-record.ts";
+import {
+  checkAlarm,
+  checkAuthSetting,
+  checkChange,
+  checkLease,
+  checkRevision,
+  checkRole,
+  checkUser,
+} from "./check-record.ts";
 import { type Content, readBucket } from "./content.ts";
 
 /** What is written waits in memory up to this, and is then committed. Small records count by their number. */

@@ -68,7 +68,11 @@ export class Replay {
     const { term, commit } = header.hardState;
     if (entries === undefined || !Number.isSafeInteger(term) || !Number.isSafeInteger(commit)) {
       const expected = `expected a hard state and ${header.entryCount} entries`;
-      throw corrupt(place.path, place.offset, `frame ${header.number} has a right CRC32C and nonsense in it, ${expected}`);
+      throw corrupt(
+        place.path,
+        place.offset,
+        `frame ${header.number} has a right CRC32C and nonsense in it, ${expected}`,
+      );
     }
     for (const entry of entries) {
       if (entry.index > this.#last.index + 1 || entry.index === 0) {

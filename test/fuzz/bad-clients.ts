@@ -9,7 +9,11 @@ export interface Status {
 }
 
 /** Sends bytes on a new connection, and returns all that comes back. With `isLast` it then closes its side. */
-export async function exchange(url: string, bytes: Buffer | string, { isLast = false } = {}): Promise<Buffer> {
+export async function exchange(
+  url: string,
+  bytes: Buffer | string,
+  { isLast = false } = {},
+): Promise<Buffer> {
   const { hostname, port } = new URL(url);
   const socket = connect(Number(port), hostname);
   const chunks: Buffer[] = [];
@@ -31,7 +35,11 @@ export class BadClient implements Disposable {
 
   /** `method` is "KV/Put". Nothing of the answer is read. */
   open(method: string, bytes: Buffer = Buffer.alloc(0)): ClientHttp2Stream {
-    const head = { ":method": "POST", ":path": `/etcdserverpb.${method}`, "content-type": "application/grpc" };
+    const head = {
+      ":method": "POST",
+      ":path": `/etcdserverpb.${method}`,
+      "content-type": "application/grpc",
+    };
     const stream = this.session.request(head).on("error", () => undefined);
     stream.write(message(bytes));
     return stream;
@@ -54,9 +62,15 @@ export async function statusOf(stream: ClientHttp2Stream): Promise<Status> {
   return new Promise((resolve) => {
     const take = (fields: Readonly<Record<string, unknown>>) => {
       if (fields["grpc-status"] === undefined) return;
-      resolve({ code: Number(fields["grpc-status"]), text: decodeURIComponent(`${fields["grpc-message"] ?? ""}`) });
+      resolve({
+        code: Number(fields["grpc-status"]),
+        text: decodeURIComponent(`${fields["grpc-message"] ?? ""}`),
+      });
     };
-    stream.on("response", take).on("trailers", take).on("close", () => resolve({ code: -1, text: "" }));
+    stream
+      .on("response", take)
+      .on("trailers", take)
+      .on("close", () => resolve({ code: -1, text: "" }));
   });
 }
 

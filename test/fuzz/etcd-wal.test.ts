@@ -21,7 +21,9 @@ test("EtcdWalReader gives the first records of a damaged file as they were, or t
   return fuzz({ count: 1_000, expected: ["read", "refused"], report }, (random, seed) =>
     readOrRefused(/^EDAMAGED$/, async () => {
       const atHead = () => pick(random, starts) + below(random, 20);
-      const { records } = await read(seed % 2 === 0 ? mutated(used, random) : overwritten(used, random, atHead));
+      const { records } = await read(
+        seed % 2 === 0 ? mutated(used, random) : overwritten(used, random, atHead),
+      );
       const data = records.map(({ data }) => data).filter(({ length }) => length > 0);
       assert.deepEqual(data, RECORDS.map(({ data }) => data).slice(0, data.length));
     }),
@@ -37,7 +39,10 @@ test("EtcdLog makes a log that Raft can go on with of any records, or refuses th
       const { hardState, entries } = log.position({ hasLogins: false });
       let before = APPLIED;
       for (const { index, term } of entries) {
-        assert.ok(index === before.index + 1 && term >= before.term, `entry ${index} of term ${term} follows`);
+        assert.ok(
+          index === before.index + 1 && term >= before.term,
+          `entry ${index} of term ${term} follows`,
+        );
         before = { index, term };
       }
       assert.ok(Number.isSafeInteger(hardState.term) && hardState.term >= before.term);

@@ -34,7 +34,11 @@ export async function readOrRefused(codes: RegExp, parse: () => unknown): Promis
 }
 
 /** A copy with one to four changes, each of which keeps the other bytes in their places. `place` chooses where. */
-export function overwritten(input: Buffer, random: Random, place = () => below(random, input.length)): Buffer {
+export function overwritten(
+  input: Buffer,
+  random: Random,
+  place = () => below(random, input.length),
+): Buffer {
   const bytes = Buffer.from(input);
   for (let left = 1 + below(random, 4); left > 0 && bytes.length > 0; left -= 1) {
     const at = place();

@@ -44,13 +44,20 @@ test("Connection serves any frames in any chunks, or ends with an error of the p
 test("HpackDecoder reads any blocks within its limit and its span, or throws ConnectionError", (report) =>
   fuzz({ count: 4_000, expected: ["read", "refused"], report }, (random) => {
     // The two get different bytes around each block. If one read beyond it, they would differ.
-    const decoders = [0x00, 0xff].map((filler) => ({ decoder: new HpackDecoder(), around: Buffer.alloc(8, filler) }));
+    const decoders = [0x00, 0xff].map((filler) => ({
+      decoder: new HpackDecoder(),
+      around: Buffer.alloc(8, filler),
+    }));
     for (const block of [...BLOCKS, ECHO]) {
       const changed = random.next() < 0.1 ? randomBytes(random, below(random, 30)) : mutated(block, random);
       const packed = random.next() < 0.7 ? block : changed;
       const [first, second] = decoders.map(({ decoder, around }) => {
         try {
-          return decoder.decode({ bytes: Buffer.concat([around, packed, around]), start: 8, end: 8 + packed.length });
+          return decoder.decode({
+            bytes: Buffer.concat([around, packed, around]),
+            start: 8,
+            end: 8 + packed.length,
+          });
         } catch (error) {
           if (error instanceof ConnectionError) return error.message;
           throw error;

@@ -35,7 +35,8 @@ const store = await bed.start({ env: { NODE_OPTIONS: `--expose-gc --import=${rep
 after(() => store.kill());
 const { url } = bed;
 const descriptors = () => readdirSync(`/proc/${store.pid}/fd`).length;
-const copies = () => readdirSync(join(bed.dataFolder, "member")).filter((name) => name.startsWith("snapshot-"));
+const copies = () =>
+  readdirSync(join(bed.dataFolder, "member")).filter((name) => name.startsWith("snapshot-"));
 const descriptorsAtStart = descriptors();
 await bed.put([MIB, MIB]);
 
@@ -49,12 +50,18 @@ async function heldBytes(): Promise<number> {
 /** Streams with much to say, of which the client reads nothing. */
 async function openAndNeverRead(client: BadClient): Promise<void> {
   const all = { key: Buffer.from("k"), rangeEnd: Buffer.from("l") };
-  const watch = WatchRequest.encode(WatchRequest.fromPartial({ createRequest: { ...all, startRevision: 1 } }));
+  const watch = WatchRequest.encode(
+    WatchRequest.fromPartial({
+      requestUnion: { $case: "createRequest", value: { ...all, startRevision: 1 } },
+    }),
+  );
   const requests = [
     ["Watch/Watch", Buffer.from(watch.finish())],
     ["KV/Range", Buffer.from(RangeRequest.encode(RangeRequest.fromPartial(all)).finish())],
   ] as const;
-  const streams = Array.from({ length: 8 }, () => requests.map(([method, bytes]) => client.open(method, bytes)));
+  const streams = Array.from({ length: 8 }, () =>
+    requests.map(([method, bytes]) => client.open(method, bytes)),
+  );
   for (const [, range] of streams) range?.end();
   // The other answers may wait for the connection's window.
   await Promise.any(streams.flat().map((stream) => once(stream, "response")));
@@ -83,7 +90,10 @@ test("logstore answers the wrong protocol with a status that says so", async () 
 
 test("logstore names huge headers and a malformed request, in HTTP/1 and HTTP/2", async () => {
   const huge = "x".repeat(20_000);
-  assert.match(String(await exchange(url, `GET /health HTTP/1.1\r\nhuge: ${huge}\r\n\r\n`)), /^HTTP\/1.1 431 /);
+  assert.match(
+    String(await exchange(url, `GET /health HTTP/1.1\r\nhuge: ${huge}\r\n\r\n`)),
+    /^HTTP\/1.1 431 /,
+  );
   assert.match(String(await exchange(url, "GET /health HTTP/1.1\r\nno colon\r\n\r\n")), /^HTTP\/1.1 400 /);
   const piece = encodeHeaders({ huge: "x".repeat(16_000) });
   const pieces = Array.from({ length: 5 }, () => frame(FRAME.continuation, 0, 1, piece));

@@ -38,5 +38,7 @@ export function randomFrames(random: Random, blocks: readonly Buffer[]): Buffer 
     () => frame(below(random, 12), below(random, 256), below(random, 6), body()),
   ];
   const count = 1 + below(random, 20);
-  return Buffer.concat(Array.from({ length: count }, () => pick(random, random.next() < 0.1 ? rare : makers)()));
+  return Buffer.concat(
+    Array.from({ length: count }, () => pick(random, random.next() < 0.1 ? rare : makers)()),
+  );
 }

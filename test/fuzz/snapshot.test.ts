@@ -27,7 +27,8 @@ const revisionKey = (main: number, isDeletion = false) => encodeRevisionKey(main
 
 function record(main: number) {
   const key = Buffer.from(`k${main % 5}`);
-  if (main % 7 === 0) return pair(revisionKey(main, true), KeyValue.encode(KeyValue.create({ key })).finish());
+  if (main % 7 === 0)
+    return pair(revisionKey(main, true), KeyValue.encode(KeyValue.create({ key })).finish());
   const value = Buffer.alloc(main === 9 ? 5_000 : 200, "v");
   const kv = { key, value, createRevision: main, modRevision: main, version: 1, lease: BigInt(main % 2) };
   return pair(revisionKey(main), KeyValue.encode(kv).finish());
@@ -85,7 +86,10 @@ test("a bbolt file with sound pages and a damaged record gives a state that open
     const part = pick(random, ["key", "value", "value"] as const);
     const head = mutated(Buffer.from(chosen[part].subarray(0, 24)), random);
     const changed = { ...chosen, [part]: Buffer.concat([head, chosen[part].subarray(24)]) };
-    const file = boltFile({ ...BUCKETS, [bucket]: pairs.map((other) => (other === chosen ? changed : other)) });
+    const file = boltFile({
+      ...BUCKETS,
+      [bucket]: pairs.map((other) => (other === chosen ? changed : other)),
+    });
     return readOrRefused(REFUSALS, () => restore(file));
   }));
 

@@ -59,7 +59,9 @@ test("Wal.open() gives every entry of a damaged log, or names the damage. Only i
     const sector = below(random, segment.length / SECTOR_BYTES) * SECTOR_BYTES;
     // A write that the disk lost, though it was synced, leaves zeros.
     const isLost = random.next() < 0.3;
-    const bytes = isLost ? Buffer.from(segment).fill(0, sector, sector + SECTOR_BYTES) : mutated(segment, random);
+    const bytes = isLost
+      ? Buffer.from(segment).fill(0, sector, sector + SECTOR_BYTES)
+      : mutated(segment, random);
     const isCut = bytes.length !== segment.length;
     const lostMax = place < LOG.length - 1 ? 0 : isCut ? ENTRIES.length : isLost ? ENTRIES_A_FRAME : 0;
     return readOrRefused(WAL_ERRORS, async () => {
@@ -83,6 +85,9 @@ test("Wal.open() reads or refuses nonsense that has the right CRCs", (report) =>
     const chain = segment.readUInt32LE(before === undefined ? 88 : before + 4);
     const payload = bytes.subarray(at + FRAME_HEADER_BYTES).subarray(0, bytes.readUInt32LE(at + 16));
     bytes.writeUInt32LE(crc32c(payload, chain), at + 20);
-    bytes.writeUInt32LE(crc32c(bytes.subarray(at + 8, at + FRAME_HEADER_BYTES), segment.readUInt32LE(12)), at + 4);
+    bytes.writeUInt32LE(
+      crc32c(bytes.subarray(at + 8, at + FRAME_HEADER_BYTES), segment.readUInt32LE(12)),
+      at + 4,
+    );
     return readOrRefused(WAL_ERRORS, () => openChanged(place, bytes));
   }));

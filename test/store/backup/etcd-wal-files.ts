@@ -60,4 +60,3 @@ export async function read(
   }
   return { records, tornAt: reader.tornAt };
 }
-

@@ -43,7 +43,9 @@ async function imported(buckets: Buckets, options: Partial<ImportOptions> = {}):
 test("importContent() and etcdBuckets() carry a bucket over by its name, as it is", async () => {
   const special = ["key", "meta", "lease", "alarm", "members", "members_removed"];
   const plain = BUCKETS.filter((name) => !special.includes(name));
-  const given = Object.fromEntries(plain.map((name) => [name, [pair("a", `\n${String.fromCharCode(name.length)}${name}`), pair("b")]]));
+  const given = Object.fromEntries(
+    plain.map((name) => [name, [pair("a", `\n${String.fromCharCode(name.length)}${name}`), pair("b")]]),
+  );
   const exported = etcdBuckets(await imported(given), "3.7.0");
   assert.ok(plain.length > 0);
   for (const name of plain) {
@@ -61,7 +63,10 @@ test("importContent() refuses logins when the store has no buckets for users and
 });
 
 test("importContent() refuses a damaged authEnabled, which would turn logins off", () =>
-  assert.rejects(imported({ auth: [pair("authEnabled", "\x03")] }), { code: "EDAMAGED", message: /authEnabled/ }));
+  assert.rejects(imported({ auth: [pair("authEnabled", "\x03")] }), {
+    code: "EDAMAGED",
+    message: /authEnabled/,
+  }));
 
 test("importContent() refuses a newer etcd's file, and a bbolt file of another program", async () => {
   await assert.rejects(

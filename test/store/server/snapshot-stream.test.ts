@@ -13,7 +13,12 @@ const { copies, waiting, stalledMs } = SNAPSHOT_LIMITS;
 test("streamSnapshot() limits copies and waiting calls, and a client that reads nothing loses its place", async () => {
   const backend = await LmdbBackend.open(join(temporaryFolder("backend"), "db"));
   const clock = new ManualClock();
-  const source = { backend, state: { flush: () => backend.commit() }, folder: temporaryFolder("copies"), clock };
+  const source = {
+    backend,
+    state: { flush: () => backend.commit() },
+    folder: temporaryFolder("copies"),
+    clock,
+  };
   const call = (respond: () => Promise<void>, signal = new AbortController().signal) =>
     streamSnapshot(source, respond, { signal, metadata: new Map(), peer: "test" });
   let stuck = 0;
