@@ -1,8 +1,11 @@
 import { z } from "zod";
 import { AUTH_FLAGS } from "./auth-flags.ts";
+import { DISCOVERY_FLAGS } from "./discovery-flags.ts";
 import { goBoolean, goDuration, goInteger, goText, urlList } from "./go-values.ts";
+import { HTTP_FLAGS } from "./http-flags.ts";
 import { readWord } from "./spelled-value.ts";
 import { TLS_FLAGS } from "./tls-flags.ts";
+import { V2_FLAGS } from "./v2-flags.ts";
 
 const MAX_UINT32 = 2 ** 32 - 1;
 /** etcd server/etcdserver/server.go. */
@@ -23,14 +26,21 @@ function oneOf<const Words extends readonly [string, ...string[]]>(...words: Wor
 export const storeFlagsSchema = z.strictObject({
   name: goText.default("default").describe("Human-readable name of this member."),
   "data-dir": goText.default("").describe('Folder of the data. Default "<name>.etcd".'),
+  "wal-dir": goText
+    .default("")
+    .describe(
+      "Folder for the write-ahead log, as on a disk of its own. A log that is elsewhere moves there.",
+    ),
   "listen-peer-urls": urlList
     .default(["http://localhost:2380"])
     .describe("URLs to listen on for other members."),
   "listen-client-urls": urlList
     .default(["http://localhost:2379"])
-    .describe("URLs to serve clients on: gRPC, and /health, /livez, /readyz, /version and /metrics."),
-  "listen-client-http-urls": urlList.default([]).describe("URLs that serve only those five."),
-  "listen-metrics-urls": urlList.default([]).describe("The same."),
+    .describe(
+      "URLs to serve clients on: gRPC, its JSON form, and /health, /livez, /readyz, /version and /metrics.",
+    ),
+  "listen-client-http-urls": urlList.default([]).describe("URLs that serve the same without gRPC."),
+  "listen-metrics-urls": urlList.default([]).describe("URLs that serve only those five paths."),
   "initial-advertise-peer-urls": urlList
     .default(["http://localhost:2380"])
     .describe("This member's peer URLs as others know them; its id is computed from them."),
@@ -113,8 +123,14 @@ export const storeFlagsSchema = z.strictObject({
       '"<name>=true,…". CompactHashCheck: see --compact-hash-check-time. InitialCorruptCheck: a member with data compares it ' +
         "with the other members' before it takes part in anything, and does not start when they differ.",
     ),
+  metrics: goText
+    .default("basic")
+    .describe("extensive: /metrics also has the durations of calls, by method."),
+  ...DISCOVERY_FLAGS,
   ...TLS_FLAGS,
   ...AUTH_FLAGS,
+  ...HTTP_FLAGS,
+  ...V2_FLAGS,
   "log-level": oneOf("debug", "info", "warn", "error", "panic", "fatal")
     .default("info")
     .describe("Least level that is logged; JSON lines on stderr."),

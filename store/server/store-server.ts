@@ -1,32 +1,27 @@
 import { join } from "node:path";
 import { type Clock, sleepUnlessAborted } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
-import { hostPortText } from "../../base/host-port.ts";
 import { systemLater } from "../../base/later.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { runInSlices } from "../../base/steps.ts";
-import type { ListenAddress, StoreSettings } from "../../conf/store-settings.ts";
-import { bootstrapPlan } from "../membership/bootstrap-plan.ts";
+import type { StoreSettings } from "../../conf/store-settings.ts";
 import { StoreError } from "../proto/errors.ts";
 import { answerKnowsUsers } from "./auth-old-members.ts";
 import { type AuthSetup, readAuthSetup } from "./auth-setup.ts";
 import { runAutoCompaction } from "./auto-compaction.ts";
 import { autoCompactionPolicy } from "./auto-compaction-policy.ts";
-import { bootstrapConfig } from "./bootstrap-config.ts";
+import { bootstrapConfig, memberPlan } from "./bootstrap-config.ts";
 import { type CallMember, callMember as callPlainMember } from "./call-member.ts";
-import { ClientPorts, listenError } from "./client-ports.ts";
+import { type BoundAddress, bind } from "./client-listeners.ts";
+import { type ClientSide, clientSide } from "./client-side.ts";
 import { checkInitialCorruption } from "./corruption-check-initial.ts";
 import { OwnAdapter } from "./grpc/own-adapter.ts";
-import type { GrpcAdapter, GrpcAdapterClass } from "./grpc-adapter.ts";
-import { Http1Server } from "./http/http1-server.ts";
-import { routeHttp } from "./http/routes.ts";
-import { HttpEndpoints } from "./http-endpoints.ts";
-import { lookUp } from "./look-up.ts";
-import { measuredDisk } from "./measured-disk.ts";
+import type { GrpcAdapterClass } from "./grpc-adapter.ts";
 import { MemberServices } from "./member-services.ts";
 import { type MemberTls, openMemberTls } from "./member-tls.ts";
-import { StoreMetrics } from "./metrics.ts";
+import { measuredDisk } from "./metrics/measured-disk.ts";
+import { StoreMetrics } from "./metrics/store-metrics.ts";
 import { type OpenedMember, openMember } from "./open-member.ts";
 import { fetchMembers, PeerCalls } from "./peer-calls.ts";
 import { withQuickWrites } from "./quick-writes.ts";
@@ -37,16 +32,13 @@ export interface StoreServerOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** Ends a start that waits for other members: `open` rejects with its reason. */
+  readonly signal?: AbortSignal;
   /** The member was removed from its cluster: the process is to end. May be called more than once. */
   readonly onRemoved: () => void;
   readonly onWatchOpened?: () => void;
   /** Nothing can be promised any more: the process must end. */
   readonly onFatal: (error: unknown) => void;
-}
-
-/** An address that is listened on; the port is the real one where 0 was asked for. */
-export interface BoundAddress extends ListenAddress {
-  readonly boundPort: number;
 }
 
 /** What a server is made of. */
@@ -68,10 +60,7 @@ export class StoreServer implements AsyncDisposable {
   readonly #member: OpenedMember;
   readonly #clock: Clock;
   readonly #services: MemberServices;
-  readonly #grpc: GrpcAdapter;
-  readonly #http: Http1Server;
-  readonly #httpPorts: ClientPorts;
-  readonly #tls: MemberTls;
+  readonly #clients: ClientSide;
   readonly #stopping = new AbortController();
   readonly #compacting: Promise<void>;
   #closed: Promise<void> | undefined;
@@ -85,8 +74,6 @@ export class StoreServer implements AsyncDisposable {
     const { replica, transport } = member;
     this.#member = member;
     this.#clock = clock;
-    this.#tls = tls;
-    const requestBytesMax = flags["max-request-bytes"];
     const { signal } = this.#stopping;
     this.#services = new MemberServices({
       ...options,
@@ -100,7 +87,7 @@ export class StoreServer implements AsyncDisposable {
       electionMs: flags["election-timeout"],
       requestTimeoutMs: requestTimeoutMs(settings),
       scratchFolder: join(settings.dataFolder, "member"),
-      requestBytesMax,
+      requestBytesMax: flags["max-request-bytes"],
       authSetup,
       txnOpsMax: flags["max-txn-ops"],
       corruptCheckMs: flags["corrupt-check-time"],
@@ -108,26 +95,24 @@ export class StoreServer implements AsyncDisposable {
       progressIntervalMs: flags["watch-progress-notify-interval"],
       onProposalFailed: () => metrics.proposalFailed(),
     });
-    const { proposals, table } = this.#services;
+    const { proposals } = this.#services;
+    metrics.measure(member, { clock, signal }).catch(options.onFatal);
     metrics.observe({
       ...member,
       pendingProposals: () => proposals.pending,
       countKeys: () => this.#services.countKeys(),
     });
-    const endpoints = new HttpEndpoints({ replica, metrics });
-    const answerHttp = routeHttp([{ prefix: "", answer: endpoints.answer }], logger);
-    this.#grpc = new Adapter({
-      table,
-      answerHttp,
-      logger,
-      requestBytesMax,
-      concurrentStreamsMax: flags["max-concurrent-streams"],
-      keepaliveIntervalMs: flags["grpc-keepalive-interval"],
-      keepaliveTimeoutMs: flags["grpc-keepalive-timeout"],
-      onHandled: (path, kind, code) => metrics.handled(path, kind, code),
+    this.#clients = clientSide({
+      ...options,
+      flags,
+      services: this.#services.table,
+      replica,
+      metrics,
+      Adapter,
+      tls: tls.client,
+      requestTimeoutMs: requestTimeoutMs(settings),
+      signal,
     });
-    this.#http = new Http1Server(answerHttp);
-    this.#httpPorts = new ClientPorts((socket, client) => this.#http.accept(socket, client), logger);
     const policy = autoCompactionPolicy(settings.autoCompaction, clock.monotonicMs());
     this.#compacting =
       policy === undefined
@@ -160,12 +145,13 @@ export class StoreServer implements AsyncDisposable {
     const member = await openMember({
       ...options,
       dataFolder: settings.dataFolder,
+      walDir: flags["wal-dir"] || undefined,
       bootstrap,
       plan: (hasData) =>
-        bootstrapPlan(bootstrap, hasData, {
+        memberPlan(settings, hasData, {
+          ...options,
           fetchMembers: (url, dialing) => fetchMembers(url, withTls(dialing)),
-          lookup: lookUp,
-          signal: NEVER,
+          signal: options.signal ?? NEVER,
         }),
       ...(settings.featureGates.InitialCorruptCheck && {
         beforeStart: (state, memberId) =>
@@ -208,33 +194,8 @@ export class StoreServer implements AsyncDisposable {
   }
 
   /** Listens on every address of the settings. Throws CodedError ELISTEN, naming address and flag. */
-  async listen(settings: StoreSettings): Promise<readonly BoundAddress[]> {
-    const bound: BoundAddress[] = [];
-    const tlsOf = ({ isSecure }: ListenAddress, protocols: readonly string[]) =>
-      isSecure ? this.#tls.client?.acceptor(protocols) : undefined;
-    for (const address of settings.clientAddresses) {
-      // `localhost` and 127.0.0.1 are two URLs, and one address.
-      if (
-        bound.some(
-          ({ host, port, isSecure }) =>
-            host === address.host && port === address.port && isSecure === address.isSecure,
-        )
-      )
-        continue;
-      bound.push(
-        await bind(address, () =>
-          this.#grpc.listen(hostPortText(address), tlsOf(address, ["h2", "http/1.1"])),
-        ),
-      );
-    }
-    for (const address of settings.httpAddresses) {
-      bound.push(
-        await bind(address, () =>
-          this.#httpPorts.listen(hostPortText(address), tlsOf(address, ["http/1.1"])),
-        ),
-      );
-    }
-    return bound;
+  listen(settings: StoreSettings): Promise<readonly BoundAddress[]> {
+    return this.#clients.listeners.listen(settings);
   }
 
   /**
@@ -268,10 +229,7 @@ export class StoreServer implements AsyncDisposable {
   async #close(): Promise<void> {
     this.#services.serving.stop();
     this.#stopping.abort();
-    const stopped = [this.#grpc.stop(), this.#httpPorts.close(), this.#compacting];
-    this.#http.destroy();
-    this.#tls.client?.close();
-    await Promise.all(stopped);
+    await Promise.all([this.#clients.listeners.close(), this.#clients.stopped, this.#compacting]);
     await this.#services.close();
     await this.#member.close();
   }
@@ -286,12 +244,4 @@ async function loadAdapter({ flags }: StoreSettings): Promise<GrpcAdapterClass> 
 /** etcd server/config ReqTimeout: for the disk, and for an election and the one that it takes to notice. */
 function requestTimeoutMs({ flags }: StoreSettings): number {
   return 5_000 + 2 * flags["election-timeout"];
-}
-
-async function bind(address: ListenAddress, listen: () => Promise<number>): Promise<BoundAddress> {
-  try {
-    return { ...address, boundPort: await listen() };
-  } catch (error) {
-    throw listenError(address, error);
-  }
 }
