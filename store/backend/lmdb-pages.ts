@@ -63,7 +63,9 @@ export class LmdbPages {
   /** Gives so many pages from `number` on to a tree. Each page is taken once, so no walk runs in a circle. */
   take(number: number, count: number): void {
     if ((number + count) * this.pageBytes > this.#file.bytes)
-      this.fail(`it ends after ${this.#file.bytes} bytes, before the end of page ${number + count - 1}`);
+      this.fail(
+        `it is cut off after ${this.#file.bytes} bytes, before the end of page ${number + count - 1}`,
+      );
     this.#requirePages(number, count);
     for (let page = number; page < number + count; page += 1) {
       if (this.#owners[page] !== OWNER.nobody) this.fail(`page ${page} is used twice`);
@@ -120,7 +122,7 @@ export class LmdbPages {
 
   #readMeta(number: number, position: number): Buffer {
     if (position + META.bytes > this.#file.bytes)
-      this.fail(`it ends after ${this.#file.bytes} bytes, before the end of page ${number}`);
+      this.fail(`it is cut off after ${this.#file.bytes} bytes, before the end of page ${number}`);
     const meta = Buffer.alloc(META.bytes);
     this.#file.read(meta, position);
     const isMeta =
