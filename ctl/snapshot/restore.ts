@@ -43,6 +43,7 @@ export async function restore({ io, signal }: Session, path: string, flags: Rest
     cluster,
     skipHashCheck,
     bumpRevision,
+    onDamage: (sentence) => io.err(`Warning: ${sentence}\n`),
     signal,
   });
   io.err(

@@ -95,6 +95,10 @@ async function openLocked(options: MemberOptions, lock: FolderLock): Promise<Ope
   await placeLog(join(folder, "wal"), options);
   await removeSnapshotCopies(folder);
   const backend = await LmdbBackend.open(join(folder, "db"));
+  const { buckets, sealedTxn, strayPages } = backend.checked;
+  if (buckets.size > 0 && sealedTxn === undefined)
+    options.logger.info("an older release wrote the backend last, so only its pages were checked");
+  if (strayPages > 0) options.logger.warn({ strayPages }, "the backend had lost track of free pages");
   try {
     const member = await startMember(options, { folder, backend });
     let closed: Promise<void> | undefined;
