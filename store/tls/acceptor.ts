@@ -8,16 +8,17 @@ import type { CredentialFiles, Credentials } from "./credentials.ts";
 import { tlsFailureText } from "./failure-text.ts";
 import { addressRefusalOf, otherSideOf, refusalOf } from "./other-side.ts";
 import type { OnConnection, TlsAcceptor } from "./port.ts";
+import type { Revocations } from "./revocations.ts";
 
 /** For the handshake and its checks together. */
 export const HANDSHAKE_MS = 10_000;
-/** A connection whose certificate is revoked ends within this time. */
-export const REVOCATION_CHECK_MS = 2_000;
 /** Each kind of refusal is logged once in this time. A fleet with expired certificates tries again and again. */
 const REFUSAL_LOG_MS = 5_000;
+const REVOKED = { kind: "revoked", reason: "its certificate was revoked while it was connected" };
 
 interface Options {
   readonly files: CredentialFiles;
+  readonly revocations: Revocations;
   /** For ALPN, the preferred one first. */
   readonly protocols: readonly string[];
   readonly clock: Clock;
@@ -35,18 +36,12 @@ export class NodeTlsAcceptor implements TlsAcceptor {
   readonly #logLimits: LogLimits;
   /** By {@link keyOf}: Node does not tell which TCP socket a TLS socket was made of. */
   readonly #handshakes = new Map<string, Handshake>();
-  /** The serial numbers of each connection, if there is a list of revocations. */
-  readonly #revocable = new Map<TLSSocket, readonly bigint[]>();
-  readonly #revocationTimer: NodeJS.Timeout | undefined;
   #localSockets = 0;
-  #checked: Credentials | undefined;
   #serving: { readonly credentials: Credentials; readonly server: Server } | undefined;
 
   constructor(options: Options) {
     this.#options = options;
     this.#logLimits = new LogLimits({ clock: options.clock, intervalMs: REFUSAL_LOG_MS });
-    if (options.files.settings.revoked !== undefined)
-      this.#revocationTimer = setInterval(() => void this.#endRevoked(), REVOCATION_CHECK_MS).unref();
   }
 
   accept(socket: Socket, onSecure: OnConnection): void {
@@ -73,7 +68,6 @@ export class NodeTlsAcceptor implements TlsAcceptor {
   }
 
   close(): void {
-    clearInterval(this.#revocationTimer);
     for (const { socket } of this.#handshakes.values()) socket.destroy();
   }
 
@@ -99,7 +93,8 @@ export class NodeTlsAcceptor implements TlsAcceptor {
   }
 
   async #admit(socket: TLSSocket, key: string, { revoked }: Credentials): Promise<void> {
-    const { settings } = this.#options.files;
+    const { files, revocations } = this.#options;
+    const { settings } = files;
     socket.on("error", () => socket.destroy());
     const other = otherSideOf(socket);
     let reason = other && refusalOf(other, settings, revoked);
@@ -110,29 +105,9 @@ export class NodeTlsAcceptor implements TlsAcceptor {
     else if (handshake === undefined || socket.destroyed) socket.destroy();
     else {
       this.#handshakes.delete(key);
-      if (other !== undefined && settings.revoked !== undefined) this.#watch(socket, other.serials);
+      if (other !== undefined)
+        revocations.watch(socket, { serials: other.serials, onRevoked: () => this.#refuse(socket, REVOKED) });
       handshake.onSecure(socket, settings.namesUser && socket.authorized ? other?.commonName : undefined);
-    }
-  }
-
-  #watch(socket: TLSSocket, serials: readonly bigint[]): void {
-    this.#revocable.set(socket, serials);
-    socket.once("close", () => this.#revocable.delete(socket));
-    // The list may have changed during its handshake.
-    this.#checked = undefined;
-  }
-
-  /** An agent keeps its connection for months, so a check at the handshake is not enough. */
-  async #endRevoked(): Promise<void> {
-    const credentials = await this.#options.files.current();
-    if (credentials === this.#checked) return;
-    this.#checked = credentials;
-    for (const [socket, serials] of this.#revocable) {
-      if (serials.some((serial) => credentials.revoked.has(serial)))
-        this.#refuse(socket, {
-          kind: "revoked",
-          reason: "its certificate was revoked while it was connected",
-        });
     }
   }
 
@@ -141,11 +116,16 @@ export class NodeTlsAcceptor implements TlsAcceptor {
     const suppressed = failure && this.#logLimits.admit(failure.kind);
     if (suppressed !== undefined)
       this.#options.logger.warn(
-        { remote: socket.remoteAddress, reason: failure?.reason, suppressed },
+        { remote: addressOf(socket), reason: failure?.reason, suppressed },
         "rejected connection",
       );
     socket.destroy();
   }
+}
+
+/** Node closes a socket with a bad certificate before it tells of it. Then only the TCP socket below still has the address. */
+function addressOf(socket: Socket & { readonly _parent?: Socket | null }): string | undefined {
+  return socket.remoteAddress ?? socket._parent?.remoteAddress;
 }
 
 function keyOf({ localAddress, remoteAddress, remotePort }: Socket): string {

@@ -1,10 +1,20 @@
 import { statSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
-import { CodedError, errorMessage, unlessSystemError } from "../../base/errors.ts";
+import type { Clock } from "../../base/clock.ts";
+import { CodedError, errorCode, errorMessage, unlessSystemError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { readNamedTlsFiles, readTlsFiles } from "../../base/tls-files.ts";
 import type { KeyPairPaths, NamedPath, TlsSettings } from "../../base/tls-settings.ts";
+
+/** Files that could not be read for one of these reasons are read again, although they have not changed. */
+const PASSING_FAULTS = ["EMFILE", "ENFILE", "ENOMEM", "EIO", "ESTALE"];
+const RETRY_MS = 5_000;
+
+interface Options {
+  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly logger: Logger;
+}
 
 /** The files of TLS as they were at one time. */
 export interface Credentials {
@@ -21,20 +31,23 @@ export interface Credentials {
  */
 export class CredentialFiles {
   readonly settings: TlsSettings;
+  readonly #clock: Options["clock"];
   readonly #logger: Logger;
   #stamp: string;
+  #retryAtMs = Number.POSITIVE_INFINITY;
   #current: Promise<Credentials>;
 
-  private constructor(settings: TlsSettings, logger: Logger) {
+  private constructor(settings: TlsSettings, { clock, logger }: Options) {
     this.settings = settings;
+    this.#clock = clock;
     this.#logger = logger;
     this.#stamp = stampOf(settings);
     this.#current = readCredentials(settings);
   }
 
   /** Throws CodedError ETLS, which names the flag and the file. */
-  static async open(settings: TlsSettings, logger: Logger): Promise<CredentialFiles> {
-    const files = new CredentialFiles(settings, logger);
+  static async open(settings: TlsSettings, options: Options): Promise<CredentialFiles> {
+    const files = new CredentialFiles(settings, options);
     await files.#current;
     return files;
   }
@@ -42,8 +55,11 @@ export class CredentialFiles {
   /** Returns the same object until a file changes. Never rejects. */
   current(): Promise<Credentials> {
     const stamp = stampOf(this.settings);
-    if (stamp !== this.#stamp) this.#current = this.#current.then((last) => this.#readAgain(last));
-    this.#stamp = stamp;
+    if (stamp !== this.#stamp || this.#clock.monotonicMs() >= this.#retryAtMs) {
+      this.#stamp = stamp;
+      this.#retryAtMs = Number.POSITIVE_INFINITY;
+      this.#current = this.#current.then((last) => this.#readAgain(last));
+    }
     return this.#current;
   }
 
@@ -53,6 +69,8 @@ export class CredentialFiles {
       this.#logger.info({ certificate: this.settings.own?.cert.path }, "changed TLS files are in use");
       return credentials;
     } catch (error) {
+      const code = error instanceof Error ? errorCode(error.cause) : undefined;
+      if (PASSING_FAULTS.includes(code ?? "")) this.#retryAtMs = this.#clock.monotonicMs() + RETRY_MS;
       this.#logger.error(
         { reason: errorMessage(error) },
         "changed TLS files cannot be used; the earlier ones stay",

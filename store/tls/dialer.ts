@@ -5,20 +5,21 @@ import type { CredentialFiles } from "./credentials.ts";
 import { tlsFailureText } from "./failure-text.ts";
 import { otherSideOf, refusalOf } from "./other-side.ts";
 import type { TlsDialer } from "./port.ts";
+import type { Revocations } from "./revocations.ts";
 
-/** The client's side of TLS, from one member to another. */
-export function tlsDialer(files: CredentialFiles): TlsDialer {
-  return { secure: (socket, host, { signal }) => secure(socket, { files, host, signal }) };
+interface Dialing {
+  readonly files: CredentialFiles;
+  readonly revocations: Revocations;
+  readonly host: string;
+  readonly signal: AbortSignal;
 }
 
-async function secure(
-  plain: Socket,
-  {
-    files,
-    host,
-    signal,
-  }: { readonly files: CredentialFiles; readonly host: string; readonly signal: AbortSignal },
-): Promise<Socket> {
+/** The client's side of TLS, from one member to another. */
+export function tlsDialer(files: CredentialFiles, revocations: Revocations): TlsDialer {
+  return { secure: (socket, host, { signal }) => secure(socket, { files, revocations, host, signal }) };
+}
+
+async function secure(plain: Socket, { files, revocations, host, signal }: Dialing): Promise<Socket> {
   plain.on("error", () => plain.destroy());
   const { dialing, revoked } = await files.current();
   if (plain.destroyed) throw new Error("it has closed the connection");
@@ -41,7 +42,12 @@ async function secure(
   }
   const other = otherSideOf(socket);
   const refusal = other && refusalOf(other, files.settings, revoked);
-  if (refusal === undefined) return socket;
-  socket.destroy();
-  throw new Error(refusal);
+  if (refusal !== undefined) {
+    socket.destroy();
+    throw new Error(refusal);
+  }
+  // The log goes to a member on this connection. The next dial is refused, and says why.
+  if (other !== undefined)
+    revocations.watch(socket, { serials: other.serials, onRevoked: () => socket.destroy() });
+  return socket;
 }

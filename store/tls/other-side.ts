@@ -11,7 +11,7 @@ const HOST_RULES = { subject: "never", partialWildcards: false } as const;
 export interface OtherSide {
   readonly certificate: X509Certificate;
   readonly commonName: string | undefined;
-  /** Of the certificate, and of the authorities above it. */
+  /** Of the certificate, and of the authorities between it and the root. */
   readonly serials: readonly bigint[];
 }
 
@@ -22,11 +22,13 @@ export function otherSideOf(socket: TLSSocket): OtherSide | undefined {
   const chain = new Set<DetailedPeerCertificate>();
   // A root is its own issuer.
   for (let one = shown; one !== undefined && !chain.has(one); one = one.issuerCertificate) chain.add(one);
+  // No list revokes a root. Its number often comes again among those that it has signed.
+  const revocable = [...chain].filter((one) => one === shown || one.issuerCertificate !== one);
   return {
     certificate: new X509Certificate(shown.raw),
     // Of several, Go takes the last.
     commonName: [shown.subject?.CN].flat().at(-1),
-    serials: [...chain].map(({ serialNumber }) => BigInt(`0x${serialNumber.replace("-", "")}`)),
+    serials: revocable.map(({ serialNumber }) => BigInt(`0x${serialNumber.replace("-", "")}`)),
   };
 }
 

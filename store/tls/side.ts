@@ -5,6 +5,7 @@ import { NodeTlsAcceptor } from "./acceptor.ts";
 import { CredentialFiles } from "./credentials.ts";
 import { tlsDialer } from "./dialer.ts";
 import type { TlsAcceptor, TlsDialer } from "./port.ts";
+import { Revocations } from "./revocations.ts";
 import { ensureSelfSigned } from "./self-signed.ts";
 
 /** TLS towards clients, or towards members. */
@@ -20,9 +21,10 @@ export async function openTlsSide(
   { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
 ): Promise<TlsSide> {
   await ensureSelfSigned(settings, clock.wallMs());
-  const files = await CredentialFiles.open(settings, logger);
+  const files = await CredentialFiles.open(settings, { clock, logger });
+  const revocations = new Revocations(files);
   return {
-    dialer: tlsDialer(files),
-    acceptor: (protocols) => new NodeTlsAcceptor({ files, protocols, clock, logger }),
+    dialer: tlsDialer(files, revocations),
+    acceptor: (protocols) => new NodeTlsAcceptor({ files, revocations, protocols, clock, logger }),
   };
 }
