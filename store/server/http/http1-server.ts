@@ -6,19 +6,28 @@ import { type AnswerHttp, type HttpAnswer, type HttpRequest, headersOf } from ".
 
 /** A connection of HTTP/1 is closed when its client owes us bytes, or takes none, for this long. */
 export const HTTP1_SILENCE_MS = 60_000;
+/** A client may send so many requests ahead of their answers. One more ends its connection. */
+export const PIPELINED_REQUESTS_MAX = 256;
 /** A watch may be silent for days. TCP finds out whether its client is still there. */
 const KEEPALIVE_IDLE_MS = 30_000;
+
+interface Connection {
+  readonly client: Client;
+  /** One for each request that is not answered yet. */
+  readonly exchanges: Set<AbortController>;
+}
 
 /** Serves HTTP/1 on the sockets that it is given. */
 export class Http1Server {
   readonly #server: Server;
-  readonly #clients = new Map<Duplex, Client>();
+  readonly #connections = new Map<Duplex, Connection>();
 
   constructor(answer: AnswerHttp) {
     this.#server = createServer((incoming, response) => {
-      const client = this.#clients.get(incoming.socket);
-      if (client !== undefined)
-        exchange(incoming, response, { answer, client }).catch(() => response.destroy());
+      const connection = this.#connections.get(incoming.socket);
+      if (connection === undefined || incoming.socket.destroyed) return;
+      if (connection.exchanges.size >= PIPELINED_REQUESTS_MAX) incoming.socket.destroy();
+      else exchange(incoming, response, { ...connection, answer }).catch(() => response.destroy());
     });
     this.#server.timeout = HTTP1_SILENCE_MS;
     this.#server.keepAliveTimeout = HTTP1_SILENCE_MS;
@@ -26,8 +35,13 @@ export class Http1Server {
 
   /** `first`: bytes that were read from the socket already. */
   accept(socket: Duplex, client: Client, first?: Buffer): void {
-    this.#clients.set(socket, client);
-    socket.once("close", () => this.#clients.delete(socket));
+    const exchanges = new Set<AbortController>();
+    this.#connections.set(socket, { client, exchanges });
+    socket.once("close", () => {
+      this.#connections.delete(socket);
+      // Not each Node 24 closes the answers that wait behind the first.
+      for (const over of exchanges) over.abort();
+    });
     if (first !== undefined) socket.pause().unshift(first);
     this.#server.emit("connection", socket);
     socket.resume();
@@ -35,17 +49,21 @@ export class Http1Server {
 
   /** Ends all connections at once. */
   destroy(): void {
-    for (const socket of this.#clients.keys()) socket.destroy();
+    for (const socket of this.#connections.keys()) socket.destroy();
   }
 }
 
 async function exchange(
   incoming: IncomingMessage,
   response: ServerResponse,
-  { answer, client }: { readonly answer: AnswerHttp; readonly client: Client },
+  { answer, client, exchanges }: Connection & { readonly answer: AnswerHttp },
 ): Promise<void> {
   const over = new AbortController();
-  response.once("close", () => over.abort());
+  exchanges.add(over);
+  response.once("close", () => {
+    exchanges.delete(over);
+    over.abort();
+  });
   response.on("timeout", () => {
     const isWaitingForUs = (incoming.complete || response.headersSent) && response.writableLength === 0;
     if (isWaitingForUs) incoming.socket.setKeepAlive(true, KEEPALIVE_IDLE_MS);
