@@ -1,10 +1,13 @@
 import type { Client } from "../../http2/client-socket.ts";
-import { encodeHeaders } from "../../http2/hpack-encoder.ts";
-import { ERROR, type Span } from "../../http2/protocol.ts";
+import { EMPTY_TABLE, encodeHeaders } from "../../http2/hpack-encoder.ts";
+import { ERROR, PAYLOAD_BYTES_MAX, type Span } from "../../http2/protocol.ts";
 import type { RequestHead } from "../../http2/request-head.ts";
 import type { Stream, StreamListener } from "../../http2/stream.ts";
 import { StoreError } from "../../proto/errors.ts";
-import { type AnswerHttp, type HttpAnswer, headersOf } from "./exchange.ts";
+import { type AnswerHttp, type HttpAnswer, headersOf, textAnswer } from "./exchange.ts";
+
+/** The headers of an answer leave in one frame. A redirect may have more, because it repeats the request's path. */
+const HEAD_BYTES_MAX = PAYLOAD_BYTES_MAX - EMPTY_TABLE.length;
 
 /** One request of HTTP/2 that is not gRPC, and its answer. Over TLS, curl and Prometheus ask in this way. */
 export class Http2Exchange implements StreamListener {
@@ -69,8 +72,13 @@ export class Http2Exchange implements StreamListener {
 
   async #send(answer: HttpAnswer): Promise<void> {
     const stream = this.#stream;
+    const head = encodeHeaders({ ":status": String(answer.status), ...headersOf(answer) });
+    if (head.length > HEAD_BYTES_MAX)
+      return this.#send(
+        textAnswer(500, `The answer has ${head.length} bytes of headers, the limit is ${HEAD_BYTES_MAX}.`),
+      );
     if (typeof answer.body === "string" && !this.#isBodyRead) await this.#endOfRequest();
-    stream.begin(encodeHeaders({ ":status": String(answer.status), ...headersOf(answer) }));
+    stream.begin(head);
     if (typeof answer.body === "string") stream.write(Buffer.from(answer.body));
     else {
       // The head leaves only with what follows it.

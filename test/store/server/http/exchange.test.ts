@@ -117,3 +117,22 @@ for (const [version, ask] of Object.entries(VERSIONS)) {
     });
   });
 }
+
+test("an answer in HTTP/2 whose headers do not fit into a frame fails, and its connection goes on", () =>
+  withAdapterOf(
+    OwnAdapter,
+    {},
+    async ({ port }) => {
+      const session = connectHttp2(`http://127.0.0.1:${port}`).on("error", () => undefined);
+      const statusOf = async (path: string) =>
+        (await once(session.request({ ":path": path }).resume(), "response"))[0][":status"];
+      try {
+        assert.deepEqual([await statusOf("/".repeat(6_000)), await statusOf("/")], [500, 301]);
+      } finally {
+        session.destroy();
+      }
+    },
+    {
+      answerHttp: async ({ url }) => ({ ...textAnswer(301, "moved"), headers: { location: url.repeat(3) } }),
+    },
+  ));
