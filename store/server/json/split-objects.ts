@@ -1,6 +1,9 @@
 import { GRPC_CODE } from "../../proto/errors.ts";
 import { CallError } from "../service.ts";
 
+/** Objects in one request. They are parsed in one piece, before any login is checked, and a million would stop the heartbeats. */
+export const NESTED_OBJECTS_MAX = 100_000;
+
 const OPEN = 0x7b;
 const CLOSE = 0x7d;
 const QUOTE = 0x22;
@@ -9,7 +12,8 @@ const BLANKS = [0x20, 0x09, 0x0a, 0x0d];
 
 /**
  * Yields the JSON objects of a body, each as soon as its last byte has come. Only blanks may stand between them. What is inside
- * an object is not checked here. Throws CallError, also for an object of more than `bytesMax`.
+ * an object is not checked here. Throws CallError, also for an object of more than `bytesMax`, or with too many
+ * objects in it.
  */
 export async function* splitObjects(
   body: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
@@ -46,6 +50,7 @@ export function tooLarge(bytesMax: number): CallError {
 /** Counts the braces outside strings. */
 class Scanner {
   #depth = 0;
+  #objects = 0;
   #isInString = false;
   #isEscaped = false;
 
@@ -72,9 +77,19 @@ class Scanner {
       if (this.#isEscaped) this.#isEscaped = false;
       else if (byte === QUOTE) this.#isInString = !this.#isInString;
       else if (this.#isInString) this.#isEscaped = byte === BACKSLASH;
-      else if (byte === OPEN) this.#depth += 1;
+      else if (byte === OPEN) this.#open();
       else if (byte === CLOSE && --this.#depth === 0) return at + 1;
     }
     return chunk.length;
+  }
+
+  #open(): void {
+    this.#objects = this.isInside ? this.#objects + 1 : 1;
+    this.#depth += 1;
+    if (this.#objects > NESTED_OBJECTS_MAX)
+      throw new CallError(
+        GRPC_CODE.resourceExhausted,
+        `logstore: a request in JSON has ${NESTED_OBJECTS_MAX} objects at most`,
+      );
   }
 }

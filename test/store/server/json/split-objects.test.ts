@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { splitObjects } from "../../../../store/server/json/split-objects.ts";
+import { NESTED_OBJECTS_MAX, splitObjects } from "../../../../store/server/json/split-objects.ts";
 
 async function split(pieces: Iterable<Uint8Array>, bytesMax = 1_000_000): Promise<string[]> {
   const objects = [];
@@ -37,6 +37,12 @@ test("splitObjects() limits each object, and not the body", async () => {
     for (;;) yield Buffer.from('{"a":');
   }
   await assert.rejects(split(endless(), 100), /100 bytes at most/);
+});
+
+test("splitObjects() limits the objects in each request", async () => {
+  const request = (objects: number) => Buffer.from(`{"compare":[${Array(objects - 1).fill("{}")}]}`);
+  assert.equal((await split([request(NESTED_OBJECTS_MAX), request(2)])).length, 2);
+  await assert.rejects(split([request(NESTED_OBJECTS_MAX + 1)]), /100000 objects at most/);
 });
 
 test("splitObjects() refuses what is no object, and an object without its end", async () => {
