@@ -58,7 +58,13 @@ async function expireBatch({ tree, replica, clock, requestTimeoutMs }: ExpiryOpt
     found.flat().map(({ key }) => {
       const due = deadlineOf(key);
       if (due === undefined) return tree.asUser((calls) => calls.deleteRange({ key }));
-      return tree.write({ path: due.path, deadlineMs, plan: (view, nowMs) => planExpiry(due, view, nowMs) });
+      // The ancestors of a whole batch of deep nodes could take gigabytes.
+      return tree.write({
+        path: due.path,
+        needsAncestors: false,
+        deadlineMs,
+        plan: (view, nowMs) => planExpiry(due, view, nowMs),
+      });
     }),
   );
   for (const result of results) if (result.status === "rejected") throw result.reason;

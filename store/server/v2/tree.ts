@@ -33,6 +33,8 @@ export interface TreeOptions {
 export interface Writing<Result> {
   readonly path: string;
   readonly needsChildren?: boolean;
+  /** False: the view has only the node itself. */
+  readonly needsAncestors?: boolean;
   /** By the monotonic clock. No try begins after it. */
   readonly deadlineMs: number;
   readonly plan: (view: View, nowMs: number) => Plan<Result>;
@@ -75,11 +77,12 @@ export class Tree {
   /** Reads, plans and writes, and does so again as long as another writer comes between. */
   async write<Result>(writing: Writing<Result>): Promise<Result> {
     const { clock } = this.#options;
-    const { needsChildren = false } = writing;
+    const { needsChildren = false, needsAncestors = true } = writing;
     let { path } = writing;
     // After its own transaction, this member has all that was written before the request came.
     for (let isLocal = false; clock.monotonicMs() < writing.deadlineMs; isLocal = true) {
-      const plan = writing.plan(await this.#view(path, { isLocal, needsChildren }), clock.wallMs());
+      const view = await this.#view(path, { isLocal, needsChildren, needsAncestors });
+      const plan = writing.plan(view, clock.wallMs());
       const response = await this.#commit(plan);
       if (response.succeeded) return plan.resultOf(response);
       path = plan.path;
@@ -103,9 +106,10 @@ export class Tree {
 
   async #view(
     path: string,
-    options: { readonly isLocal: boolean; readonly needsChildren?: boolean },
+    options: { readonly isLocal: boolean } & Pick<Writing<unknown>, "needsChildren" | "needsAncestors">,
   ): Promise<View> {
-    const chain: Read[] = ["", ...chainOf(path)].map((step) => ({ key: nodeKey(step) }));
+    const steps = options.needsAncestors === false ? [path] : ["", ...chainOf(path)];
+    const chain: Read[] = steps.map((step) => ({ key: nodeKey(step) }));
     const child = options.needsChildren ? [{ ...descendantsSpan(path), limit: 1, keysOnly: true }] : [];
     const { revision, found } = await this.read([...chain, ...child], options);
     const nodes = found.slice(0, chain.length).flat().map(decodeNode);

@@ -1,6 +1,8 @@
 // URLs and forms as Go reads them. Keys and values are bytes, so each character of these strings stands for one byte.
 import { V2Error } from "./v2-error.ts";
 
+/** Of a body, and of a query. A form is read in one piece, before any login is checked. */
+export const FIELDS_MAX = 1_000;
 const BAD_ESCAPE = /%(?![0-9a-f]{2}).{0,2}/is;
 
 /** The first value of each field. */
@@ -9,7 +11,7 @@ export type Form = ReadonlyMap<string, string>;
 /** Reads the texts in their order, so a field of an earlier one counts. Throws V2Error BadForm. */
 export function parseForm(texts: readonly string[]): Form {
   const form = new Map<string, string>();
-  for (const pair of texts.flatMap((text) => text.split("&"))) {
+  for (const pair of texts.flatMap(pairsOf)) {
     if (pair.includes(";")) throw new V2Error("BadForm", "invalid semicolon separator in query");
     const at = pair.includes("=") ? pair.indexOf("=") : pair.length;
     const name = decodeField(pair.slice(0, at));
@@ -37,6 +39,12 @@ export function cleanPath(path: string): string {
     else if (name !== "" && name !== ".") names.push(name);
   }
   return `/${names.join("/")}${names.length > 0 && path.endsWith("/") ? "/" : ""}`;
+}
+
+function pairsOf(text: string): readonly string[] {
+  const pairs = text.split("&", FIELDS_MAX + 1);
+  if (pairs.length > FIELDS_MAX) throw new V2Error("BadForm", `the form has more than ${FIELDS_MAX} fields`);
+  return pairs;
 }
 
 function decodeField(text: string): string {

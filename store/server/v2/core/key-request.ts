@@ -1,9 +1,8 @@
 import { parseGoBoolean } from "../../../../conf/go-boolean.ts";
 import type { Form } from "./form.ts";
+import { DEPTH_MAX, ORDER_DIGITS, PATH_BYTES_MAX } from "./layout.ts";
 import { V2Error } from "./v2-error.ts";
 
-/** Names in the path of a node. Each ancestor is a key that holds its whole path, so the cost is the square of this. */
-export const DEPTH_MAX = 500;
 const UINT64_MAX = 2n ** 64n - 1n;
 
 export type KeyMethod = "HEAD" | "GET" | "PUT" | "POST" | "DELETE";
@@ -65,9 +64,7 @@ export function parseKeyRequest(method: KeyMethod, path: string, form: Form): Ke
   const value = form.get("value") ?? "";
   if (isRefresh && value !== "") throw new V2Error("RefreshWithValue", "A value was provided on a refresh");
   if (isRefresh && ttlSeconds === undefined) throw new V2Error("RefreshWithoutTtl", "No TTL value set");
-  const depth = path.split("/").length - (method === "POST" ? 0 : 1);
-  if (depth > DEPTH_MAX)
-    throw new V2Error("BadField", `the key has ${depth} levels, the limit is ${DEPTH_MAX}`);
+  checkSize(method === "POST" ? `${path}/${"0".repeat(ORDER_DIGITS)}` : path);
 
   if (isWait && !needsQuorum) return { kind: "wait", path, isRecursive, isStream, waitIndex };
   if (method === "GET" || method === "HEAD") return { kind: "get", path, isRecursive, needsQuorum };
@@ -85,6 +82,14 @@ export function parseKeyRequest(method: KeyMethod, path: string, form: Form): Ke
     prevIndex,
     isBrief,
   };
+}
+
+function checkSize(path: string): void {
+  const depth = path.split("/").length - 1;
+  if (depth > DEPTH_MAX)
+    throw new V2Error("BadField", `the key has ${depth} levels, the limit is ${DEPTH_MAX}`);
+  if (path.length > PATH_BYTES_MAX)
+    throw new V2Error("BadField", `the key has ${path.length} bytes, the limit is ${PATH_BYTES_MAX}`);
 }
 
 function writeKind(

@@ -8,6 +8,12 @@ const DEADLINES = `${PREFIX}expiry/`;
 const DEADLINE_DIGITS = 15;
 /** The last second of the year 9999. Clients can't read a later time. */
 export const DEADLINE_MS_MAX = 253_402_300_799_000;
+/** Names in the path of a node. Each ancestor is a key that holds its whole path, so the cost is this times the path's length. */
+export const DEPTH_MAX = 500;
+export const PATH_BYTES_MAX = 16 * 1024;
+/** The name of an in-order key has so many digits. */
+export const ORDER_DIGITS = 20;
+const NODE_PATH = new RegExp(`^(?:/[^/]+){1,${DEPTH_MAX}}$`);
 const RECORD = /^(file|dir) (\{.*\})\n/;
 const ACTIONS = [
   "set",
@@ -91,11 +97,12 @@ export function dueSpan(nowMs: number): Span {
   return { key: bytesOf(DEADLINES), rangeEnd: deadlineKey({ path: "", expiresMs: nowMs + 1 }) };
 }
 
-/** Undefined for a key that {@link deadlineKey} has not made. */
+/** Undefined for a key that this API has not made. Any v3 client can write here. */
 export function deadlineOf(key: Buffer): Deadline | undefined {
   const text = key.toString("latin1", DEADLINES.length);
   const deadline = { path: text.slice(DEADLINE_DIGITS), expiresMs: Number(text.slice(0, DEADLINE_DIGITS)) };
-  return deadline.path.startsWith("/") && deadlineKey(deadline).equals(key) ? deadline : undefined;
+  const isOfNode = deadline.path.length <= PATH_BYTES_MAX && NODE_PATH.test(deadline.path);
+  return isOfNode && deadlineKey(deadline).equals(key) ? deadline : undefined;
 }
 
 /** `/a/b` gives `/a` and `/a/b`. The root is not stored, so it is left out. */

@@ -13,6 +13,7 @@ import {
   encodeRecord,
   type NodeRecord,
   nodeKey,
+  ORDER_DIGITS,
   REMOVAL_KEY,
   type StoredNode,
   subtreeSpan,
@@ -21,8 +22,6 @@ import { isAbsent, isStillFile, isStillThere, isUnchanged, isUnwritten, put, rem
 import { V2Error } from "./v2-error.ts";
 import { findNode, type View, walk } from "./view.ts";
 
-/** The name of an in-order key has so many digits. */
-const ORDER_DIGITS = 20;
 const PLAIN_DIRECTORY = encodeRecord({ isDirectory: true, value: "" });
 
 export interface Plan<Result> {
