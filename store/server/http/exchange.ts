@@ -28,6 +28,9 @@ export interface HttpAnswer {
 
 export type AnswerHttp = (request: HttpRequest) => Promise<HttpAnswer>;
 
+export const JSON_TYPE = "application/json";
+export const NOT_FOUND: HttpAnswer = textAnswer(404, "404 page not found");
+
 /** The whole body. Undefined: it has more than `bytesMax`. */
 export async function readBody({ body }: HttpRequest, bytesMax: number): Promise<Buffer | undefined> {
   const pieces: Uint8Array[] = [];

@@ -1,6 +1,6 @@
 import { errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log.ts";
-import { type AnswerHttp, textAnswer } from "./exchange.ts";
+import { type AnswerHttp, NOT_FOUND, textAnswer } from "./exchange.ts";
 
 /** The first route whose prefix begins the request's path answers it. */
 export type Routes = readonly { readonly prefix: string; readonly answer: AnswerHttp }[];
@@ -9,7 +9,7 @@ export type Routes = readonly { readonly prefix: string; readonly answer: Answer
 export function routeHttp(routes: Routes, logger: Logger): AnswerHttp {
   return async (request) => {
     const route = routes.find(({ prefix }) => request.url.startsWith(prefix));
-    if (route === undefined) return textAnswer(404, "404 page not found");
+    if (route === undefined) return NOT_FOUND;
     try {
       return await route.answer(request);
     } catch (error) {

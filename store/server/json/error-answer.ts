@@ -1,8 +1,6 @@
 import { GRPC_CODE, type GrpcCode } from "../../proto/errors.ts";
 import type { GrpcStatus } from "../grpc-status.ts";
-import type { HttpAnswer } from "../http/exchange.ts";
-
-export const JSON_TYPE = "application/json";
+import { type HttpAnswer, JSON_TYPE } from "../http/exchange.ts";
 
 /** As google/rpc/code.proto has them. All other codes are 500. */
 const HTTP_STATUS: Readonly<Partial<Record<GrpcCode, number>>> = {

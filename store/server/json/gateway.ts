@@ -1,6 +1,6 @@
 import type { Clock } from "../../../base/clock.ts";
 import type { GrpcAdapterOptions } from "../grpc-adapter.ts";
-import { type AnswerHttp, textAnswer } from "../http/exchange.ts";
+import { type AnswerHttp, NOT_FOUND } from "../http/exchange.ts";
 import type { Routes } from "../http/routes.ts";
 
 export interface JsonGatewayOptions
@@ -15,7 +15,7 @@ export interface JsonGatewayOptions
 export function jsonGateway(options: JsonGatewayOptions): Routes {
   let loading: Promise<AnswerHttp> | undefined;
   const answer: AnswerHttp = async (request) => {
-    if (!options.isEnabled) return textAnswer(404, "404 page not found");
+    if (!options.isEnabled) return NOT_FOUND;
     loading ??= import("./answer-json.ts").then(({ jsonAnswerer }) => jsonAnswerer(options));
     return (await loading)(request);
   };

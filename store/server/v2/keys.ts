@@ -1,7 +1,7 @@
 import type { Clock } from "../../../base/clock.ts";
 import { StoreError } from "../../proto/errors.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { type HttpAnswer, type HttpRequest, readBody } from "../http/exchange.ts";
+import { type HttpAnswer, type HttpRequest, JSON_TYPE, readBody } from "../http/exchange.ts";
 import { isRefusedLogin } from "./basic-logins.ts";
 import type { Change } from "./core/change.ts";
 import { parseForm } from "./core/form.ts";
@@ -13,7 +13,6 @@ import type { Tree } from "./tree.ts";
 import { openWait } from "./wait.ts";
 import type { WriteLines } from "./write-lines.ts";
 
-const JSON_TYPE = "application/json";
 const FORM_TYPE = /^\s*application\/x-www-form-urlencoded\s*(?:;|$)/i;
 /** A byte of a value takes up to three in a form. */
 const FORM_BYTES_PER_BYTE = 3;

@@ -3,7 +3,7 @@ import { StoreError } from "../../proto/errors.ts";
 import { type Member, MemberListResponse } from "../../proto/gen/rpc.ts";
 import { idText } from "../../raft/id-text.ts";
 import type { Replica } from "../../replica/replica.ts";
-import type { HttpAnswer } from "../http/exchange.ts";
+import { type HttpAnswer, JSON_TYPE } from "../http/exchange.ts";
 import type { ServiceTable } from "../service.ts";
 import { type AsUser, isRefusedLogin } from "./basic-logins.ts";
 
@@ -51,9 +51,9 @@ function fieldsOf({ ID, name, peerURLs, clientURLs }: Member): object {
 }
 
 function found(fields: object): HttpAnswer {
-  return { status: 200, type: "application/json", body: `${JSON.stringify(fields)}\n` };
+  return { status: 200, type: JSON_TYPE, body: `${JSON.stringify(fields)}\n` };
 }
 
 function refusal(status: number, message: string): HttpAnswer {
-  return { status, type: "application/json", body: JSON.stringify({ message }) };
+  return { status, type: JSON_TYPE, body: JSON.stringify({ message }) };
 }

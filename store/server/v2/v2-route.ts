@@ -1,4 +1,4 @@
-import { textAnswer } from "../http/exchange.ts";
+import { NOT_FOUND } from "../http/exchange.ts";
 import type { V2Api, V2ApiOptions } from "./v2-api.ts";
 
 const prefix = "/v2/";
@@ -14,8 +14,7 @@ export function v2Route(
     readonly onFatal: (error: unknown) => void;
   },
 ): V2Api & { readonly prefix: string } {
-  if (!flags["enable-v2"])
-    return { prefix, answer: async () => textAnswer(404, "404 page not found"), stopped: Promise.resolve() };
+  if (!flags["enable-v2"]) return { prefix, answer: async () => NOT_FOUND, stopped: Promise.resolve() };
   const limits = { requestBytesMax: flags["max-request-bytes"], txnOpsMax: flags["max-txn-ops"] };
   const api = import("./v2-api.ts").then(({ startV2Api }) => startV2Api({ ...options, ...limits }));
   return {
