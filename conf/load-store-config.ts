@@ -116,6 +116,8 @@ function refuseBetrayal(name: string, value: unknown, origin: string): void {
 function helpText(): string {
   const lines = [
     "Usage: logstore [flags]",
+    "       logstore gateway start [flags]",
+    "       logstore grpc-proxy start [flags]",
     "",
     "Flags (also as ETCD_* variables, and as keys of --config-file):",
     "",

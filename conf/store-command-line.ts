@@ -35,24 +35,36 @@ export const KNOWN_FLAGS: readonly string[] = [
 
 const known: ReadonlySet<string> = new Set(KNOWN_FLAGS);
 
+/** The flags of one command. */
+export interface FlagNames {
+  readonly known: ReadonlySet<string>;
+  readonly booleans: ReadonlySet<string>;
+  /** If such a flag is given again, its values are joined with commas. */
+  readonly lists?: ReadonlySet<string>;
+}
+
 /**
  * Reads flags as Go's `flag` package does, which etcd uses: one or two dashes, `--flag=value` or `--flag value`, booleans
  * without a value, the last of several counts. (Parsers for Node read `-name` as five letters.) Throws UsageError.
  */
-export function readFlags(argv: readonly string[]): GivenValues {
+export function readFlags(
+  argv: readonly string[],
+  names: FlagNames = { known, booleans: BOOLEAN_FLAGS },
+): GivenValues {
   const given = new Map<string, GivenValue>();
   const rest = [...argv];
   for (let argument = rest.shift(); argument !== undefined; argument = rest.shift()) {
     const match = /^--?([^-=][^=]*)(?:=([\s\S]*))?$/.exec(argument);
     if (match === null) throw new UsageError(`Cannot read command line: "${argument}" is not a valid flag`);
     const name = match[1] === "h" ? "help" : (match[1] ?? "");
-    if (!known.has(name)) {
-      throw new UsageError(`Cannot read command line: unknown flag --${name}${hint(name)}`);
+    if (!names.known.has(name)) {
+      throw new UsageError(`Cannot read command line: unknown flag --${name}${hint(name, [...names.known])}`);
     }
     let value = match[2];
-    if (value === undefined && BOOLEAN_FLAGS.has(name)) value = "true";
+    if (value === undefined && names.booleans.has(name)) value = "true";
     value ??= rest.shift();
     if (value === undefined) throw new UsageError(`Cannot read command line: flag --${name} needs a value`);
+    if (names.lists?.has(name) && given.has(name)) value = `${given.get(name)?.value},${value}`;
     given.set(name, { value: meantBy(name, value, withoutLineEnd(value)), origin: `--${name}` });
   }
   return given;
@@ -128,7 +140,7 @@ function givenInFile(value: unknown, origin: string): GivenValue {
   return { value: Array.isArray(value) ? value.join(",") : value, origin };
 }
 
-function hint(name: string): string {
-  const nearest = nearestHint(name, KNOWN_FLAGS);
+function hint(name: string, names = KNOWN_FLAGS): string {
+  const nearest = nearestHint(name, names);
   return nearest.startsWith(", known are") ? "; --help lists the known ones" : nearest;
 }

@@ -20,11 +20,19 @@ type Run = Extract<StoreCommand, { kind: "run" }>;
 
 /**
  * `logstore`: reads its flags, opens the data folder and serves it until SIGTERM or SIGINT. Resolves with the exit code:
- * 0 done, 1 failed, 2 wrong usage.
+ * 0 done, 1 failed, 2 wrong usage. With `gateway` or `grpc-proxy` as its first word it is a proxy and no member.
  */
 export async function main(argv: string[]): Promise<number> {
   let command: StoreCommand;
   try {
+    const [first, ...rest] = argv;
+    if (first === "gateway" || first === "grpc-proxy") {
+      const { runProxy } = await import("./proxy/run-proxy.ts");
+      return await runProxy(first, rest, {
+        stopRequest,
+        onReady: (logger) => notifyReady(process.env.NOTIFY_SOCKET, logger),
+      });
+    }
     command = loadStoreConfig(argv, process.env);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;

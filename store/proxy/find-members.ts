@@ -1,0 +1,103 @@
+import dns from "node:dns";
+import { CodedError, errorMessage } from "../../base/errors.ts";
+import { hostPortText, splitHostPort } from "../../base/host-port.ts";
+import type { Logger } from "../../base/log.ts";
+import { interfaces } from "../../base/network-interfaces.ts";
+import { clientEndpointsBySrv } from "../../base/srv-records.ts";
+import type { MemberSearch, ProxyAddress } from "../../conf/proxy-settings.ts";
+import { type Endpoint, parseEndpoint } from "../client/endpoint.ts";
+import { PROXY_LIMITS } from "./proxy-limits.ts";
+
+/** A member's address with its rank, as in an SRV record (RFC 2782). */
+export interface Target extends Endpoint {
+  /** The lowest one is preferred. */
+  readonly priority: number;
+  readonly weight: number;
+}
+
+export interface FindOptions {
+  readonly logger: Logger;
+  /** Rejects if a member that DNS has named is not to be trusted. */
+  readonly check?: ((target: Target) => Promise<void>) | undefined;
+}
+
+const ALL_ADDRESSES = ["", "0.0.0.0", "::"];
+const LOOPBACK = /^(?:127\.|::1$)/;
+
+/** The members that DNS names, or else those of `--endpoints`. Throws CodedError. */
+export async function findMembers(
+  { endpoints, srv, address }: MemberSearch & { readonly address: ProxyAddress },
+  options: FindOptions,
+): Promise<readonly Target[]> {
+  const found = srv === undefined ? [] : await discover(srv, options);
+  if (srv !== undefined && found.length === 0)
+    options.logger.warn({ endpoints }, "DNS names no member that can be used, so --endpoints counts");
+  const targets =
+    found.length > 0 ? found : endpoints.map((text) => ({ ...parseEndpoint(text), priority: 0, weight: 0 }));
+  if (targets.length === 0) throw new CodedError("EINVAL", "Cannot find a member: expected --endpoints");
+  for (const target of targets) {
+    if (await isOwn(target, address))
+      throw new CodedError(
+        "EINVAL",
+        `Cannot use endpoint ${target.text}: it is the proxy's own address (--listen-addr ${address.url})`,
+      );
+  }
+  return targets;
+}
+
+export function isLoopback(host: string): boolean {
+  return host === "localhost" || LOOPBACK.test(host);
+}
+
+async function discover(
+  { domain, serviceName, takesPlain }: NonNullable<MemberSearch["srv"]>,
+  { logger, check }: FindOptions,
+): Promise<readonly Target[]> {
+  const ranks = new Map<string, dns.SrvRecord>();
+  const resolver = new dns.promises.Resolver({ timeout: PROXY_LIMITS.dialMs, tries: 2 });
+  resolver.setServers(dns.getServers());
+  // The system's ResolveSrv drops the ranks, and the gateway needs them.
+  const resolve = async (name: string) =>
+    (await resolver.resolveSrv(name)).flatMap((record) => {
+      const place = { host: record.name.replace(/\.$/, ""), port: record.port };
+      ranks.set(hostPortText(place), record);
+      return place.host === "" ? [] : [place];
+    });
+  const urls = await clientEndpointsBySrv({ domain, serviceName, resolve }).catch((cause: unknown) => {
+    throw new CodedError("EDNS", `Cannot use --discovery-srv ${domain}: ${errorMessage(cause)}`, { cause });
+  });
+  const trusted = urls.map(parseEndpoint).map(async (endpoint) => {
+    const { priority = 0, weight = 0 } = ranks.get(endpoint.address) ?? {};
+    const target = { ...endpoint, priority, weight };
+    if (takesPlain) return [target];
+    try {
+      if (!target.tls) throw new Error("it has no TLS; --insecure-discovery takes it all the same");
+      await check?.(target);
+      return [target];
+    } catch (error) {
+      logger.warn({ endpoint: target.text, reason: errorMessage(error) }, "left out a member that DNS names");
+      return [];
+    }
+  });
+  return (await Promise.all(trusted)).flat();
+}
+
+/** Each connection to such an endpoint would make another one, without end. */
+async function isOwn({ address }: Endpoint, own: ProxyAddress): Promise<boolean> {
+  const { host, port } = splitHostPort(address);
+  if (port !== own.port) return false;
+  const addresses = await addressesOf(host);
+  if (!ALL_ADDRESSES.includes(own.host)) {
+    const owned = await addressesOf(own.host);
+    return addresses.some((one) => owned.includes(one) || ALL_ADDRESSES.includes(one));
+  }
+  const cards = interfaces();
+  return addresses.some(
+    (one) => isLoopback(one) || ALL_ADDRESSES.includes(one) || cards.some((card) => card.address === one),
+  );
+}
+
+/** A name that is unknown now may be known later. */
+async function addressesOf(host: string): Promise<readonly string[]> {
+  return (await dns.promises.lookup(host, { all: true }).catch(() => [])).map(({ address }) => address);
+}

@@ -1,0 +1,47 @@
+import { systemClock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
+import { createLogger, type Logger } from "../../base/log.ts";
+import { systemRandom } from "../../base/random.ts";
+import { loadProxyConfig, type ProxyKind } from "../../conf/proxy-command-line.ts";
+import { Gateway } from "./gateway.ts";
+import { GrpcProxy } from "./grpc-proxy.ts";
+
+/** What a proxy shares with a member's process. */
+export interface ProcessHooks {
+  stopRequest(logger: Logger): Promise<void>;
+  onReady(logger: Logger): Promise<void>;
+}
+
+/** Runs `logstore gateway` or `logstore grpc-proxy` until it is asked to stop. Resolves with the exit code. Throws UsageError. */
+export async function runProxy(
+  kind: ProxyKind,
+  argv: readonly string[],
+  hooks: ProcessHooks,
+): Promise<number> {
+  const command = loadProxyConfig(kind, argv, process.env);
+  if (command.kind === "help") {
+    process.stdout.write(command.text);
+    return 0;
+  }
+  const { settings, warnings } = command;
+  const isDebug = settings.kind === "grpc-proxy" && settings.flags.debug;
+  const logger = createLogger({ name: `logstore ${kind}`, level: isDebug ? "debug" : "info" });
+  for (const { message, names } of warnings) logger.warn({ names }, message);
+  const stop = hooks.stopRequest(logger);
+  const world = { logger, clock: systemClock, random: systemRandom };
+  try {
+    await using proxy =
+      settings.kind === "gateway"
+        ? await Gateway.open(settings, world)
+        : await GrpcProxy.open(settings, world);
+    logger.info(await proxy.listen(), "ready to proxy client requests");
+    await hooks.onReady(logger);
+    await stop;
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    logger.fatal({ code: error.code, reason: error.message }, "cannot run");
+    return 1;
+  }
+  logger.info("stopped");
+  return 0;
+}

@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { Peer, type Watching } from "./proxy-bed.ts";
+
+/** Does what an agent does: it has a connection, watches a key of its own, and renews a lease of its own on a new stream each time. */
+export interface Simulated {
+  readonly peer: Peer;
+  readonly key: string;
+  readonly lease: bigint;
+  readonly own: Watching;
+  /** A watch that all have. */
+  readonly group: Watching;
+}
+
+export const GROUP_KEY = "/fleet/group";
+const AT_ONCE = 100;
+
+export async function startFleet(endpoint: string, size: number): Promise<Simulated[]> {
+  const fleet: Simulated[] = [];
+  await forAll(
+    Array.from({ length: size }, (_, index) => `/fleet/${index}`),
+    async (key) => {
+      const peer = new Peer(endpoint, { hasleader: "true" });
+      const [lease, own, group] = await Promise.all([
+        peer.grant(3_600),
+        peer.watch(key),
+        peer.watch(GROUP_KEY),
+      ]);
+      fleet.push({ peer, key, lease, own, group });
+    },
+  );
+  return fleet;
+}
+
+export async function renew({ peer, lease }: Simulated): Promise<void> {
+  const { ID, TTL } = await peer.call("LeaseKeepAlive", { ID: lease });
+  assert.deepEqual({ ID, TTL }, { ID: lease, TTL: 3_600 });
+}
+
+export async function forAll<Item>(
+  items: readonly Item[],
+  act: (item: Item) => Promise<unknown>,
+  atOnce = AT_ONCE,
+): Promise<void> {
+  const rest = items.values();
+  const work = async () => {
+    for (const item of rest) await act(item);
+  };
+  await Promise.all(Array.from({ length: atOnce }, work));
+}
