@@ -2,12 +2,10 @@ import { once } from "node:events";
 import { connect, isIP, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { errorMessage } from "../../base/errors.ts";
-import { splitHostPort } from "../../base/host-port.ts";
+import { splitSocketAddress } from "../../base/socket-address.ts";
 import type { Endpoint } from "../client/endpoint.ts";
 import { tlsFailureText } from "../tls/failure-text.ts";
 import { PROXY_LIMITS } from "./proxy-limits.ts";
-
-const UNIX = "unix:";
 
 /** Connects to a member, with TLS if `tls` is given. Rejects with an Error whose message is a clause. */
 export async function dial(
@@ -15,7 +13,7 @@ export async function dial(
   { tls, signal }: { readonly tls?: ConnectionOptions | undefined; readonly signal: AbortSignal },
 ): Promise<Socket> {
   signal.throwIfAborted();
-  const place = address.startsWith(UNIX) ? { path: address.slice(UNIX.length) } : splitHostPort(address);
+  const place = splitSocketAddress(address);
   const name = "host" in place && isIP(place.host) === 0 ? { servername: place.host } : {};
   const secure = tls && connectTls({ ...place, ...name, ...tls });
   const socket = secure ?? connect(place);

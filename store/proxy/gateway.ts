@@ -5,12 +5,12 @@ import { errorMessage } from "../../base/errors.ts";
 import { hostPortText } from "../../base/host-port.ts";
 import { LogLimits } from "../../base/log-limits.ts";
 import type { GatewaySettings } from "../../conf/proxy-settings.ts";
+import { bind } from "../server/client-listeners.ts";
 import { ClientPorts } from "../server/client-ports.ts";
 import { CredentialFiles } from "../tls/credentials.ts";
 import { chooseTarget } from "./choose-target.ts";
 import { dial } from "./dial.ts";
 import { findMembers, type Target } from "./find-members.ts";
-import { listenOn } from "./listen-on.ts";
 import { PROXY_LIMITS } from "./proxy-limits.ts";
 import type { World } from "./world.ts";
 
@@ -46,7 +46,8 @@ export class Gateway implements AsyncDisposable {
 
   /** Resolves with fields for the log. Throws CodedError ELISTEN. */
   async listen(): Promise<object> {
-    const address = hostPortText(await listenOn(this.#ports, this.#settings.address));
+    const wanted = this.#settings.address;
+    const { address } = await bind(wanted, () => this.#ports.listen(hostPortText(wanted)));
     return { address, endpoints: this.#targets.map((target) => target.address) };
   }
 

@@ -3,6 +3,7 @@ import { hostPortText } from "../../base/host-port.ts";
 import type { Abortable } from "../../base/until-aborted.ts";
 import type { GrpcProxySettings, ProxyAddress } from "../../conf/proxy-settings.ts";
 import type { Endpoint } from "../client/endpoint.ts";
+import { bind } from "../server/client-listeners.ts";
 import { OwnAdapter } from "../server/grpc/own-adapter.ts";
 import type { GrpcAdapterOptions } from "../server/grpc-adapter.ts";
 import type { Handler } from "../server/service.ts";
@@ -11,7 +12,6 @@ import { openTlsSide, type TlsSide } from "../tls/side.ts";
 import { dial } from "./dial.ts";
 import { findMembers, isLoopback } from "./find-members.ts";
 import { LeaseProxy } from "./lease-proxy.ts";
-import { listenOn } from "./listen-on.ts";
 import { Members } from "./members.ts";
 import { Namespace } from "./namespace.ts";
 import { orderedReads } from "./ordered-reads.ts";
@@ -35,6 +35,8 @@ interface Parts {
 /** What etcd's client takes where a limit is 0. */
 const REQUEST_BYTES_UNSET = 2 * 1024 * 1024;
 const SILENCE_MS_UNSET = 20_000;
+/** `/package.Service/Method`. So no call can name a path of HTTP at a member. */
+const METHOD_PATH = /^\/\w+(?:\.\w+)+\/\w+$/;
 
 /** `logstore grpc-proxy start`: where its parts are put together. */
 export class GrpcProxy implements AsyncDisposable {
@@ -72,9 +74,7 @@ export class GrpcProxy implements AsyncDisposable {
   static async open(settings: GrpcProxySettings, world: World): Promise<GrpcProxy> {
     const found = await findMembers(settings, world);
     const endpoints = found.map((endpoint) =>
-      settings.prefersTls && !/^\s*(?:http|unix):(?!\d+$)/i.test(endpoint.text)
-        ? { ...endpoint, tls: true }
-        : endpoint,
+      settings.prefersTls && !/^http:\/\//i.test(endpoint.text) ? { ...endpoint, tls: true } : endpoint,
     );
     const memberFiles = await CredentialFiles.open(settings.memberTls, world.logger);
     const clientTls = settings.clientTls && (await openTlsSide(settings.clientTls, world));
@@ -99,7 +99,7 @@ export class GrpcProxy implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing.abort();
-    this.#parts.clientTls?.close();
+
     await Promise.all([this.#clientPort.stop(), this.#metricsPort.stop(), ...this.#chores]);
     this.#leases.close();
     this.#members.close();
@@ -107,7 +107,7 @@ export class GrpcProxy implements AsyncDisposable {
 
   async #listenOn(adapter: OwnAdapter, address: ProxyAddress): Promise<string> {
     const tls = address.isSecure ? this.#parts.clientTls?.acceptor(["h2", "http/1.1"]) : undefined;
-    return hostPortText(await listenOn(adapter, address, tls));
+    return (await bind(address, () => adapter.listen(hostPortText(address), tls))).address;
   }
 
   #adapterOptions(): GrpcAdapterOptions {
@@ -213,8 +213,7 @@ class EveryMethod extends Map<string, Handler> {
 
   override get(path: string): Handler | undefined {
     const own = super.get(path);
-    if (own !== undefined || path.length > PROXY_LIMITS.pathBytes || !/^\/[\w.]+\/\w+$/.test(path))
-      return own;
+    if (own !== undefined || path.length > PROXY_LIMITS.pathBytes || !METHOD_PATH.test(path)) return own;
     return { kind: "stream", call: passThrough(path, this.#options) };
   }
 }

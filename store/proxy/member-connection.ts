@@ -27,6 +27,8 @@ export interface ConnectionOptions {
   readonly checkEveryMs: number;
   /** How long the member may be silent before the connection is ended. */
   readonly silenceMs: number;
+  /** Whether the proxy knows another member than this one. */
+  readonly hasOthers: (endpoint: Endpoint) => boolean;
   /** May be told more than once. */
   readonly onUnfit: (connection: MemberConnection, reason: string) => void;
 }
@@ -48,6 +50,7 @@ export class MemberConnection {
   /** These run while a check waits. Whatever the member sends starts them again. */
   #silenceTimers: NodeJS.Timeout[] = [];
   #checking: Promise<string | undefined> | undefined;
+  #clientCalls = 0;
   #heardCount = 0;
   #isSilent = true;
   #isRetired = false;
@@ -92,6 +95,13 @@ export class MemberConnection {
   /** Throws CallError. */
   open(plan: CallPlan): MemberCall {
     if (!this.isUsable) throw unavailable("the member has closed the connection");
+    // Beyond the member's limit, Node would let the call wait without a word. One stream stays free for the check.
+    const streamsMax = this.#session.remoteSettings.maxConcurrentStreams ?? Number.POSITIVE_INFINITY;
+    if (plan !== CHECK && this.#clientCalls >= Math.max(1, streamsMax - 1))
+      throw new CallError(
+        GRPC_CODE.resourceExhausted,
+        `logstore grpc-proxy: the member takes only ${streamsMax} streams at once`,
+      );
     const headers = {
       ...plan.headers,
       ...loginHeaders(plan.login, this.#hasCommonName),
@@ -107,7 +117,9 @@ export class MemberConnection {
       onHeard: this.#heard,
     });
     this.#calls.set(call, plan);
+    if (plan !== CHECK) this.#clientCalls += 1;
     call.onClose(() => {
+      if (plan !== CHECK) this.#clientCalls -= 1;
       this.#calls.delete(call);
       this.#closeIfDone();
     });
@@ -123,6 +135,7 @@ export class MemberConnection {
       };
       const { silenceMs } = this.#options;
       const onSilence = () => {
+        if (!this.#options.hasOthers(this.endpoint)) return;
         this.#isSilent = true;
         tell(`no answer within ${PROXY_LIMITS.checkMs} ms`);
       };

@@ -1,14 +1,14 @@
 import type { Socket } from "node:net";
 import { errorMessage } from "../../base/errors.ts";
 import { LogLimits } from "../../base/log-limits.ts";
-import type { Abortable } from "../../base/until-aborted.ts";
+import { type Abortable, untilAborted } from "../../base/until-aborted.ts";
 import type { Endpoint } from "../client/endpoint.ts";
 import { isUnavailable, type MemberCall, unavailable } from "./member-call.ts";
 import { type CallPlan, type ConnectionOptions, MemberConnection } from "./member-connection.ts";
 import { PROXY_LIMITS } from "./proxy-limits.ts";
 import type { World } from "./world.ts";
 
-export interface MembersOptions extends World, Omit<ConnectionOptions, "onUnfit"> {
+export interface MembersOptions extends World, Omit<ConnectionOptions, "onUnfit" | "hasOthers"> {
   readonly endpoints: readonly Endpoint[];
   readonly dial: (endpoint: Endpoint, options: Abortable) => Promise<Socket>;
 }
@@ -51,7 +51,9 @@ export class Members {
     { signal }: Abortable,
     use: (call: MemberCall, connection: MemberConnection) => Promise<Result>,
   ): Promise<Result> {
-    const connection = await this.connection();
+    const connection = this.#current?.isUsable
+      ? this.#current
+      : await untilAborted(this.connection(), { signal });
     signal.throwIfAborted();
     const call = connection.open(plan);
     const cancel = () => call.cancel(signal.reason);
@@ -76,8 +78,7 @@ export class Members {
   /** Goes on to the next member, if this connection is the one in use. */
   leave(connection: MemberConnection, reason: string): void {
     if (connection !== this.#current) return;
-    const isOnlyOne = this.endpoints.every(({ address }) => address === connection.endpoint.address);
-    if (isOnlyOne && connection.isUsable && !connection.isSilent) return;
+    if (!this.#hasOthers(connection.endpoint) && connection.isUsable && !connection.isSilent) return;
     this.#current = undefined;
     this.#warn(connection.endpoint, reason);
     connection.retire();
@@ -121,7 +122,11 @@ export class Members {
     const { signal } = this.#closing;
     try {
       const socket = await this.#options.dial(endpoint, { signal });
-      const connection = new MemberConnection(endpoint, socket, { ...this.#options, onUnfit: this.#onUnfit });
+      const connection = new MemberConnection(endpoint, socket, {
+        ...this.#options,
+        onUnfit: this.#onUnfit,
+        hasOthers: this.#hasOthers,
+      });
       this.#connections.add(connection);
       socket.once("close", () => this.#connections.delete(connection));
       const reason = signal.aborted ? "the proxy is stopping" : await connection.check();
@@ -132,6 +137,9 @@ export class Members {
       return { reason: errorMessage(error) };
     }
   }
+
+  readonly #hasOthers = (one: Endpoint): boolean =>
+    this.endpoints.some(({ address }) => address !== one.address);
 
   readonly #onUnfit = (connection: MemberConnection, reason: string): void => this.leave(connection, reason);
 

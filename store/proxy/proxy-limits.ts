@@ -3,14 +3,14 @@ const KIB = 1024;
 /** The limits of both proxies. docs/operations/proxies.md says what happens at the ones that clients can notice. */
 export const PROXY_LIMITS = {
   /** For TCP and TLS to one member. */
-  dialMs: 3_000,
+  dialMs: 5_000,
   /** TCP asks a silent peer after this time whether it is still there. */
   tcpKeepaliveMs: 15_000,
   /** Between two searches for a member. */
   searchPauseMs: 250,
   /** Between two checks of the member in use, unless `--dial-keepalive-time` is set. */
   checkEveryMs: 2_000,
-  /** A member that is silent for this long after a check gets no new calls. */
+  /** A member that is silent for this long after a check gets no new calls, if there is another one. */
   checkMs: 3_000,
   /** For a call that the proxy makes for itself. */
   ownCallMs: 5_000,

@@ -38,6 +38,7 @@ export class SharedWatches {
   #newest: ResponseHeader | undefined;
   #failures = 0;
   #failingSinceMs: number | undefined;
+  #behindSinceMs: number | undefined;
 
   constructor(token: Token, options: World & { readonly members: Members }) {
     this.#token = token;
@@ -132,12 +133,15 @@ export class SharedWatches {
       const isOther = header.clusterId !== newest.clusterId;
       if (isOther || header.revision < newest.revision) {
         const error = unavailable("the store does not have the history that was watched");
-        if (isOther || this.#isOutage()) this.#failAll(error);
+        const nowMs = this.#options.clock.monotonicMs();
+        this.#behindSinceMs ??= nowMs;
+        if (isOther || nowMs - this.#behindSinceMs >= PROXY_LIMITS.outageMs) this.#failAll(error);
         else this.#options.members.leave(connection, "it is behind what watchers have seen");
         throw error;
       }
     }
     this.#failures = 0;
+    this.#behindSinceMs = undefined;
     this.#failingSinceMs = undefined;
   }
 

@@ -106,3 +106,17 @@ test(
     );
   },
 );
+
+test("a call beyond the streams that the member takes is refused, and does not hang", SLOW, async () => {
+  await using store = await startLogstore({
+    folder: temporaryFolder("store"),
+    args: ["--max-concurrent-streams=3"],
+  });
+  await using proxy = await startProxy("grpc-proxy", [`--endpoints=${store.endpoint}`]);
+  using ann = new Peer(proxy.endpoint, { token: "ann" });
+  using bob = new Peer(proxy.endpoint, { token: "bob" });
+  const [anns] = [await ann.watch("/a"), await bob.watch("/a")];
+  await assert.rejects(ann.put("/a"), /8 .*only 3 streams/);
+  bob[Symbol.dispose]();
+  await hasHad(anns, [await eventually(() => ann.put("/a"), PATIENT)]);
+});

@@ -39,10 +39,13 @@ for (const [kind, start] of Object.entries(STORES)) {
     const ofMember = (name: string, part?: string) => metric(`${store.endpoint}/metrics`, name, part);
     const watchers = () => ofMember("etcd_debugging_mvcc_watcher_total");
     const ctl = async (at: Store, line: string, stdin = "") => {
-      const { code, stdout, stderr } = await etcdctl(["--command-timeout=60s", ...line.split(" ")], {
-        endpoint: at.endpoint,
-        stdin,
-      });
+      const { code, stdout, stderr } = await etcdctl(
+        ["--command-timeout=60s", "--dial-timeout=60s", ...line.split(" ")],
+        {
+          endpoint: at.endpoint,
+          stdin,
+        },
+      );
       assert.equal(code, 0, `${line}: ${stderr}`);
       return stdout;
     };

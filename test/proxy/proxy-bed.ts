@@ -37,7 +37,10 @@ export interface RunningProxy extends Store {
 }
 
 /** A proxy in this process, on a free port. It begins with the first of its endpoints. */
-export async function startProxy(kind: "gateway" | "grpc-proxy", flags: readonly string[]): Promise<RunningProxy> {
+export async function startProxy(
+  kind: "gateway" | "grpc-proxy",
+  flags: readonly string[],
+): Promise<RunningProxy> {
   const command = loadProxyConfig(kind, ["start", "--listen-addr=127.0.0.1:0", ...flags], {});
   assert.ok(command.kind === "run");
   const { settings } = command;

@@ -152,10 +152,12 @@ function play(seed: number): void {
     } else step();
   }
   for (const client of clients) if (!client.hasEnded && client.feed === undefined) feeds.add(client);
-  for (let round = 0; round < 10; round++) {
+  for (let round = 0; round < 5; round++) {
     history.keys.push("other");
+    feeds.leaveTheFuture();
+    for (let turn = 0; turn < 500; turn++) step();
     feeds.askProgress();
-    for (let turn = 0; turn < 400; turn++) step();
+    for (let turn = 0; turn < 100; turn++) step();
   }
   for (const { request, start, got, next, hasEnded } of clients) {
     const isWanted = (key: string, revision: number) =>
