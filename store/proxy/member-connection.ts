@@ -55,6 +55,7 @@ export class MemberConnection {
   #isSilent = true;
   #isRetired = false;
   #lostBy: string | undefined;
+  #unfitBy: string | undefined;
 
   /** Takes over a connected socket. */
   constructor(endpoint: Endpoint, socket: Socket, options: ConnectionOptions) {
@@ -95,6 +96,11 @@ export class MemberConnection {
   /** Throws CallError. */
   open(plan: CallPlan): MemberCall {
     if (!this.isUsable) throw unavailable("the member has closed the connection");
+    // Thousands of shared streams try again in an outage. One check asks for them all.
+    if (plan.follows && this.#unfitBy !== undefined) {
+      void this.check();
+      throw new CallError(GRPC_CODE.unavailable, this.#unfitBy);
+    }
     // Beyond the member's limit, Node would let the call wait without a word. One stream stays free for the check.
     const streamsMax = this.#session.remoteSettings.maxConcurrentStreams ?? Number.POSITIVE_INFINITY;
     if (plan !== CHECK && this.#clientCalls >= Math.max(1, streamsMax - 1))
@@ -130,6 +136,7 @@ export class MemberConnection {
   check(): Promise<string | undefined> {
     this.#checking ??= new Promise((resolve) => {
       const tell = (reason: string | undefined) => {
+        this.#unfitBy = reason;
         if (reason !== undefined) this.#options.onUnfit(this, reason);
         resolve(reason);
       };

@@ -26,6 +26,7 @@ export class Members {
   #searchedAtMs = Number.NEGATIVE_INFINITY;
   /** The place in `endpoints` where the next search begins. */
   #turn: number;
+  #lastAddress: string | undefined;
 
   constructor(options: MembersOptions) {
     this.endpoints = options.endpoints;
@@ -90,7 +91,7 @@ export class Members {
     for (const connection of this.#connections) connection.destroy("the proxy is stopping");
   }
 
-  /** A member without a leader is better than none, because it answers some calls. */
+  /** A member without a leader is better than none, because it answers some calls. Among such members the last one stays. */
   async #find(): Promise<MemberConnection> {
     const { clock, logger } = this.#options;
     const pauseMs = this.#searchedAtMs + PROXY_LIMITS.searchPauseMs - clock.monotonicMs();
@@ -99,10 +100,15 @@ export class Members {
     const first = this.#turn % endpoints.length;
     let chosen: MemberConnection | undefined;
     let problem = "";
+    let isFit = false;
     for (const endpoint of [...endpoints.slice(first), ...endpoints.slice(0, first)]) {
       const { connection, reason } = await this.#try(endpoint);
-      if (connection !== undefined && (reason === undefined || chosen === undefined)) {
-        chosen?.destroy("another member is fit");
+      isFit = reason === undefined;
+      if (
+        connection !== undefined &&
+        (isFit || chosen === undefined || endpoint.address === this.#lastAddress)
+      ) {
+        chosen?.destroy("another member is better");
         chosen = connection;
       } else connection?.destroy("it is unfit");
       if (reason === undefined) break;
@@ -113,7 +119,9 @@ export class Members {
     if (chosen === undefined) throw unavailable(`no member answers (${problem})`);
     this.#turn = endpoints.indexOf(chosen.endpoint) + 1;
     this.#current = chosen;
-    logger.info({ endpoint: chosen.endpoint.text }, "using a member");
+    const { address, text } = chosen.endpoint;
+    if (isFit || address !== this.#lastAddress) logger.info({ endpoint: text }, "using a member");
+    this.#lastAddress = address;
     return chosen;
   }
 
