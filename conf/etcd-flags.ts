@@ -29,43 +29,17 @@ export const FLAGS_WITHOUT_EFFECT = [
   "max-snapshots",
   "max-wals",
   "memory-mlock",
-  "metrics",
   "pre-vote",
   "raft-read-timeout",
   "raft-write-timeout",
   "snapshot-catchup-entries",
   "socket-reuse-address",
   "socket-reuse-port",
+  "unsafe-no-fsync",
   "v2-deprecation",
   "warning-apply-duration",
   "warning-unary-request-duration",
 ] as const;
-
-const NO_DISCOVERY = "discovery is not in this release, name the members with --initial-cluster";
-
-/**
- * Flags of etcd 3.7 whose absence would betray who sets them (members that never meet, data elsewhere, writes
- * that are not fsynced): refused, with the reason.
- */
-export const FLAGS_REFUSED: Readonly<Record<string, string>> = {
-  "discovery-cacert": NO_DISCOVERY,
-  "discovery-cert": NO_DISCOVERY,
-  "discovery-dial-timeout": NO_DISCOVERY,
-  "discovery-endpoints": NO_DISCOVERY,
-  "discovery-insecure-skip-tls-verify": NO_DISCOVERY,
-  "discovery-insecure-transport": NO_DISCOVERY,
-  "discovery-keepalive-time": NO_DISCOVERY,
-  "discovery-keepalive-timeout": NO_DISCOVERY,
-  "discovery-key": NO_DISCOVERY,
-  "discovery-password": NO_DISCOVERY,
-  "discovery-request-timeout": NO_DISCOVERY,
-  "discovery-srv": NO_DISCOVERY,
-  "discovery-srv-name": NO_DISCOVERY,
-  "discovery-token": NO_DISCOVERY,
-  "discovery-user": NO_DISCOVERY,
-  "unsafe-no-fsync": "what is acknowledged is always on disk",
-  "wal-dir": "the log is kept in the data folder",
-};
 
 /**
  * Keys of older releases that config files still have, because etcd's sample had them. One with a reason is refused if it asks for
@@ -73,9 +47,6 @@ export const FLAGS_REFUSED: Readonly<Record<string, string>> = {
  */
 export const OLD_CONFIG_KEYS: Readonly<Record<string, string | undefined>> = {
   debug: undefined,
-  discovery: NO_DISCOVERY,
-  "discovery-proxy": undefined,
-  "enable-v2": "the v2 API is not in this release",
   "log-output": undefined,
   "log-package-levels": undefined,
   proxy: "the v2 proxy is not in this release",
@@ -96,6 +67,7 @@ export const BOOLEAN_FLAGS: ReadonlySet<string> = new Set([
   "enable-grpc-gateway",
   "enable-log-rotation",
   "enable-pprof",
+  "enable-v2",
   "force-new-cluster",
   "help",
   "initial-election-tick-advance",

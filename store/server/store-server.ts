@@ -6,27 +6,22 @@ import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { runInSlices } from "../../base/steps.ts";
 import type { StoreSettings } from "../../conf/store-settings.ts";
-import { bootstrapPlan } from "../membership/bootstrap-plan.ts";
 import { StoreError } from "../proto/errors.ts";
 import { answerKnowsUsers } from "./auth-old-members.ts";
 import { type AuthSetup, readAuthSetup } from "./auth-setup.ts";
 import { runAutoCompaction } from "./auto-compaction.ts";
 import { autoCompactionPolicy } from "./auto-compaction-policy.ts";
-import { bootstrapConfig } from "./bootstrap-config.ts";
+import { bootstrapConfig, memberPlan } from "./bootstrap-config.ts";
 import { type CallMember, callMember as callPlainMember } from "./call-member.ts";
-import { type BoundAddress, bind, ClientListeners } from "./client-listeners.ts";
+import { type BoundAddress, bind } from "./client-listeners.ts";
+import { type ClientSide, clientSide } from "./client-side.ts";
 import { checkInitialCorruption } from "./corruption-check-initial.ts";
 import { OwnAdapter } from "./grpc/own-adapter.ts";
 import type { GrpcAdapterClass } from "./grpc-adapter.ts";
-import { routeHttp } from "./http/routes.ts";
-import { HttpEndpoints } from "./http-endpoints.ts";
-import { withBrowserAccess } from "./json/browser-access.ts";
-import { jsonGateway } from "./json/gateway.ts";
-import { lookUp } from "./look-up.ts";
-import { measuredDisk } from "./measured-disk.ts";
 import { MemberServices } from "./member-services.ts";
 import { type MemberTls, openMemberTls } from "./member-tls.ts";
-import { StoreMetrics } from "./metrics.ts";
+import { measuredDisk } from "./metrics/measured-disk.ts";
+import { StoreMetrics } from "./metrics/store-metrics.ts";
 import { type OpenedMember, openMember } from "./open-member.ts";
 import { fetchMembers, PeerCalls } from "./peer-calls.ts";
 import { withQuickWrites } from "./quick-writes.ts";
@@ -37,6 +32,8 @@ export interface StoreServerOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** Ends a start that waits for other members: `open` rejects with its reason. */
+  readonly signal?: AbortSignal;
   /** The member was removed from its cluster: the process is to end. May be called more than once. */
   readonly onRemoved: () => void;
   readonly onWatchOpened?: () => void;
@@ -63,7 +60,7 @@ export class StoreServer implements AsyncDisposable {
   readonly #member: OpenedMember;
   readonly #clock: Clock;
   readonly #services: MemberServices;
-  readonly #listeners: ClientListeners;
+  readonly #clients: ClientSide;
   readonly #stopping = new AbortController();
   readonly #compacting: Promise<void>;
   #closed: Promise<void> | undefined;
@@ -77,7 +74,6 @@ export class StoreServer implements AsyncDisposable {
     const { replica, transport } = member;
     this.#member = member;
     this.#clock = clock;
-    const requestBytesMax = flags["max-request-bytes"];
     const { signal } = this.#stopping;
     this.#services = new MemberServices({
       ...options,
@@ -91,7 +87,7 @@ export class StoreServer implements AsyncDisposable {
       electionMs: flags["election-timeout"],
       requestTimeoutMs: requestTimeoutMs(settings),
       scratchFolder: join(settings.dataFolder, "member"),
-      requestBytesMax,
+      requestBytesMax: flags["max-request-bytes"],
       authSetup,
       txnOpsMax: flags["max-txn-ops"],
       corruptCheckMs: flags["corrupt-check-time"],
@@ -99,27 +95,24 @@ export class StoreServer implements AsyncDisposable {
       progressIntervalMs: flags["watch-progress-notify-interval"],
       onProposalFailed: () => metrics.proposalFailed(),
     });
-    const { proposals, table } = this.#services;
+    const { proposals } = this.#services;
+    metrics.measure(member, { clock, signal }).catch(options.onFatal);
     metrics.observe({
       ...member,
       pendingProposals: () => proposals.pending,
       countKeys: () => this.#services.countKeys(),
     });
-    const endpoints = new HttpEndpoints({ replica, metrics });
-    const calling = { table, logger, requestBytesMax, onHandled: metrics.handled.bind(metrics) };
-    const isEnabled = flags["enable-grpc-gateway"];
-    const gateway = jsonGateway({ ...calling, isEnabled, auth: replica.state.auth, clock });
-    const routes = [...gateway, { prefix: "", answer: endpoints.answer }];
-    const answerHttp = withBrowserAccess(routeHttp(routes, logger), flags);
-    const grpc = new Adapter({
-      ...calling,
-      answerHttp,
-      concurrentStreamsMax: flags["max-concurrent-streams"],
-      keepaliveIntervalMs: flags["grpc-keepalive-interval"],
-      keepaliveTimeoutMs: flags["grpc-keepalive-timeout"],
+    this.#clients = clientSide({
+      ...options,
+      flags,
+      services: this.#services.table,
+      replica,
+      metrics,
+      Adapter,
+      tls: tls.client,
+      requestTimeoutMs: requestTimeoutMs(settings),
+      signal,
     });
-    const answerMetrics = routeHttp([{ prefix: "", answer: endpoints.answer }], logger);
-    this.#listeners = new ClientListeners({ grpc, answerHttp, answerMetrics, tls: tls.client, logger });
     const policy = autoCompactionPolicy(settings.autoCompaction, clock.monotonicMs());
     this.#compacting =
       policy === undefined
@@ -152,12 +145,13 @@ export class StoreServer implements AsyncDisposable {
     const member = await openMember({
       ...options,
       dataFolder: settings.dataFolder,
+      walDir: flags["wal-dir"] || undefined,
       bootstrap,
       plan: (hasData) =>
-        bootstrapPlan(bootstrap, hasData, {
+        memberPlan(settings, hasData, {
+          ...options,
           fetchMembers: (url, dialing) => fetchMembers(url, withTls(dialing)),
-          lookup: lookUp,
-          signal: NEVER,
+          signal: options.signal ?? NEVER,
         }),
       ...(settings.featureGates.InitialCorruptCheck && {
         beforeStart: (state, memberId) =>
@@ -201,7 +195,7 @@ export class StoreServer implements AsyncDisposable {
 
   /** Listens on every address of the settings. Throws CodedError ELISTEN, naming address and flag. */
   listen(settings: StoreSettings): Promise<readonly BoundAddress[]> {
-    return this.#listeners.listen(settings);
+    return this.#clients.listeners.listen(settings);
   }
 
   /**
@@ -235,7 +229,7 @@ export class StoreServer implements AsyncDisposable {
   async #close(): Promise<void> {
     this.#services.serving.stop();
     this.#stopping.abort();
-    await Promise.all([this.#listeners.close(), this.#compacting]);
+    await Promise.all([this.#clients.listeners.close(), this.#clients.stopped, this.#compacting]);
     await this.#services.close();
     await this.#member.close();
   }
