@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LocalCluster } from "../../deploy/cluster/local-cluster.ts";
 import type { RangeResponse } from "../../store/proto/gen/rpc.ts";
-import { startLogstore } from "../compat/logstore.ts";
+import { PEER_URL } from "../compat/both-stores.ts";
+import { startEtcd } from "../support/etcd.ts";
 import { eventually, temporaryFolder } from "../support/process.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 import { becomes, bytes, hasHad, metric, PATIENT, Peer, revisionsOf, startProxy } from "./proxy-bed.ts";
@@ -76,7 +77,9 @@ test(
   "watch streams end when the store behind the proxy has another history, and ordered reads notice it",
   SLOW,
   async () => {
-    const fresh = () => startLogstore({ folder: temporaryFolder("store") });
+    // The same peer URL gives both the same cluster id.
+    const args = [`--initial-advertise-peer-urls=${PEER_URL}`, `--initial-cluster=one=${PEER_URL}`];
+    const fresh = () => startEtcd({ args });
     const stores = await Promise.all([fresh(), fresh()]);
     await using first = stores[0];
     await using older = stores[1];
@@ -108,10 +111,7 @@ test(
 );
 
 test("a call beyond the streams that the member takes is refused, and does not hang", SLOW, async () => {
-  await using store = await startLogstore({
-    folder: temporaryFolder("store"),
-    args: ["--max-concurrent-streams=3"],
-  });
+  await using store = await startEtcd({ args: ["--max-concurrent-streams=3"] });
   await using proxy = await startProxy("grpc-proxy", [`--endpoints=${store.endpoint}`]);
   using ann = new Peer(proxy.endpoint, { token: "ann" });
   using bob = new Peer(proxy.endpoint, { token: "bob" });

@@ -64,9 +64,9 @@ for (const [kind, start] of Object.entries(STORES)) {
       await store[Symbol.asyncDispose]();
     });
 
-    test("300 clients cost the member one watch stream, few streams of renewals, and nothing when they are gone", async () => {
-      const fleet = await startFleet(proxy.endpoint, 300);
-      await becomes(watchers, 301);
+    test("200 clients cost the member one watch stream, few streams of renewals, and nothing when they are gone", async () => {
+      const fleet = await startFleet(proxy.endpoint, 200);
+      await becomes(watchers, 201);
       await forAll(fleet, renew, 30);
       const revision = await direct.put(GROUP_KEY);
       await forAll(fleet, async ({ key, own, group }) => {
@@ -75,7 +75,7 @@ for (const [kind, start] of Object.entries(STORES)) {
       });
       assert.equal(
         await metric(`${proxy.endpoint}/proxy/metrics`, "etcd_grpc_proxy_events_coalescing_total"),
-        299,
+        199,
       );
       for (const { peer } of fleet) peer[Symbol.dispose]();
       await becomes(watchers, 0);

@@ -16,7 +16,7 @@ import { type Message, method } from "../store/auth/methods.ts";
 import { startEtcd } from "../support/etcd.ts";
 import { eventually, temporaryFolder } from "../support/process.ts";
 
-export const PATIENT = { timeoutMs: 60_000, intervalMs: 20 };
+export const PATIENT = { timeoutMs: 60_000, intervalMs: 100 };
 
 export interface Store extends AsyncDisposable {
   readonly endpoint: string;
@@ -73,7 +73,8 @@ export async function startProxy(
 /** The sum of the lines that begin with `name` and have `part` in them. */
 export async function metric(url: string, name: string, part = ""): Promise<number> {
   const lines = (await (await fetch(url)).text()).split("\n");
-  const found = lines.filter((line) => new RegExp(`^${name}[ {]`).test(line) && line.includes(part));
+  const start = new RegExp(`^${name}[ {]`);
+  const found = lines.filter((line) => start.test(line) && line.includes(part));
   return found.reduce((sum, line) => sum + Number(line.split(" ").at(-1)), 0);
 }
 
@@ -178,12 +179,17 @@ export class Stream<Answer> {
   }
 
   /** Sends a request, and resolves with the first new answer that fits. Rejects with the status if the stream ends first. */
-  async ask(request: object, fits: (answer: Answer) => boolean = () => true): Promise<Answer> {
+  ask(request: object, fits: (answer: Answer) => boolean = () => true): Promise<Answer> {
     const { length } = this.answers;
     this.send(request);
+    return this.until(() => this.answers.slice(length).find(fits));
+  }
+
+  /** Looks after each answer until something is found. Rejects with the status if the stream ends first. */
+  async until<Found>(look: () => Found | undefined): Promise<Found> {
     for (;;) {
-      const answer = this.answers.slice(length).find(fits);
-      if (answer !== undefined) return answer;
+      const found = look();
+      if (found !== undefined) return found;
       if (this.status !== undefined) throw new Error(this.status);
       await new Promise<void>((resolve) => {
         this.#onChange = resolve;
@@ -214,10 +220,11 @@ export function revisionsOf({ answers }: Watching): number[] {
 }
 
 /** Waits until a stream has had exactly these events. */
-export function hasHad(stream: Watching, revisions: readonly number[]): Promise<void> {
-  return eventually(() => assert.deepEqual(revisionsOf(stream), revisions), PATIENT);
+export async function hasHad(stream: Watching, revisions: readonly number[]): Promise<void> {
+  await stream.until(() => revisionsOf(stream).length >= revisions.length || undefined);
+  assert.deepEqual(revisionsOf(stream), revisions);
 }
 
 export function becomes(read: () => unknown, expected: unknown): Promise<void> {
-  return eventually(async () => assert.deepEqual(await read(), expected), { ...PATIENT, intervalMs: 100 });
+  return eventually(async () => assert.deepEqual(await read(), expected), PATIENT);
 }

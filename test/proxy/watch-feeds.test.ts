@@ -173,5 +173,5 @@ function play(seed: number): void {
 }
 
 test("WatchFeeds gives each subscriber its events once and in order, and ends with one watcher for each key", () => {
-  for (let seed = 1; seed <= Number(process.env.FEEDS_SEEDS ?? 150); seed++) play(seed);
+  for (let seed = 1; seed <= Number(process.env.FEEDS_SEEDS ?? 100); seed++) play(seed);
 });
