@@ -309,31 +309,30 @@ for (const [kind, start] of Object.entries(STORES)) {
       assert.equal(await ctl(store, "get nt"), "nt\noutside\n");
     });
 
-    if (kind === "etcd")
-      test("v3lock passes without its types, waits, and keeps to the namespace", async () => {
-        await using inside = await another("--namespace=locks/");
-        using peer = new Peer(inside.endpoint);
-        const lockCall = (at: Peer, name: string, request: Buffer) =>
-          at.call<Buffer>(
-            "",
-            {},
-            {
-              path: `/v3lockpb.Lock/${name}`,
-              encode: () => request,
-              decode: (answer) => new ProtoFields(answer).bytes(2),
-            },
-          );
-        const field = (value: Buffer) => Buffer.concat([Buffer.of(10, value.length), value]);
-        const lock = (at: Peer, name: string, lease: number) =>
-          lockCall(at, "Lock", Buffer.concat([field(bytes(name)), Buffer.of(16, lease)]));
-        for (const ID of [1n, 2n]) await peer.call("LeaseGrant", { ID, TTL: 600 });
-        const key = await lock(peer, "job", 1);
-        assert.equal(`${key}`, "job/1");
-        const second = lock(client, "locks/job", 2);
-        await becomes(() => ctl(store, "get --prefix --keys-only locks/"), "locks/job/1\n\nlocks/job/2\n\n");
-        await lockCall(peer, "Unlock", field(key));
-        assert.equal(`${await second}`, "locks/job/2");
-      });
+    test("v3lock passes without its types, waits, and keeps to the namespace", async () => {
+      await using inside = await another("--namespace=locks/");
+      using peer = new Peer(inside.endpoint);
+      const lockCall = (at: Peer, name: string, request: Buffer) =>
+        at.call<Buffer>(
+          "",
+          {},
+          {
+            path: `/v3lockpb.Lock/${name}`,
+            encode: () => request,
+            decode: (answer) => new ProtoFields(answer).bytes(2),
+          },
+        );
+      const field = (value: Buffer) => Buffer.concat([Buffer.of(10, value.length), value]);
+      const lock = (at: Peer, name: string, lease: number) =>
+        lockCall(at, "Lock", Buffer.concat([field(bytes(name)), Buffer.of(16, lease)]));
+      for (const ID of [1n, 2n]) await peer.call("LeaseGrant", { ID, TTL: 600 });
+      const key = await lock(peer, "job", 1);
+      assert.equal(`${key}`, "job/1");
+      const second = lock(client, "locks/job", 2);
+      await becomes(() => ctl(store, "get --prefix --keys-only locks/"), "locks/job/1\n\nlocks/job/2\n\n");
+      await lockCall(peer, "Unlock", field(key));
+      assert.equal(`${await second}`, "locks/job/2");
+    });
 
     test("proxies register under --resolver-prefix, again after a lost lease, and leave when they stop", async () => {
       const flags = ["--resolver-prefix=/proxies", "--resolver-ttl=3"];

@@ -34,6 +34,8 @@ suite("the proxies with TLS", { timeout: 300_000 }, () => {
       const empty = /user name is empty/;
       await assert.rejects(nobody.call("Range", { key: bytes("/a") }), empty);
       await assert.rejects(nobody.call("AuthDisable"), empty);
+      const unlock = { path: "/v3lockpb.Lock/Unlock", encode: () => bytes("\n\x02/a"), decode: String };
+      await assert.rejects(nobody.call("", {}, unlock), empty);
       await assert.rejects(nobody.call("LeaseKeepAlive", { ID: 1n }), empty);
       assert.match((await nobody.watch("/a")).answers[0]?.cancelReason ?? "", empty);
       assert.equal(await metric(`${plain.endpoint}/metrics`, "etcd_server_has_leader"), 1);
