@@ -12,6 +12,7 @@ const STORE_STEPS: readonly (readonly string[])[] = [
   ["peer", "backup", "discovery"],
   ["replica"],
   ["server"],
+  ["proxy"],
   ["."],
 ];
 const AGENT_STEPS: readonly (readonly string[])[] = [
@@ -47,7 +48,7 @@ const SOURCE_STEPS: readonly (readonly string[])[] = [
 ];
 
 /** The store's folders that may know an option's schema; those below are given what they need. */
-const STORE_FOLDERS_WITH_OPTIONS = ["discovery", "server", "."];
+const STORE_FOLDERS_WITH_OPTIONS = ["discovery", "server", "proxy", "."];
 /** These may use everything, and nothing may use them. */
 const OUTSIDE = ["test", "bench", "deploy"];
 
@@ -76,6 +77,8 @@ const PURE = [
   "store/lease/",
   "store/watch/",
   "store/apply/",
+  "store/proxy/watch-feeds.ts",
+  "store/proxy/choose-target.ts",
   "store/server/v2/core/",
   "store/backup/bolt-reader.ts",
   "store/backup/bolt-writer.ts",
@@ -239,7 +242,7 @@ function refusedWithin(from: Place, to: Place): string | undefined {
     if (from.inner === "client")
       return to.inner === "proto" ? undefined : "store/client/ imports base, proto and conf only";
     if (to.inner === "client")
-      return from.inner === "discovery" ? undefined : "the store does not import its client";
+      return ["discovery", "proxy"].includes(from.inner) ? undefined : "the store does not import its client";
     return upward(STORE_STEPS, from, to);
   }
   if (from.top === "logagent") return upward(AGENT_STEPS, from, to);
