@@ -32,9 +32,10 @@ export function arrangeArguments(program: Command, argv: readonly string[]): Arr
     else words.push(`${option.long}=${value}`);
   }
   if (endpoints.length > 0) words.splice(verbs.length, 0, `--endpoints=${endpoints.join(",")}`);
-  return verbs[0] === "watch"
-    ? { words, execArgs: left.slice(1) }
-    : { words: [...words, ...left], execArgs: [] };
+  if (command.name() !== "watch") return { words: [...words, ...left], execArgs: [] };
+  if (left.length === 1)
+    throw new UsageError("bad number of arguments (found separator --, but no commands)");
+  return { words, execArgs: left.slice(1) };
 }
 
 /** What is said last of a flag holds. */

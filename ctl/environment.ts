@@ -7,7 +7,7 @@ import { UsageError } from "./usage-error.ts";
 
 const PREFIX = "ETCDCTL_";
 /** Variables that no global option stands for. */
-const OTHERS = ["ETCDCTL_API", "ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"];
+const OTHERS = ["ETCDCTL_API", "ETCDCTL_CLUSTER", "ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"];
 /** These hold any text: blanks and quotes may be part of them. */
 const SECRETS = ["--user", "--password"];
 

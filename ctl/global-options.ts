@@ -10,6 +10,9 @@ import { UsageError } from "./usage-error.ts";
 /** Names, meanings and defaults are etcdctl's; each can come from `ETCDCTL_<NAME>` too, where the flag wins. */
 export interface GlobalOptions {
   readonly endpoints: string;
+  readonly discoverySrv: string;
+  readonly discoverySrvName: string;
+  readonly insecureDiscovery: boolean;
   readonly writeOut: string;
   readonly hex: boolean;
   readonly debug: boolean;
@@ -38,6 +41,13 @@ const BACKOFF_MAX_MS = 500;
 export function addGlobalOptions(program: Command): void {
   program
     .option("--endpoints <list>", "gRPC endpoints, separated by commas", "127.0.0.1:2379")
+    .option("-d, --discovery-srv <domain>", "find the endpoints by the SRV records of this domain", "")
+    .option(
+      "--discovery-srv-name <name>",
+      "the suffix of those records, where a domain has several clusters",
+      "",
+    )
+    .option("--insecure-discovery", "also take the endpoints without TLS that SRV records name", true)
     .option("-w, --write-out <format>", "output format (fields, json, protobuf, simple, table)", "simple")
     .option("--hex", "print byte strings and ids in hexadecimal", false)
     .option("--debug", "tell on stderr how the connection fares", false)
@@ -69,16 +79,21 @@ export function addGlobalOptions(program: Command): void {
  */
 export function readGlobalOptions(program: Command, io: Io): GlobalOptions {
   tellMistypedVariables(program.options, io);
-  for (const option of program.options) {
+  readVariables(program, io.env);
+  return program.opts<GlobalOptions>();
+}
+
+/** Gives each option of a command that the command line has left out the value of its variable. Throws UsageError. */
+export function readVariables(command: Command, env: Io["env"]): void {
+  for (const option of command.options) {
     const name = option.attributeName();
     const variable = variableOf(option);
-    const text = io.env[variable] ?? "";
-    if (option.negate || text.trim() === "" || program.getOptionValueSource(name) === "cli") continue;
+    const text = env[variable] ?? "";
+    if (option.negate || text.trim() === "" || command.getOptionValueSource(name) === "cli") continue;
     const value = valueOfVariable(option, text);
     if (DURATIONS.includes(name as DurationName)) durationOf(String(value), variable);
-    program.setOptionValueWithSource(name, value, "env");
+    command.setOptionValueWithSource(name, value, "env");
   }
-  return program.opts<GlobalOptions>();
 }
 
 /** Whose options they are: of the store, or of the destination of a mirror. */
@@ -86,6 +101,7 @@ export interface StoreSide {
   /** What its flags begin with. */
   readonly flagPrefix: "--" | "--dest-";
   readonly askPassword: () => Promise<string>;
+  readonly endpoints: readonly string[];
 }
 
 /** What the store's client is made with. Throws UsageError for values that make no sense. */
@@ -94,7 +110,8 @@ export async function clientOptions(options: GlobalOptions, side: StoreSide): Pr
   const tls = await tlsOptions(options, side.flagPrefix);
   const credentials = await credentialsOf(options, side);
   return {
-    endpoints: endpointList(options),
+    endpoints: side.endpoints,
+    tlsByDefault: isTlsByDefault(options),
     limits: {
       dialTimeoutMs: duration(options, "dialTimeout"),
       tryTimeoutMs: commandMs,
@@ -112,13 +129,19 @@ export async function clientOptions(options: GlobalOptions, side: StoreSide): Pr
   };
 }
 
-/** The endpoints as the user named them, with `https://` where TLS was asked for and none is named. */
-export function endpointList(options: GlobalOptions): string[] {
-  const secure = !options.insecureTransport || options.cacert !== "" || options.cert !== "";
-  const list = options.endpoints.split(",").map((endpoint) => endpoint.trim());
-  return list
-    .filter((endpoint) => endpoint !== "")
-    .map((endpoint) => (secure && !/:\/\/|^unix:\D/.test(endpoint) ? `https://${endpoint}` : endpoint));
+/** The endpoints of a flag, as the user wrote them. */
+export function endpointList(text: string): string[] {
+  return text
+    .split(",")
+    .map((endpoint) => endpoint.trim())
+    .filter((endpoint) => endpoint !== "");
+}
+
+/** Any flag about TLS turns it on, for each endpoint that does not begin with `http://`. */
+export function isTlsByDefault(options: GlobalOptions): boolean {
+  const { insecureTransport, insecureSkipTlsVerify, cacert, cert } = options;
+  const needsSecureRecords = options.discoverySrv !== "" && !options.insecureDiscovery;
+  return !insecureTransport || insecureSkipTlsVerify || cacert !== "" || cert !== "" || needsSecureRecords;
 }
 
 const DURATIONS = ["dialTimeout", "commandTimeout", "keepaliveTime", "keepaliveTimeout"] as const;

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { subCommand } from "./verb-names.ts";
+import { fullName, subCommand, verbIndex } from "./verb-names.ts";
 
 const HELP_WORDS = ["help", "--help", "-h"];
 
@@ -7,7 +7,8 @@ const HELP_WORDS = ["help", "--help", "-h"];
  * Arranges a command line that asks for help: `help lease grant` becomes `lease grant --help`. Of a verb that does not exist
  * only the name stays, so that commander says that it is unknown; asked for its help, it gives that of what stands above.
  */
-export function arrangeHelp(program: Command, argv: readonly string[]): readonly string[] {
+export function arrangeHelp(program: Command, words: readonly string[]): readonly string[] {
+  const argv = withFullHelp(program, words);
   if (!argv.some((word) => HELP_WORDS.includes(word))) return argv;
   const { operands, unknown } = program.parseOptions([...argv]);
   const verbs: string[] = [];
@@ -25,4 +26,10 @@ export function arrangeHelp(program: Command, argv: readonly string[]): readonly
     command = next;
   }
   return asked ? [...verbs, "--help"] : argv;
+}
+
+/** `help` may be cut short like any other verb. */
+function withFullHelp(program: Command, words: readonly string[]): readonly string[] {
+  const index = verbIndex(program, words, []);
+  return fullName(words[index] ?? "", ["help"]) === undefined ? words : words.with(index, "help");
 }

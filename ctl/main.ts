@@ -6,7 +6,7 @@ import { type Io, processIo } from "./io.ts";
 import { printedError } from "./printed-error.ts";
 import { addVerbs, createProgram } from "./program.ts";
 import { Session } from "./session.ts";
-import { UsageError } from "./usage-error.ts";
+import { CommandFailed, UsageError } from "./usage-error.ts";
 
 const DONE = 0;
 const FAILED = 1;
@@ -54,7 +54,8 @@ function exitCodeOf(error: unknown, { io, endsWhenStopped }: Session): number {
     const { reason } = io.signal;
     return reason instanceof Interrupted && !endsWhenStopped ? reason.exitCode : DONE;
   }
-  io.err(`Error: ${printedError(error)}\n`);
+  const lead = error instanceof CommandFailed && error.isWholeLine ? "" : "Error: ";
+  io.err(`${lead}${printedError(error)}\n`);
   return error instanceof UsageError || isBadInput(error) ? WRONG_USAGE : FAILED;
 }
 

@@ -22,6 +22,8 @@ const VERBS: Readonly<Record<string, () => Promise<AddVerb>>> = {
   alarm: async () => (await import("./commands/alarm.ts")).addAlarm,
   snapshot: async () => (await import("./commands/snapshot.ts")).addSnapshot,
   defrag: async () => (await import("./commands/defrag.ts")).addDefrag,
+  downgrade: async () => (await import("./commands/downgrade.ts")).addDowngrade,
+  check: async () => (await import("./commands/check.ts")).addCheck,
   lock: async () => (await import("./commands/lock.ts")).addLock,
   elect: async () => (await import("./commands/elect.ts")).addElect,
   auth: async () => (await import("./commands/auth.ts")).addAuth,

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import type { StoreClient, StoreClientOptions } from "../store/client/client.ts";
+import { findEndpoints } from "./find-endpoints.ts";
 import { fieldsFormat } from "./format/fields.ts";
 import { FORMATS, type Format, type FormatName, type FormatOptions } from "./format/format.ts";
 import { jsonFormat } from "./format/json.ts";
@@ -20,6 +21,7 @@ export class Session implements Disposable {
   execArgs: readonly string[] = [];
   readonly #program: Command;
   #clientOptions: Promise<StoreClientOptions> | undefined;
+  #endpoints: Promise<readonly string[]> | undefined;
   #protobuf: Partial<Format> = {};
   #options: GlobalOptions | undefined;
   #isOver = false;
@@ -76,14 +78,27 @@ export class Session implements Disposable {
     return writer;
   }
 
+  /** Those that DNS names, or else those of `--endpoints`. DNS is asked once. */
+  endpoints(): Promise<readonly string[]> {
+    this.#endpoints ??= findEndpoints(this.options, this.io);
+    return this.#endpoints;
+  }
+
+  /** What a client for all the endpoints is made with. A password is asked for once, however many clients there are. */
+  clientOptions(): Promise<StoreClientOptions> {
+    this.#clientOptions ??= this.endpoints().then((endpoints) =>
+      clientOptions(this.options, {
+        flagPrefix: "--",
+        askPassword: () => askPassword(this, "Password: "),
+        endpoints,
+      }),
+    );
+    return this.#clientOptions;
+  }
+
   /** A client for all the endpoints, or for one. Closed with the session. */
   async client(endpoint?: string): Promise<StoreClient> {
-    // A password is asked for once, however many clients there are.
-    this.#clientOptions ??= clientOptions(this.options, {
-      flagPrefix: "--",
-      askPassword: () => askPassword(this, "Password: "),
-    });
-    const options = await this.#clientOptions;
+    const options = await this.clientOptions();
     return this.clientWith(endpoint === undefined ? options : { ...options, endpoints: [endpoint] });
   }
 

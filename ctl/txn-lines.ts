@@ -1,5 +1,6 @@
 import { Command, CommanderError } from "commander";
 import type { Compare, Operation } from "../store/client/operations.ts";
+import { arrangeArguments } from "./arguments.ts";
 import { delRequest, describeDel } from "./commands/del.ts";
 import { describeGet, getRequest } from "./commands/get.ts";
 import { describePut, putRequest } from "./commands/put.ts";
@@ -56,7 +57,7 @@ export async function parseOperation(line: string): Promise<Operation> {
   if (words.length < 2) throw new UsageError(`invalid txn compare request: ${line}`);
   const { program, parsed } = operationParser();
   try {
-    await program.parseAsync(words, { from: "user" });
+    await program.parseAsync(arrangeArguments(program, words).words, { from: "user" });
   } catch (error) {
     if (error instanceof CommanderError) throw new UsageError(`${invalid.message} (${error.message})`);
     throw error;

@@ -6,4 +6,11 @@ export class UsageError extends Error {
 /** The command did not do what it was asked for, and says why: exit code 1. */
 export class CommandFailed extends Error {
   override readonly name = "CommandFailed";
+  /** etcdctl prints no "Error: " before it. */
+  readonly isWholeLine: boolean;
+
+  constructor(message: string, { isWholeLine = false }: { readonly isWholeLine?: boolean } = {}) {
+    super(message);
+    this.isWholeLine = isWholeLine;
+  }
 }

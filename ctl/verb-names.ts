@@ -11,7 +11,7 @@ export function fullName(word: string, names: readonly string[]): string | undef
 /** The command below `command` that a word stands for. */
 export function subCommand(command: Command, word: string): Command | undefined {
   const name = fullName(word, namesBelow(command));
-  return command.commands.find((one) => one.name() === name);
+  return command.commands.find((one) => one.name() === name || one.aliases().includes(word));
 }
 
 /** Where the first word stands that is no flag and no value of one; -1 if there is none. `names`: the verbs that may come. */

@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
-import type { WatchEvent } from "../store/client/types.ts";
-import type { WatchAnswer } from "./format/format.ts";
+import { ClientError, WatchRefused } from "../store/client/client-error.ts";
+import type { WatchEvent, WatchItem } from "../store/client/types.ts";
+import { NO_HEADER, type WatchAnswer } from "./format/format.ts";
 import { goQuote } from "./go-text.ts";
 import type { Session } from "./session.ts";
 import { CommandFailed } from "./usage-error.ts";
@@ -17,10 +18,16 @@ export interface WatchWanted {
   readonly execArgs: readonly string[];
 }
 
+/** Who reads the lines of `watch -i`. */
+export interface Asker {
+  readonly progressRequests: EventTarget;
+  readonly onCreated: () => void;
+}
+
 const COMPACTED = "etcdserver: mvcc: required revision has been compacted";
 
 /** Writes what a watch brings until the store ends it. */
-export async function followWatch(session: Session, wanted: WatchWanted): Promise<void> {
+export async function followWatch(session: Session, wanted: WatchWanted, asker?: Asker): Promise<void> {
   const write = session.writer("watch");
   const { io, signal } = session;
   const client = await session.client();
@@ -31,12 +38,14 @@ export async function followWatch(session: Session, wanted: WatchWanted): Promis
     progressNotify: wanted.progressNotify,
     ...(wanted.rangeEnd === undefined ? {} : { rangeEnd: Buffer.from(wanted.rangeEnd, "utf8") }),
     ...(wanted.startRevision > 0 ? { startRevision: wanted.startRevision } : {}),
+    ...(asker && { progressRequests: asker.progressRequests }),
     signal,
   });
-  for await (const item of watch) {
+  for await (const item of untilRefused(watch, session)) {
     const answer: WatchAnswer = { header: item.header, events: [], compactRevision: 0 };
     switch (item.kind) {
       case "created":
+        asker?.onCreated();
         break;
       case "progress":
         io.out(`progress notify: ${item.revision}\n`);
@@ -54,6 +63,20 @@ export async function followWatch(session: Session, wanted: WatchWanted): Promis
       default:
         item satisfies never;
     }
+  }
+}
+
+/** A watch that the store refuses ends like one that it cancels. */
+async function* untilRefused(
+  items: AsyncIterable<WatchItem>,
+  session: Session,
+): AsyncGenerator<WatchItem, void> {
+  try {
+    yield* items;
+  } catch (error) {
+    if (!(error instanceof ClientError && error.cause instanceof WatchRefused)) throw error;
+    session.io.err(`watch was canceled (${error.cause.message})\n`);
+    session.writer("watch")({ header: NO_HEADER, events: [], compactRevision: 0, isRefused: true });
   }
 }
 
@@ -83,6 +106,7 @@ async function runForEvent(
     );
   });
   session.signal.throwIfAborted();
-  if (problem !== undefined)
-    throw new CommandFailed(`command [${[command, ...args].join(" ")}] error (${problem})`);
+  if (problem === undefined) return;
+  const words = [command, ...args].map((word) => goQuote(Buffer.from(word)));
+  throw new CommandFailed(`command [${words.join(" ")}] error (${problem})`, { isWholeLine: true });
 }

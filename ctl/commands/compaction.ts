@@ -1,17 +1,17 @@
 import type { Command } from "commander";
+import { verbWithArguments } from "../exact-arguments.ts";
 import { parseCount } from "../go-text.ts";
 import type { Session } from "../session.ts";
-import { UsageError } from "../usage-error.ts";
 
 /** `compaction [options] <revision>` */
 export function addCompaction(program: Command, session: Session): void {
-  const command = program
-    .command("compaction")
-    .description("Compacts the event history")
-    .argument("[revision]")
-    .option("--physical", "wait until the old records are gone from the disk", false);
-  command.action(async (text: string | undefined) => {
-    if (text === undefined) throw new UsageError("compaction command needs 1 argument");
+  const command = verbWithArguments(program, {
+    name: "compaction",
+    description: "Compacts the event history",
+    takes: ["revision"],
+    otherwise: "compaction command needs 1 argument",
+  }).option("--physical", "wait until the old records are gone from the disk", false);
+  command.action(async (text: string) => {
     const revision = parseCount(text);
     const client = await session.client();
     const { physical } = command.opts<{ readonly physical: boolean }>();

@@ -4,12 +4,12 @@ import { SCRIPTS } from "../completion/scripts.ts";
 import type { Session } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
 
-/** `completion bash | zsh | fish` */
+/** `completion bash | zsh | fish | powershell` */
 export function addCompletion(program: Command, session: Session): void {
   const command = program
     .command("completion")
     .description("Prints a script that makes a shell complete verbs and flags")
-    .argument("[shell]", "bash, zsh or fish")
+    .argument("[shell]", "bash, zsh, fish or powershell")
     .allowExcessArguments()
     .addOption(
       new Option("--offers", "print what the last argument may become; the scripts ask this").hideHelp(),
@@ -25,7 +25,9 @@ export function addCompletion(program: Command, session: Session): void {
       throw new UsageError(`accepts 1 arg(s), received ${args.length}`);
     const script = Object.hasOwn(SCRIPTS, shell) ? SCRIPTS[shell] : undefined;
     if (script === undefined)
-      throw new UsageError(`no completion for ${JSON.stringify(shell)}, expected bash, zsh or fish`);
+      throw new UsageError(
+        `no completion for ${JSON.stringify(shell)}, expected bash, zsh, fish or powershell`,
+      );
     session.io.out(script);
   });
 }

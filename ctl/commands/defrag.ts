@@ -19,16 +19,14 @@ export function addDefrag(program: Command, session: Session): void {
 
 async function defragment(session: Session, endpoint: string): Promise<void> {
   const client = await session.client(endpoint);
-  // An endpoint is shown as it was written, without the scheme that `--cacert` has put before it.
-  const name = session.options.endpoints.split(",").find((one) => `https://${one}` === endpoint) ?? endpoint;
   const startMs = systemClock.monotonicMs();
   const took = () => `took ${formatDuration(systemClock.monotonicMs() - startMs)}`;
   try {
     await client.defragment(endpoint, session);
-    session.io.out(`Finished defragmenting etcd member[${name}]. ${took()}\n`);
+    session.io.out(`Finished defragmenting etcd member[${endpoint}]. ${took()}\n`);
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    session.io.err(`Failed to defragment etcd member[${name}]. ${took()}. (${printedCause(error)})\n`);
+    session.io.err(`Failed to defragment etcd member[${endpoint}]. ${took()}. (${printedCause(error)})\n`);
     session.exitCode = 1;
   }
 }

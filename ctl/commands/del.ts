@@ -13,13 +13,15 @@ interface DelFlags {
   readonly range: boolean;
 }
 
+const USAGE = "del command needs one argument as key and an optional argument as range_end";
 /** Time to think again before a whole range is deleted. */
 const SECOND_THOUGHT_MS = 2_000;
 
 /** `del [options] <key> [range_end]` */
 export function addDel(program: Command, session: Session): void {
-  const command = describeDel(program.command("del"));
+  const command = describeDel(program.command("del")).allowExcessArguments();
   command.action(async (key: string | undefined, rangeEnd: string | undefined) => {
+    if (command.args.length > 2) throw new UsageError(USAGE);
     const flags = command.opts<DelFlags>();
     const request = delRequest([key, rangeEnd], flags);
     const write = session.writer("del");
@@ -54,9 +56,7 @@ export function delRequest(
   [key, rangeEnd]: readonly (string | undefined)[],
   flags: DelFlags,
 ): { readonly key: string; readonly options: DeleteOptions } {
-  if (key === undefined) {
-    throw new UsageError("del command needs one argument as key and an optional argument as range_end");
-  }
+  if (key === undefined) throw new UsageError(USAGE);
   checkRange(flags, rangeEnd);
   const { prefix, fromKey, prevKv } = flags;
   return { key, options: { prefix, fromKey, prevKv, ...(rangeEnd === undefined ? {} : { rangeEnd }) } };

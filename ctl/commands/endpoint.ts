@@ -4,7 +4,9 @@ import type { StoreClient } from "../../store/client/client.ts";
 import { ClientError } from "../../store/client/client-error.ts";
 import { countOption } from "../count-option.ts";
 import { endpointsOf } from "../endpoints-of.ts";
+import { addOpposites } from "../flags.ts";
 import type { EndpointHash, EndpointHealth, EndpointStatus } from "../format/format.ts";
+import { readVariables } from "../global-options.ts";
 import { printedCause } from "../printed-error.ts";
 import type { Session } from "../session.ts";
 import { CommandFailed } from "../usage-error.ts";
@@ -15,6 +17,9 @@ export function addEndpoint(program: Command, session: Session): void {
     .command("endpoint")
     .description("Endpoint related commands")
     .option("--cluster", "all endpoints of the member list", false);
+  addOpposites(endpoint);
+  // Of all flags that are not global, etcdctl has a variable for this one alone.
+  endpoint.hook("preAction", () => readVariables(endpoint, session.io.env));
   endpoint
     .command("status")
     .description("Prints out the status of endpoints")

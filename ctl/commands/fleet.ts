@@ -2,10 +2,10 @@ import { randomBytes } from "node:crypto";
 import path from "node:path";
 import type { Command } from "commander";
 import { stringify } from "yaml";
+import { parseEndpoint } from "../../store/client/endpoint.ts";
 import { flagWithNo } from "../flags.ts";
 import { configKeyOf, statusKeyOf } from "../fleet/agent-key.ts";
 import { type Enrolled, enroll } from "../fleet/enroll.ts";
-import { endpointList } from "../global-options.ts";
 import type { Session } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
 
@@ -55,7 +55,7 @@ export function addFleet(program: Command, session: Session): void {
       session,
     );
     const login = flags.noPassword ? {} : { username: user, ...(enrolled.isUserNew ? { password } : {}) };
-    const config = { ip: flags.ip, store: { ...placeOf(session), ...keysOf(flags), ...login } };
+    const config = { ip: flags.ip, store: { ...(await placeOf(session)), ...keysOf(flags), ...login } };
     session.io.out(session.formatName === "json" ? `${JSON.stringify(config)}\n` : stringify(config));
     for (const note of notes(flags, { ...enrolled, user, role, enabled })) session.io.err(`${note}\n`);
   });
@@ -76,13 +76,16 @@ function check({ ip, name, noPassword, newPassword }: EnrollFlags, { formatName 
 }
 
 /** Where this command has reached the store. The certificate of whoever runs it is not the agent's, and is left out. */
-function placeOf({ options }: Session): object {
-  const endpoints = endpointList(options)
-    // An agent takes no Unix socket.
-    .filter((one) => !/^unix:\D/.test(one))
-    .map((one) => (one.includes("://") ? one : `http://${one}`));
+async function placeOf(session: Session): Promise<object> {
+  const { options } = session;
+  const defaults = await session.clientOptions();
+  const endpoints = defaults.endpoints.map((text) => {
+    const { address, tls, socket } = parseEndpoint(text, defaults);
+    if (socket !== undefined) return `${tls ? "unixs" : "unix"}://${path.resolve(socket.path)}`;
+    return `${tls ? "https" : "http"}://${address}`;
+  });
   return {
-    ...(endpoints.length === 0 ? {} : { endpoints }),
+    endpoints,
     ...(options.cacert === "" ? {} : { tls: { ca: path.resolve(options.cacert) } }),
   };
 }

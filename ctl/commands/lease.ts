@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { systemClock } from "../../base/clock.ts";
 import { ClientError } from "../../store/client/client-error.ts";
+import { verbWithArguments } from "../exact-arguments.ts";
 import { leaseHex } from "../format/format.ts";
 import { parseCount } from "../go-text.ts";
 import { parseLeaseId } from "../lease-id.ts";
@@ -24,9 +25,13 @@ export function addLease(program: Command, session: Session): void {
 }
 
 function addGrant(lease: Command, session: Session): void {
-  const command = lease.command("grant").description("Creates leases").argument("[ttl]", "seconds");
-  command.action(async (text: string | undefined) => {
-    if (text === undefined) throw new UsageError("lease grant command needs TTL argument");
+  const command = verbWithArguments(lease, {
+    name: "grant",
+    description: "Creates leases",
+    takes: ["seconds"],
+    otherwise: "lease grant command needs TTL argument",
+  });
+  command.action(async (text: string) => {
     const ttlSeconds = (() => {
       try {
         return parseCount(text);
@@ -41,9 +46,13 @@ function addGrant(lease: Command, session: Session): void {
 }
 
 function addRevoke(lease: Command, session: Session): void {
-  const command = lease.command("revoke").description("Revokes leases").argument("[leaseID]");
-  command.action(async (text: string | undefined) => {
-    if (text === undefined) throw new UsageError("lease revoke command needs 1 argument");
+  const command = verbWithArguments(lease, {
+    name: "revoke",
+    description: "Revokes leases",
+    takes: ["leaseID"],
+    otherwise: "lease revoke command needs 1 argument",
+  });
+  command.action(async (text: string) => {
     const id = parseLeaseId(text, "bad lease ID arg");
     const write = session.writer("revoke");
     const client = await session.client();
@@ -52,13 +61,13 @@ function addRevoke(lease: Command, session: Session): void {
 }
 
 function addTimeToLive(lease: Command, session: Session): void {
-  const command = lease
-    .command("timetolive")
-    .description("Gets lease information")
-    .argument("[leaseID]")
-    .option("--keys", "with the keys attached to it", false);
-  command.action(async (text: string | undefined) => {
-    if (text === undefined) throw new UsageError("lease timetolive command needs lease ID as argument");
+  const command = verbWithArguments(lease, {
+    name: "timetolive",
+    description: "Gets lease information",
+    takes: ["leaseID"],
+    otherwise: "lease timetolive command needs lease ID as argument",
+  }).option("--keys", "with the keys attached to it", false);
+  command.action(async (text: string) => {
     const id = parseLeaseId(text, "bad lease ID arg");
     const { keys } = command.opts<{ readonly keys: boolean }>();
     const write = session.writer("timeToLive");
@@ -68,13 +77,13 @@ function addTimeToLive(lease: Command, session: Session): void {
 }
 
 function addKeepAlive(lease: Command, session: Session): void {
-  const command = lease
-    .command("keep-alive")
-    .description("Keeps leases alive (renew)")
-    .argument("[leaseID]")
-    .option("--once", "renew once and end", false);
-  command.action(async (text: string | undefined) => {
-    if (text === undefined) throw new UsageError("lease keep-alive command needs lease ID as argument");
+  const command = verbWithArguments(lease, {
+    name: "keep-alive",
+    description: "Keeps leases alive (renew)",
+    takes: ["leaseID"],
+    otherwise: "lease keep-alive command needs lease ID as argument",
+  }).option("--once", "renew once and end", false);
+  command.action(async (text: string) => {
     const id = parseLeaseId(text, "bad lease ID arg");
     const { once } = command.opts<{ readonly once: boolean }>();
     await keepAlive(session, { id, once });

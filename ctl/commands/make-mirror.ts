@@ -3,7 +3,7 @@ import type { StoreClient } from "../../store/client/client.ts";
 import { countOption } from "../count-option.ts";
 import { verbWithArguments } from "../exact-arguments.ts";
 import { addOpposites, flagWithNo } from "../flags.ts";
-import { clientOptions } from "../global-options.ts";
+import { clientOptions, endpointList } from "../global-options.ts";
 import { runMirror } from "../mirror/mirror.ts";
 import { askPassword } from "../password.ts";
 import type { Session } from "../session.ts";
@@ -88,7 +88,7 @@ async function destinationClient(
 ): Promise<StoreClient> {
   const options = {
     ...session.options,
-    endpoints: endpoint,
+    discoverySrv: "",
     insecureTransport: flags.destInsecureTransport,
     insecureSkipTlsVerify: false,
     cacert: flags.destCacert,
@@ -99,5 +99,11 @@ async function destinationClient(
     authJwtToken: "",
   };
   const ask = () => askPassword(session, "Destination Password: ");
-  return session.clientWith(await clientOptions(options, { flagPrefix: "--dest-", askPassword: ask }));
+  return session.clientWith(
+    await clientOptions(options, {
+      flagPrefix: "--dest-",
+      askPassword: ask,
+      endpoints: endpointList(endpoint),
+    }),
+  );
 }

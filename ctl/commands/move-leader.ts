@@ -1,5 +1,4 @@
 import type { Command } from "commander";
-import { endpointList } from "../global-options.ts";
 import { parseUint64 } from "../go-text.ts";
 import type { Session } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
@@ -16,7 +15,7 @@ export function addMoveLeader(program: Command, session: Session): void {
     const to = parseUint64(text);
     const write = session.writer("moveLeader");
     const { signal } = session;
-    const endpoints = endpointList(session.options);
+    const endpoints = await session.endpoints();
     for (const endpoint of endpoints) {
       const client = await session.client(endpoint);
       const { header, leader } = await client.status(endpoint, { signal });

@@ -11,6 +11,8 @@ export function addSnapshot(program: Command, session: Session): void {
   const snapshot = program.command("snapshot").description("Saves, checks and restores backups");
   snapshot
     .command("save")
+    // etcdctl has no `status` here, so one letter is enough there.
+    .alias("s")
     .description("Saves the state of one member into a file")
     .usage("<filename>")
     .argument("[filename...]")

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import type { Operation } from "../../store/client/operations.ts";
+import { verbWithArguments } from "../exact-arguments.ts";
 import { guardKey, guardPlace } from "../fleet/guard-put.ts";
 import { readLines } from "../io.ts";
 import type { Session } from "../session.ts";
@@ -15,9 +16,12 @@ type Part = "compares" | "success requests" | "failure requests";
 
 /** `txn [options]`: compares, success requests and failure requests from standard input, an empty line after each part. */
 export function addTxn(program: Command, session: Session): void {
-  const command = program
-    .command("txn")
-    .description("Processes all the requests of standard input in one transaction")
+  const command = verbWithArguments(program, {
+    name: "txn",
+    description: "Processes all the requests of standard input in one transaction",
+    takes: [],
+    otherwise: "txn command does not accept argument",
+  })
     .option("-i, --interactive", "say what is read next", false)
     .option("--force", "put also under a key that looks like an agent's, and that no agent reads", false);
   command.action(async () => {

@@ -1,4 +1,5 @@
 import { Command } from "commander";
+import { arrangeArguments } from "../arguments.ts";
 import { countOption } from "../count-option.ts";
 import { readLines } from "../io.ts";
 import type { Session } from "../session.ts";
@@ -14,7 +15,9 @@ interface WatchFlags {
   readonly progressNotify: boolean;
 }
 
-/** `watch [options] [key] [range_end] [-- command arg …]`; `-i` reads `watch …` lines from standard input. */
+const RANGE_AND_PREFIX = "`range_end` and `--prefix` are mutually exclusive";
+
+/** `watch [options] [key] [range_end] [-- command arg …]`; `-i` reads the lines `watch …` and `progress` from standard input. */
 export function addWatch(program: Command, session: Session): void {
   const command = describeWatch(program.command("watch"));
   command.action(async () => {
@@ -55,9 +58,7 @@ function watchWanted(
   }
   const [key, rangeEnd] = envKey === "" ? args : [envKey, envEnd === "" ? undefined : envEnd];
   if (key === undefined) throw new UsageError("bad number of arguments");
-  if (rangeEnd !== undefined && flags.prefix) {
-    throw new UsageError("`range_end` and `--prefix` are mutually exclusive");
-  }
+  if (rangeEnd !== undefined && flags.prefix) throw new UsageError(RANGE_AND_PREFIX);
   return {
     key,
     rangeEnd,
@@ -69,15 +70,24 @@ function watchWanted(
   };
 }
 
-/** Each line starts a watch beside those that run; ends with the input, as etcdctl does. */
+/** Each line starts a watch beside those that run, or asks for their progress. It ends with the input, as etcdctl does. */
 async function watchLines(session: Session): Promise<void> {
   // A password that is asked for comes before the first watch in the input.
   await session.client();
   const failed = Promise.withResolvers<never>();
+  const progressRequests = new EventTarget();
   const read = async () => {
     for await (const line of readLines(session.input)) {
-      const wanted = await parseLine(session, line.trim());
-      if (wanted !== undefined) followWatch(session, wanted).catch(failed.reject);
+      if (splitWords(line)[0] === "progress") {
+        progressRequests.dispatchEvent(new Event("request"));
+        continue;
+      }
+      const wanted = await parseLine(session, line);
+      if (wanted === undefined) continue;
+      // The next line may ask for the progress of this watch.
+      await new Promise<void>((onCreated) => {
+        followWatch(session, wanted, { progressRequests, onCreated }).then(onCreated, failed.reject);
+      });
     }
     throw new CommandFailed("error reading watch request line: EOF");
   };
@@ -86,17 +96,18 @@ async function watchLines(session: Session): Promise<void> {
 
 /** Undefined: not a watch, which was said on stderr. */
 async function parseLine(session: Session, line: string): Promise<WatchWanted | undefined> {
-  const [verb, ...words] = splitWords(line);
-  if (verb !== "watch") {
-    const reason = verb === undefined ? "watch supported" : "only support watch";
-    session.io.err(`Invalid command ${line} (${reason})\n`);
-    return undefined;
-  }
-  const separator = words.indexOf("--");
-  const execArgs = separator < 0 ? [] : words.slice(separator + 1);
+  const refuse = (text: string): undefined => void session.io.err(`Invalid command${text}\n`);
+  const [verb, ...rest] = splitWords(line);
+  if (verb === undefined) return refuse(`: ${line} (watch and progress supported)`);
+  if (verb !== "watch") return refuse(` ${line} (only support watch)`);
+  if (rest.length === 0 && !session.io.env.ETCDCTL_WATCH_KEY)
+    return refuse(` ${line} (command type or key is not provided)`);
   const command = describeWatch(
     new Command("watch").exitOverride().configureOutput({ writeErr: session.io.err }),
   );
-  await command.parseAsync(separator < 0 ? words : words.slice(0, separator), { from: "user" });
-  return watchWanted(command.args, { flags: command.opts<WatchFlags>(), session, execArgs });
+  const { words, execArgs } = arrangeArguments(command, rest);
+  await command.parseAsync(words, { from: "user" });
+  const flags = command.opts<WatchFlags>();
+  if (command.args.length === 2 && flags.prefix) return refuse(` ${line} (${RANGE_AND_PREFIX})`);
+  return watchWanted(command.args, { flags, session, execArgs });
 }

@@ -13,6 +13,7 @@ export interface Offer {
 const VALUES: Readonly<Record<string, readonly string[]>> = {
   "--write-out": FORMATS,
   "--consistency": ["l", "s"],
+  "--load": ["small", "medium", "large", "xLarge"],
   "--order": ["ASCEND", "DESCEND"],
   "--sort-by": ["CREATE", "KEY", "MODIFY", "VALUE", "VERSION"],
 };

@@ -37,4 +37,15 @@ end
 complete -c logctl -e
 complete -c logctl -n __logctl_offers -f -a '$__logctl_found'
 `,
+  powershell: `# Completion of logctl for PowerShell 7.3 and later. Load it with: logctl completion powershell | Out-String | Invoke-Expression
+Register-ArgumentCompleter -Native -CommandName logctl -ScriptBlock {
+  param($begun, $ast, $cursor)
+  $before = $ast.CommandElements | Where-Object { $_.Extent.EndOffset -lt $cursor } | ForEach-Object { $_.Extent.Text }
+  $program, $words = @($before) + "$begun"
+  & $program completion --offers '--' $words 2>$null | ForEach-Object {
+    $word, $description = $_ -split '\\t'
+    [System.Management.Automation.CompletionResult]::new($word, $word, 'ParameterValue', "$description ")
+  }
+}
+`,
 };

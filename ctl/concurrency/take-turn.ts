@@ -38,8 +38,13 @@ export async function takeTurn(
   try {
     const signal = AbortSignal.any([session.signal, lost]);
     const own = await waitForTurn({ client, name }, { lease: lease.id, value, signal }).catch((error) => {
-      if (!lost.aborted) throw error;
+      if (!signal.aborted) throw error;
     });
+    if (own === undefined && session.signal.aborted) {
+      session.io.err("Error: context canceled\n");
+      session.exitCode = 1;
+      return;
+    }
     if (own === undefined || own.kvs.length === 0 || lost.aborted)
       throw new CommandFailed(candidate.whenLost);
     await act({ own, lost });

@@ -1,6 +1,12 @@
 import { formatDuration, goQuote } from "../go-text.ts";
 import { type FieldsWriter, fieldsWriter } from "./fields-writer.ts";
-import type { EndpointHash, EndpointStatus, Format, FormatOptions } from "./format.ts";
+import {
+  type EndpointHash,
+  type EndpointStatus,
+  type Format,
+  type FormatOptions,
+  NO_HEADER,
+} from "./format.ts";
 import { writeResponse } from "./txn-responses.ts";
 
 type KeyFormat = Pick<Format, "get" | "put" | "del" | "txn" | "watch">;
@@ -9,7 +15,7 @@ type LeaseFormat = Pick<Format, "grant" | "revoke" | "keepAlive" | "timeToLive" 
 /** These have no form in etcdctl's either. */
 type FieldsFormat = Omit<
   Format,
-  "memberAdd" | "memberChanged" | "moveLeader" | "authStatus" | "userGet" | "userList"
+  "memberAdd" | "memberChanged" | "moveLeader" | "downgrade" | "authStatus" | "userGet" | "userList"
 >;
 
 /** `fields`: a `"Name" : value` on each line. */
@@ -32,7 +38,7 @@ export function fieldsFormat(options: FormatOptions): FieldsFormat {
       }
     },
     alarms: (result) => {
-      if (result.header !== undefined) head(result.header);
+      head(result.header ?? NO_HEADER);
       for (const alarm of result.alarms) {
         field("MemberID", memberId(alarm.memberId));
         field("AlarmType", alarm.type);

@@ -3,6 +3,8 @@ import type {
   AuthChangeResult,
   AuthStatusResult,
   DeleteResult,
+  DowngradeAction,
+  DowngradeResult,
   HashKvResult,
   LeaseGrantResult,
   LeaseKeepAliveResult,
@@ -26,6 +28,8 @@ export interface WatchAnswer {
   readonly events: readonly WatchEvent[];
   /** Not 0: the store ended the watch, the oldest revision it keeps is this. */
   readonly compactRevision: number;
+  /** The store has not taken the watch. */
+  readonly isRefused?: boolean;
 }
 
 export interface EndpointHealth {
@@ -49,6 +53,9 @@ export interface EndpointHash {
 /** What was done to a member, in etcdctl's words. */
 export type MemberChanged = "removed from" | "updated in" | "promoted in";
 
+/** What etcdctl prints where its client has made up an answer. */
+export const NO_HEADER: Header = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
+
 export const FORMATS = ["simple", "json", "fields", "table", "protobuf"] as const;
 export type FormatName = (typeof FORMATS)[number];
 
@@ -69,6 +76,7 @@ export interface Format extends AuthFormat {
   memberAdd(result: MemberAddResult, options: { readonly name: string; readonly peerUrls: string }): void;
   memberChanged(change: MemberChanged, id: bigint, result: MemberListResult): void;
   moveLeader(leaders: { readonly from: bigint; readonly to: bigint }): void;
+  downgrade(action: DowngradeAction, result: DowngradeResult): void;
   /** Without a header: of several answers. */
   alarms(result: Pick<AlarmsResult, "alarms"> & Partial<AlarmsResult>): void;
   endpointHealth(list: readonly EndpointHealth[]): void;

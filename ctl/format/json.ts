@@ -26,12 +26,12 @@ export function jsonFormat(options: FormatOptions): Format {
     put: (result) => write(putJson(result)),
     del: (result) => write(deleteJson(result)),
     txn: (result) => write(txnJson(result)),
-    watch: ({ header, events, compactRevision }) =>
+    watch: ({ header, events, compactRevision, isRefused = false }) =>
       write({
         Header: headerJson(header),
-        Events: compactRevision > 0 ? null : events.map(eventJson),
+        Events: compactRevision > 0 || isRefused ? null : events.map(eventJson),
         CompactRevision: compactRevision,
-        Canceled: compactRevision > 0,
+        Canceled: compactRevision > 0 || isRefused,
         Created: false,
         CancelReason: "",
       }),
@@ -56,6 +56,7 @@ export function jsonFormat(options: FormatOptions): Format {
     memberChanged: (_, __, result) => write(membersJson(result, options)),
     // The answer has not even a header.
     moveLeader: () => write({}),
+    downgrade: (_, { header, version }) => write(omitEmpty({ header: headerJson(header), version })),
     alarms: ({ header, alarms }) =>
       write(
         omitEmpty({

@@ -19,6 +19,7 @@ import {
   AuthUserGetResponse,
   AuthUserListResponse,
   DeleteRangeResponse,
+  DowngradeResponse,
   LeaseRevokeResponse,
   type Member,
   MemberAddResponse,
@@ -51,7 +52,7 @@ export function protobufFormat({ out }: Pick<FormatOptions, "out">): Omit<Format
         ...event,
         type: Event_EventType[event.type === "put" ? "PUT" : "DELETE"],
       }));
-      const canceled = answer.compactRevision > 0;
+      const canceled = answer.compactRevision > 0 || answer.isRefused === true;
       write(
         WatchResponse.encode({
           ...answer,
@@ -76,6 +77,7 @@ export function protobufFormat({ out }: Pick<FormatOptions, "out">): Omit<Format
     memberChanged: (_, __, result) => members(result),
     // The answer has not even a header.
     moveLeader: () => undefined,
+    downgrade: (_, result) => write(DowngradeResponse.encode(result)),
     alarms: (result) => {
       const alarms = result.alarms.map(({ memberId, type }) => ({
         memberID: memberId,

@@ -61,6 +61,7 @@ export function simpleFormat(options: FormatOptions & { readonly err: (text: str
     memberList: (result) => rows(memberRows(result)),
     ...memberChanges(options),
     ...simpleAuth(options),
+    downgrade: (action, { version }) => out(`Downgrade ${action} success, cluster version ${version}\n`),
     alarms: (result) => {
       for (const alarm of result.alarms) out(`memberID:${alarm.memberId} alarm:${alarm.type}\n`);
     },

@@ -6,9 +6,7 @@ import { nodeDisk } from "../../base/node-disk.ts";
 import { writeAll } from "../../base/write-all.ts";
 import { HASH_BYTES, hasHash } from "../../store/backup/snapshot-hash.ts";
 import type { SnapshotResponse } from "../../store/proto/gen/rpc.ts";
-import { clientOptions } from "../global-options.ts";
 import { parseDuration } from "../go-text.ts";
-import { askPassword } from "../password.ts";
 import type { Session } from "../session.ts";
 import { CommandFailed } from "../usage-error.ts";
 import { fetchSnapshot } from "./fetch-snapshot.ts";
@@ -19,10 +17,7 @@ export async function save(
   { path, hasDeadline }: { readonly path: string; readonly hasDeadline: () => boolean },
 ): Promise<void> {
   const { io, options, signal } = session;
-  const client = await clientOptions(options, {
-    flagPrefix: "--",
-    askPassword: () => askPassword(session, "Password: "),
-  });
+  const client = await session.clientOptions();
   if (client.endpoints.length !== 1) {
     throw new CommandFailed(
       `snapshot must be requested to one selected node, not multiple [${client.endpoints.join(" ")}]`,

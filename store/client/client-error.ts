@@ -34,3 +34,8 @@ const REFUSALS: readonly ClientErrorCode[] = [
   "NoSpace",
   "Rejected",
 ];
+
+/** The store ended a watch, in its own words, and the stream may still stand. It is the `cause` of that watch's ClientError. */
+export class WatchRefused extends Error {
+  override readonly name = "WatchRefused";
+}

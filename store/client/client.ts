@@ -22,7 +22,7 @@ import {
   txnResult,
 } from "./decode-results.ts";
 import { deleteRequest, isReadOnly, putRequest, rangeRequest, txnRequest } from "./encode-operations.ts";
-import { parseEndpoint } from "./endpoint.ts";
+import { type EndpointDefaults, parseEndpoint } from "./endpoint.ts";
 import { toBuffer } from "./key-range.ts";
 import { keepAliveOnce } from "./lease-keep-alive.ts";
 import { METHODS, type Method } from "./method.ts";
@@ -57,8 +57,10 @@ import type { ConnectionState, WatchItem, WatchOptions } from "./types.ts";
 import { watch } from "./watch.ts";
 
 export interface StoreClientOptions {
-  /** `http://host:port`, `https://host:port`, `host:port` or `unix://path`; at least one. */
+  /** `http://host:port`, `https://host:port`, `host:port`, `unix://path` or `unixs://path`; at least one. */
   readonly endpoints: readonly string[];
+  /** TLS also for `host:port` and `unix://path`. */
+  readonly tlsByDefault?: boolean;
   readonly limits?: Partial<ClientLimits>;
   readonly messageLimits?: MessageLimits;
   readonly tls?: TlsOptions | TlsSource;
@@ -79,8 +81,10 @@ export class StoreClient implements Disposable {
   /** Users, roles, and whether the store asks for a login. */
   readonly auth: AuthCalls;
   readonly #context: CallContext;
+  readonly #defaults: EndpointDefaults;
 
-  private constructor(context: CallContext) {
+  private constructor(context: CallContext, defaults: EndpointDefaults) {
+    this.#defaults = defaults;
     this.cluster = new ClusterCalls(context);
     this.auth = new AuthCalls(context);
     this.#context = context;
@@ -88,7 +92,7 @@ export class StoreClient implements Disposable {
 
   /** No I/O. Throws CodedError "EINVAL" for an endpoint or a limit that makes no sense. */
   static create(options: StoreClientOptions): StoreClient {
-    return new StoreClient(callContextOf(options));
+    return new StoreClient(callContextOf(options), { tlsByDefault: options.tlsByDefault });
   }
 
   /** One key. */
@@ -250,7 +254,7 @@ export class StoreClient implements Disposable {
   }
 
   async #at<Result>(endpoint: string, act: (connection: Connection) => Promise<Result>): Promise<Result> {
-    const connection = this.#context.connections.open(parseEndpoint(endpoint));
+    const connection = this.#context.connections.open(parseEndpoint(endpoint, this.#defaults));
     try {
       return await act(connection);
     } finally {
@@ -273,7 +277,7 @@ export function callContextOf(options: StoreClientOptions): CallContext {
   }
   const limits = clientLimits(options.limits ?? {});
   const connections = new Connections({
-    endpoints: options.endpoints.map(parseEndpoint),
+    endpoints: options.endpoints.map((text) => parseEndpoint(text, options)),
     limits,
     messageLimits: options.messageLimits ?? {},
     tls: options.tls ?? {},

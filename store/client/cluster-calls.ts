@@ -1,10 +1,11 @@
+import { DowngradeRequest_DowngradeAction } from "../proto/gen/rpc.ts";
 import { type CallContext, type CallPlan, callUnary } from "./call.ts";
 import { headerOf, memberOf } from "./decode-results.ts";
 import { METHODS } from "./method.ts";
 import type { CallOptions } from "./operations.ts";
-import type { MemberAddResult, MemberListResult } from "./results.ts";
+import type { DowngradeAction, DowngradeResult, MemberAddResult, MemberListResult } from "./results.ts";
 
-/** Changes of the cluster (rpc.proto Cluster, and MoveLeader). None is sent a second time when an answer got lost. */
+/** Changes of the cluster (rpc.proto Cluster, MoveLeader and Downgrade). None is sent a second time when an answer got lost. */
 export class ClusterCalls {
   readonly #context: CallContext;
 
@@ -45,6 +46,22 @@ export class ClusterCalls {
   async moveLeader(to: bigint, options: CallOptions): Promise<void> {
     const plan = once(`move the leader to ${to.toString(16)}`, options);
     await callUnary(this.#context, METHODS.moveLeader, { targetID: to }, plan);
+  }
+
+  /** `version`: the one to go back to, such as "3.6". "cancel" takes none. */
+  async downgrade(
+    action: DowngradeAction,
+    options: CallOptions & { readonly version?: string },
+  ): Promise<DowngradeResult> {
+    const { VALIDATE: validate, ENABLE: enable, CANCEL: cancel } = DowngradeRequest_DowngradeAction;
+    const request = { action: { validate, enable, cancel }[action], version: options.version ?? "" };
+    const answer = await callUnary(
+      this.#context,
+      METHODS.downgrade,
+      request,
+      once(`${action} a downgrade`, options),
+    );
+    return { header: headerOf(answer), version: answer.version };
   }
 }
 

@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import { checkServerIdentity } from "node:tls";
 import {
   type ChannelCredentials,
   type ChannelOptions,
@@ -198,6 +199,7 @@ export class Connection {
   }
 
   async #credentials(): Promise<ChannelCredentials> {
+    const { socket } = this.endpoint;
     if (!this.endpoint.tls) return credentials.createInsecure();
     const { tls } = this.#options;
     try {
@@ -207,7 +209,10 @@ export class Connection {
         cert = null,
         skipVerify,
       } = typeof tls === "function" ? await tls() : tls;
-      return credentials.createSsl(ca, key, cert, { rejectUnauthorized: skipVerify !== true });
+      return credentials.createSsl(ca, key, cert, {
+        rejectUnauthorized: skipVerify !== true,
+        ...(socket && { checkServerIdentity: (_, shown) => checkServerIdentity(socket.serverName, shown) }),
+      });
     } catch (error) {
       throw new TransportTrouble(errorMessage(error), { left: false });
     }

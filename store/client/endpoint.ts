@@ -7,27 +7,42 @@ export interface Endpoint {
   /** "host:port", an IPv6 address in brackets; or "unix:path". */
   readonly address: string;
   readonly tls: boolean;
+  /** Only for a Unix socket. */
+  readonly socket?: {
+    readonly path: string;
+    /** What the store's certificate must name. As for etcd's client, it is the file's name without a port. */
+    readonly serverName: string;
+  };
+}
+
+export interface EndpointDefaults {
+  readonly tlsByDefault?: boolean | undefined;
 }
 
 /**
- * Reads `host:port`, `http://host:port`, `https://host:port`, `unix://path` or `unix:path`. Throws CodedError "EINVAL" that
- * says what is wrong with it; nothing is resolved or connected.
+ * Reads `host:port`, `http://host:port`, `https://host:port`, `unix://path` or `unixs://path`; a socket needs no `//`. With
+ * `tlsByDefault`, all but `http://` have TLS. Throws CodedError "EINVAL" that says what is wrong with it; nothing is resolved
+ * or connected.
  */
-export function parseEndpoint(text: string): Endpoint {
+export function parseEndpoint(text: string, { tlsByDefault = false }: EndpointDefaults = {}): Endpoint {
   // `unix:2379` is a host with that name, and its port.
-  const socket = /^unix:(?!\d+$)(?:\/\/)?(.*)$/s.exec(text.trim())?.[1];
-  if (socket === "") throw invalid(text, "no path, expected unix://path");
-  if (socket !== undefined) return { text, address: `unix:${socket}`, tls: false };
+  const [, socketScheme, path] = /^(unixs?):(?!\d+$)(?:\/\/)?(.*)$/s.exec(text.trim()) ?? [];
+  if (path === "") throw invalid(text, `no path, expected ${socketScheme}://path`);
+  if (path !== undefined) {
+    const socket = { path, serverName: path.slice(path.lastIndexOf("/") + 1).replace(/:\d*$/, "") };
+    return { text, address: `unix:${path}`, tls: socketScheme === "unixs" || tlsByDefault, socket };
+  }
   const [, scheme = "", rest = ""] = /^(?:([a-z+]+):\/\/)?(.*)$/is.exec(text.trim()) ?? [];
   const known = ["", "http", "https"];
   if (!known.includes(scheme.toLowerCase())) {
-    throw invalid(text, `scheme "${scheme}", expected http or https`);
+    throw invalid(text, `scheme "${scheme}", expected http, https, unix or unixs`);
   }
   const parts = /^(\[[0-9a-f:.%]+\]|[^:/[\]\s]+):(\d+)\/?$/i.exec(rest);
   const [, host, port] = parts ?? [];
   if (host === undefined) throw invalid(text, "expected host:port, http://host:port or https://host:port");
   if (Number(port) < 1 || Number(port) > 65_535) throw invalid(text, `port ${port}, expected 1 to 65535`);
-  return { text, address: `${host}:${Number(port)}`, tls: scheme.toLowerCase() === "https" };
+  const tls = scheme === "" ? tlsByDefault : scheme.toLowerCase() === "https";
+  return { text, address: `${host}:${Number(port)}`, tls };
 }
 
 function invalid(text: string, problem: string): CodedError<"EINVAL"> {

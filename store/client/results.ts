@@ -162,3 +162,11 @@ export interface RoleResult {
   readonly header: Header;
   readonly permissions: readonly Permission[];
 }
+
+export type DowngradeAction = "validate" | "enable" | "cancel";
+
+export interface DowngradeResult {
+  readonly header: Header;
+  /** What the cluster speaks now, such as "3.7". */
+  readonly version: string;
+}

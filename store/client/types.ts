@@ -54,6 +54,8 @@ export interface WatchOptions {
   readonly prevKv?: boolean;
   readonly filters?: readonly ("noput" | "nodelete")[];
   readonly progressNotify?: boolean;
+  /** Each event "request" asks the store for a `progress`. None comes while the watch is behind, or has no stream. */
+  readonly progressRequests?: EventTarget;
   /** False: the watch ends when a stream that was created breaks. The next stream may reach a store with another history. */
   readonly resumes?: boolean;
   readonly signal: AbortSignal;

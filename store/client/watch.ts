@@ -3,7 +3,7 @@ import { backoffMs } from "../../base/backoff.ts";
 import { WatchCreateRequest_FilterType, type WatchRequest, type WatchResponse } from "../proto/gen/rpc.ts";
 import { callMetadata, type Token } from "./auth-token.ts";
 import { backoffLimits, type CallContext, callUnary, isLearnerAmongOthers } from "./call.ts";
-import { ClientError } from "./client-error.ts";
+import { ClientError, WatchRefused } from "./client-error.ts";
 import type { Connection } from "./connection.ts";
 import { headerOf } from "./decode-results.ts";
 import { rangeRequest } from "./encode-operations.ts";
@@ -15,11 +15,6 @@ import { WatchCursor } from "./watch-cursor.ts";
 
 /** etcd puts this before its words where a gRPC status is the reason why it ends a watch. */
 const STATUS_PREFIX = /^rpc error: code = \w+ desc = /;
-
-/** The store ended the watch, in its own words, and the stream may still stand. */
-class WatchRefused extends Error {
-  override readonly name = "WatchRefused";
-}
 
 /**
  * Follows a range of keys, over as many streams as it takes: when one breaks, or its member has lost the leader, the next
@@ -80,6 +75,8 @@ async function* watchStream(context: CallContext, stream: StreamOptions): AsyncG
   const call = connection.stream(METHODS.watch, metadata);
   const onAbort = () => call.cancel();
   signal.addEventListener("abort", onAbort, { once: true });
+  const askProgress = () => call.write({ requestUnion: { $case: "progressRequest", value: {} } });
+  options.progressRequests?.addEventListener("request", askProgress);
   const createTimer = setTimeout(
     () => call.destroy(trouble(`no answer to the watch within ${context.limits.tryTimeoutMs} ms`)),
     context.limits.tryTimeoutMs,
@@ -94,6 +91,7 @@ async function* watchStream(context: CallContext, stream: StreamOptions): AsyncG
   } finally {
     clearTimeout(createTimer);
     signal.removeEventListener("abort", onAbort);
+    options.progressRequests?.removeEventListener("request", askProgress);
     call.cancel();
   }
 }

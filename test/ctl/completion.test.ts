@@ -16,7 +16,7 @@ suite("logctl completion", () => {
     ["get --wr", "--write-out"],
     ["get a -w j", "json"],
     ["get --order=D", "--order=DESCEND"],
-    ["completion ", "bash zsh fish"],
+    ["completion ", "bash zsh fish powershell"],
     ["--cacert ", ""],
     ["lock a -- ls --h", ""],
   ];

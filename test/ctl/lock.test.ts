@@ -60,7 +60,8 @@ for (const { name, start } of STORES) {
         await queued(verb, 4);
         await using fourth = startLogctl(args, endpoint);
         await queued(verb, 5);
-        assert.deepEqual([await leaving.stop(), leaving.output()], [143, ""]);
+        assert.deepEqual([await leaving.stop(), leaving.output()], [1, ""]);
+        assert.equal((await leaving.ended).stderr, "Error: context canceled\n");
         const kvs = await queued(verb, 4);
         const tools = [first, second, third, fourth];
         for (const [index, tool] of tools.entries()) {

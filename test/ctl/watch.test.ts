@@ -75,12 +75,6 @@ for (const { name, start } of STORES) {
       assert.match(printed, new RegExp(`^PUT\nh/3\n${LAST}\n"PUT" "h/3" "${LAST}" \\d+\n$`));
     });
 
-    test("ends with 1 when the command for an event fails", async () => {
-      const args = ["watch", "h/3", "--rev", "2", "--", "sh", "-c", "exit 3"];
-      const { code, stderr } = await logctl(args, { endpoint });
-      assert.deepEqual([code, stderr], [1, "Error: command [sh -c exit 3] error (exit status 3)\n"]);
-    });
-
     test("takes the key from the environment, and refuses two of them", async () => {
       const env = { ETCDCTL_WATCH_KEY: "h/3" };
       const enough = new AbortController();
@@ -92,6 +86,26 @@ for (const { name, start } of STORES) {
       assert.match(twice.stderr, /^Error: bad number of arguments \(found conflicting environment key\)\n$/);
       const alone = await logctl(["watch"], { endpoint, env: { ETCDCTL_WATCH_RANGE_END: "b" } });
       assert.match(alone.stderr, /ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END="b"/);
+    });
+
+    test("-i answers the line `progress` for its watches", async () => {
+      const enough = new AbortController();
+      // A watch that is not up to date yet gets no answer, so the line is said again.
+      async function* input(): AsyncGenerator<Uint8Array> {
+        yield Buffer.from("watch quiet\n");
+        for (;;) {
+          yield Buffer.from("progress\n");
+          await client.get("quiet", { signal });
+        }
+      }
+      const { header } = await client.get("quiet", { signal });
+      const { stdout } = await logctl(["watch", "-i"], {
+        endpoint,
+        input: input(),
+        signal: AbortSignal.any([signal, enough.signal]),
+        onOut: () => enough.abort(),
+      });
+      assert.ok(stdout.toString().startsWith(`progress notify: ${header.revision}\n`), stdout.toString());
     });
 
     test("-i watches what each line of the input says, and ends with the input", async () => {

@@ -1,10 +1,9 @@
-import { after, before, suite, test } from "node:test";
-import { inFormats, type Step, TwoTools, wrong } from "./two-tools.ts";
+import { inFormats, type Parts, wrong } from "./steps.ts";
 
 const ROOT = "--user root:secret";
 
-/** Each part goes on with what those before it have made. */
-const TOUR: Readonly<Record<string, readonly Step[]>> = {
+/** For stores without users and roles. */
+export const LOGINS: Parts = {
   "an empty store": [
     ...inFormats("auth status", ["simple", "json", "protobuf"]),
     ...inFormats("user list", ["simple", "json", "protobuf"]),
@@ -78,6 +77,7 @@ const TOUR: Readonly<Record<string, readonly Step[]>> = {
     `user get root --detail ${ROOT}`,
     "put p/1 v --user ann:with:colon",
     "put q v --user ann:with:colon",
+    ...inFormats("watch q --user ann:with:colon", ["simple", "json", "fields", "protobuf"]),
     "role add mine --user ann:with:colon",
     "user get b:ob --user b:ob --password=--hex",
     "user get piped --user piped:from-pipe",
@@ -94,8 +94,9 @@ const TOUR: Readonly<Record<string, readonly Step[]>> = {
     `user revoke-role root root ${ROOT}`,
     `auth disable ${ROOT}`,
     `auth status ${ROOT}`,
+    ...["user delete root", "role delete root", "role delete simple", "role delete json"],
   ],
-  "wrong usage": wrong(
+  "wrong usage of auth, user and role": wrong(
     ...["enable", "disable", "status"].map((verb) => `auth ${verb} more`),
     ...["add", "delete", "get", "passwd", "grant-role a", "revoke-role a", "list a", "add a b"].map(
       (verb) => `user ${verb}`,
@@ -109,19 +110,5 @@ const TOUR: Readonly<Record<string, readonly Step[]>> = {
     "role grant-permission simple read a b --from-key",
     "role grant-permission simple read a --prefix --from-key",
     "role revoke-permission simple '' --prefix --from-key",
-    "auth status -w fields",
-    "user get ann -w fields",
-    "user list -w fields",
-    "role list -w table",
   ),
 };
-
-suite("logctl manages users and roles as etcdctl does", () => {
-  let tools: TwoTools;
-  before(async () => {
-    tools = await TwoTools.start();
-  });
-  after(() => tools[Symbol.asyncDispose]());
-
-  for (const [name, steps] of Object.entries(TOUR)) test(name, () => tools.compare(steps));
-});

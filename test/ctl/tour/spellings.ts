@@ -1,7 +1,6 @@
-import { after, before, suite, test } from "node:test";
-import { inFormats, type Step, TwoTools, wrong } from "./two-tools.ts";
+import { inFormats, type Parts, wrong } from "./steps.ts";
 
-const TOUR: Readonly<Record<string, readonly Step[]>> = {
+export const SPELLINGS: Parts = {
   "a verb may be cut short": [
     "p a 1",
     "pu b 2",
@@ -15,6 +14,9 @@ const TOUR: Readonly<Record<string, readonly Step[]>> = {
     "u l",
     "au s",
     "def",
+    "dow c",
+    "sn s $FILE",
+    "ro d r",
   ],
   "a flag has many forms": [
     "get a -w=json",
@@ -29,6 +31,8 @@ const TOUR: Readonly<Record<string, readonly Step[]>> = {
     "get a --endpoints $ENDPOINT --endpoints=$ENDPOINT",
     "endpoint hashkv --endpoints $ENDPOINT --endpoints=$ENDPOINT",
     { line: "txn -i=false", stdin: "\nget a\n\n\n" },
+    "endpoint health --cluster",
+    { line: "endpoint hashkv --endpoints $ENDPOINT,$ENDPOINT", env: { ETCDCTL_CLUSTER: "true" } },
     "put watch -- -v",
     "put help -- --help",
     "get watch",
@@ -40,23 +44,7 @@ const TOUR: Readonly<Record<string, readonly Step[]>> = {
     "get none --stream -w json",
     "get a --stream --rev 1000",
   ],
-  "the format protobuf": [
-    ...[
-      "put a 2 --prev-kv",
-      "get a",
-      "get none",
-      "del b --prev-kv",
-      "member list",
-      "alarm list",
-      "alarm disarm",
-      "lease list",
-      "lease timetolive 123",
-    ].map((line) => `${line} -w protobuf`),
-    { line: "txn -w protobuf", stdin: 'mod("a") > "0"\n\nput c 1\nget a\ndel help --prev-kv\n\n\n' },
-    { line: "watch a --rev 1 -w protobuf", code: 1 },
-    ...wrong("endpoint status -w protobuf"),
-  ],
-  defrag: ["defrag", "defrag -w json", "defrag --endpoints $ENDPOINT,$ENDPOINT"],
+  defrag: ["defrag --cluster", "defrag --endpoints $ENDPOINT,$ENDPOINT"],
   "wrong usage of lock, elect and make-mirror": wrong(
     "lock",
     "elect",
@@ -69,13 +57,3 @@ const TOUR: Readonly<Record<string, readonly Step[]>> = {
     "make-mirror $ENDPOINT --dest-prefix a --no-dest-prefix",
   ),
 };
-
-suite("logctl takes the spellings that etcdctl takes", () => {
-  let tools: TwoTools;
-  before(async () => {
-    tools = await TwoTools.start();
-  });
-  after(() => tools[Symbol.asyncDispose]());
-
-  for (const [name, steps] of Object.entries(TOUR)) test(name, () => tools.compare(steps));
-});

@@ -1,0 +1,44 @@
+import type { Tally } from "./tally.ts";
+
+/** etcdctl's bounds. */
+const THROUGHPUT_SHARE_MIN = 0.9;
+const SLOWEST_MS_MAX = 500;
+const DEVIATION_MS_MAX = 100;
+
+export interface Verdict {
+  readonly passes: boolean;
+  readonly lines: readonly string[];
+}
+
+/** `tookMs`: from the first put to the last answer. */
+export function perfVerdict(
+  tally: Tally,
+  { tookMs, writesPerSecond }: { readonly tookMs: number; readonly writesPerSecond: number },
+): Verdict & { readonly isFastEnough: boolean } {
+  const reached = tally.count === 0 ? 0 : (1000 * tally.count) / tookMs;
+  const isFastEnough = reached / writesPerSecond > THROUGHPUT_SHARE_MIN;
+  const isPrompt = tally.slowestMs <= SLOWEST_MS_MAX;
+  const isSteady = tally.deviationMs <= DEVIATION_MS_MAX;
+  const passes = tally.errors.size === 0 && isFastEnough && isPrompt && isSteady;
+  const seconds = (ms: number): string => `${(ms / 1000).toFixed(6)}s`;
+  const lines = [
+    ...errorLines(tally),
+    `${isFastEnough ? "PASS: Throughput is" : "FAIL: Throughput too low:"} ${Math.floor(reached) + 1} writes/s`,
+    `${isPrompt ? "PASS: Slowest request took" : "Slowest request took too long:"} ${seconds(tally.slowestMs)}`,
+    `${isSteady ? "PASS: Stddev is" : "Stddev too high:"} ${seconds(tally.deviationMs)}`,
+    passes ? "PASS" : "FAIL",
+  ];
+  return { passes, isFastEnough, lines };
+}
+
+/** `grownBytes`: how much more memory the member holds than before. */
+export function datascaleVerdict(tally: Tally, grownBytes: number): Verdict {
+  if (tally.errors.size > 0) return { passes: false, lines: errorLines(tally) };
+  const megabytes = (grownBytes / 2 ** 20).toFixed(2);
+  return { passes: true, lines: [`PASS: Approximate system memory used : ${megabytes} MB.`] };
+}
+
+function errorLines({ errors }: Tally): string[] {
+  if (errors.size === 0) return [];
+  return ["FAIL: too many errors", ...[...errors].map(([text, count]) => `FAIL: ERROR(${text}) -> ${count}`)];
+}

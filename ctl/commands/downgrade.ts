@@ -1,0 +1,38 @@
+import type { Command } from "commander";
+import type { DowngradeAction } from "../../store/client/results.ts";
+import type { Session } from "../session.ts";
+import { UsageError } from "../usage-error.ts";
+
+/** `downgrade validate | enable | cancel`. They are for an etcd: `logstore` refuses every version. */
+export function addDowngrade(program: Command, session: Session): void {
+  const downgrade = program
+    .command("downgrade")
+    .description("Takes a cluster of etcd back to the version before");
+  const ask = async (action: DowngradeAction, version: string): Promise<void> => {
+    const write = session.writer("downgrade");
+    const { cluster } = await session.client();
+    write(action, await cluster.downgrade(action, { version, signal: session.signal }));
+  };
+  for (const [action, description] of [
+    ["validate", "Tells whether the cluster can go back to a version"],
+    ["enable", "Lets members of that older version into the cluster"],
+  ] as const) {
+    downgrade
+      .command(action)
+      .description(description)
+      .usage("<TARGET_VERSION>")
+      .argument("[version...]")
+      .action((words: readonly string[]) => ask(action, onlyVersion(words)));
+  }
+  downgrade
+    .command("cancel")
+    .description("Ends a downgrade, if one is under way")
+    .action(() => ask("cancel", ""));
+}
+
+function onlyVersion([version, ...more]: readonly string[]): string {
+  if (version === undefined) throw new UsageError("TARGET_VERSION not provided");
+  if (more.length > 0) throw new UsageError("too many arguments");
+  if (version === "") throw new UsageError("target version not provided");
+  return version;
+}

@@ -1,0 +1,58 @@
+// Both tools go through the same lines on both servers. The four transcripts must be equal but for ids and times.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Server } from "node:net";
+import { after, before, suite, test } from "node:test";
+import { Side } from "./side.ts";
+import { type FullStep, inFull, type Parts } from "./steps.ts";
+
+const PEER_URLS = 10;
+
+/** Declares a test for each part. All parts share four stores. */
+export function tour(name: string, parts: Parts): void {
+  suite(name, () => {
+    const sides: Side[] = [];
+    /** Where the stores look for the members that are added. Nobody answers there. */
+    const peers: Server[] = Array.from({ length: PEER_URLS }, () =>
+      createServer((socket) => socket.destroy()),
+    );
+    before(async () => {
+      for (const peer of peers) await once(peer.listen(0, "127.0.0.1"), "listening");
+      const peerUrls = peers.map((peer) => `http://127.0.0.1:${(peer.address() as AddressInfo).port}`);
+      for (const server of ["etcd", "logstore"] as const) {
+        for (const tool of ["etcdctl", "logctl"] as const)
+          sides.push(await Side.start({ tool, server, peerUrls }));
+      }
+    });
+    after(async () => {
+      await Promise.all(sides.map((side) => side[Symbol.asyncDispose]()));
+      for (const peer of peers) peer.close();
+    });
+    for (const [part, steps] of Object.entries(parts)) test(part, () => compare(sides, steps.map(inFull)));
+  });
+}
+
+/** Each side is compared with the first: etcdctl on etcd. */
+async function compare(sides: readonly Side[], steps: readonly FullStep[]): Promise<void> {
+  const expected = [];
+  const actual = [];
+  for (const step of steps) {
+    const results = await Promise.all(
+      sides.map(async (side) => ({ ...side.options, output: await side.run(step) })),
+    );
+    for (const { tool, server, output } of results) {
+      assert.doesNotMatch(output.stderr, /goroutine|unknown (?:flag|command|option)/, step.line);
+      const judge = results.find(
+        (one) =>
+          (step.differs !== "tools" || one.tool === tool) &&
+          (step.differs !== "servers" || one.server === server),
+      );
+      if (JSON.stringify(output) === JSON.stringify(judge?.output)) continue;
+      const what = `${tool} on ${server}: ${step.line}`;
+      expected.push({ what, ...judge?.output });
+      actual.push({ what, ...output });
+    }
+  }
+  assert.deepEqual(actual, expected);
+}

@@ -1,0 +1,61 @@
+// Takes out of an output what differs between two runs of one tool on one server too: ids, times, addresses, sizes of files.
+
+import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
+
+export interface Own {
+  /** Texts such as the endpoint, by the word that stands for them. */
+  readonly texts: Readonly<Record<string, string>>;
+  /** Of leases and added members, in the order in which the store chose them. */
+  readonly ids: readonly bigint[];
+}
+
+const DURATION = String.raw`[\d.]+(?:ns|\xc2?\xb5s|ms|s)\b`;
+const SIZE = String.raw`[\d.]+ [kMG]?B`;
+/** Between two cells of a row, in `simple` and in `table`. */
+const CELL = String.raw`(?:,| \xe2\x94\x82) +`;
+
+const RULES: readonly (readonly [RegExp, string])[] = [
+  [new RegExp(`(took |took = |"took":"|"Took" : |true${CELL})${DURATION}`, "g"), "$1<time>"],
+  [/(remaining\(|"ttl":|"TTL" : (?=\d+\n"GrantedTTL"))\d+/g, "$1<time>"],
+  // etcd begins in its second term, and its log begins with entries about itself.
+  [/("(?:raft_?term|raftIndex|raftAppliedIndex)" ?: ?)\d+/gi, "$1<raft>"],
+  [/(1:\d{16,} 2:\d+(?: 3:\d+)? 4:)\d+/g, "$1<raft>"],
+  [new RegExp(String.raw`(false${CELL})\d+${CELL}\d+${CELL}\d+`, "g"), "$1<raft>"],
+  [/("dbSize(?:InUse)?" ?: ?)\d+/gi, "$1<size>"],
+  [new RegExp(String.raw`${SIZE}${CELL}${SIZE}${CELL}-?\d+%`, "g"), "<size>"],
+  [/(?<=ctl version: )\S+/g, "<version>"],
+  [/\b(?:etcdctl|logctl)(?= version:| del )/g, "<tool>"],
+];
+
+export function sameText(text: string, { texts, ids }: Own): string {
+  let same = text;
+  for (const [word, own] of Object.entries(texts)) same = same.replaceAll(own, word);
+  for (const [index, id] of ids.entries()) {
+    // An id with fewer digits has a zero or a blank before it.
+    same = same
+      .replaceAll(new RegExp(`0*${id.toString(16)}|${id}`, "g"), `<id ${index}>`)
+      .replace(/ +<id/g, " <id");
+  }
+  for (const [pattern, replacement] of RULES) same = same.replaceAll(pattern, replacement);
+  // A table is as wide as what is in it.
+  const isWidthOwn = same.startsWith("\xe2\x94") && /<(?:id|time|size)/.test(same);
+  return isWidthOwn ? same.replace(/(?:\xe2\x94\x80| )+/g, " ") : same;
+}
+
+/** Each field of a protobuf message with its number, in the order of the bytes. What is no message stays as it is. */
+export function protobufText(bytes: string): string {
+  if (/^[ -~]*$/.test(bytes) || /^[A-Za-z][ -~]{8}/.test(bytes)) return bytes;
+  const reader = new BinaryReader(Buffer.from(bytes, "latin1"));
+  const fields: string[] = [];
+  try {
+    while (reader.pos < reader.len) {
+      const [number, type] = reader.tag();
+      if (type === WireType.Varint) fields.push(`${number}:${reader.uint64()}`);
+      else if (type !== WireType.LengthDelimited) return bytes;
+      else fields.push(`${number}{${protobufText(Buffer.from(reader.bytes()).toString("latin1"))}}`);
+    }
+  } catch {
+    return bytes;
+  }
+  return fields.join(" ");
+}
