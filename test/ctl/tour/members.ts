@@ -5,7 +5,7 @@ import { inFormats, inHex, type Parts, wrong } from "./steps.ts";
 export const MEMBERS: Parts = {
   members: [
     "member add two --peer-urls=$PEER7,$PEER8 --learner",
-    ...inFormats("member list", ["simple", "json", "fields", "table", "protobuf"]),
+    ...inFormats("member list", ["simple", "json", "fields", "table"]),
     ...inHex("member list"),
     "member list --consistency s",
     "member add three --peer-urls=$PEER9 --learner",

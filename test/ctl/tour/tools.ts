@@ -28,7 +28,8 @@ const EXIT_CODES: Readonly<Record<number, number>> = { 2: 1, 3: 2, 4: 2, 5: 1, 1
 export const TOOLS = { etcdctl: runEtcdctl, logctl: runLogctl } as const;
 
 async function runEtcdctl({ args, stdin, env, interrupt, onOut }: Call): Promise<Output> {
-  const options = { env: { ...process.env, ...env }, timeout: RUN_MS_MAX, killSignal: "SIGKILL" } as const;
+  // With one thread it starts faster.
+  const options = { env: { ...process.env, GOMAXPROCS: "1", ...env }, timeout: RUN_MS_MAX, killSignal: "SIGKILL" } as const;
   const child = spawn(await etcdProgram("etcdctl"), args, options);
   let [stdout, stderr] = ["", ""];
   child.stdout.setEncoding("latin1").on("data", (text: string) => {
