@@ -29,7 +29,11 @@ export const TOOLS = { etcdctl: runEtcdctl, logctl: runLogctl } as const;
 
 async function runEtcdctl({ args, stdin, env, interrupt, onOut }: Call): Promise<Output> {
   // With one thread it starts faster.
-  const options = { env: { ...process.env, GOMAXPROCS: "1", ...env }, timeout: RUN_MS_MAX, killSignal: "SIGKILL" } as const;
+  const options = {
+    env: { ...process.env, GOMAXPROCS: "1", ...env },
+    timeout: RUN_MS_MAX,
+    killSignal: "SIGKILL",
+  } as const;
   const child = spawn(await etcdProgram("etcdctl"), args, options);
   let [stdout, stderr] = ["", ""];
   child.stdout.setEncoding("latin1").on("data", (text: string) => {

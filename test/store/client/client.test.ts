@@ -201,7 +201,7 @@ suite("StoreClient", () => {
     assert.throws(() => StoreClient.create({ endpoints: [] }), { code: "EINVAL" });
     assert.throws(
       () => StoreClient.create({ endpoints: ["ftp://a:1"] }),
-      /scheme "ftp", expected http or https/,
+      /scheme "ftp", expected http, https, unix or unixs/,
     );
     assert.throws(() => StoreClient.create({ endpoints: ["a"] }), /expected host:port/);
     assert.throws(() => StoreClient.create({ endpoints: ["a:70000"] }), /port 70000, expected 1 to 65535/);
