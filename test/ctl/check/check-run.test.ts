@@ -1,4 +1,4 @@
-// The checks with loads that are smaller than any of `--load`. The tour compares them with etcdctl's.
+// The checks with loads that are smaller than any of `--load`.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -7,19 +7,22 @@ import type { AddressInfo } from "node:net";
 import { Readable } from "node:stream";
 import { after, before, suite, test } from "node:test";
 import { checkDatascale } from "../../../ctl/check/datascale.ts";
-import type { Load } from "../../../ctl/check/loads.ts";
+import { type Load, loadOf } from "../../../ctl/check/loads.ts";
 import { checkPerf } from "../../../ctl/check/perf.ts";
 import { residentBytes } from "../../../ctl/check/resident-bytes.ts";
 import { createProgram } from "../../../ctl/program.ts";
 import { Session } from "../../../ctl/session.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { type Logstore, startLogstore } from "../../compat/logstore.ts";
+import { STORES } from "../../store/client/stores.ts";
+import { etcdctl } from "../../support/etcd.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 
-const signal = AbortSignal.timeout(240_000);
+/** The runner limits the time of each test. */
+const { signal } = new AbortController();
 const LOAD: Load = { clients: 4, writesPerSecond: 50, seconds: 1, keys: 100 };
 const FLAGS = { prefix: "check/", autoCompact: false, autoDefrag: false };
-const QUOTA_BYTES = 2_000_000;
+const QUOTA_BYTES = 1_000_000;
 
 suite("logctl check", () => {
   let store: Logstore;
@@ -39,7 +42,10 @@ suite("logctl check", () => {
 
   const all = () => client.range("", { prefix: true, countOnly: true, signal });
 
-  async function run(check: (session: Session) => Promise<void>, ending = signal) {
+  async function run(
+    check: (session: Session) => Promise<void>,
+    { ending = signal, endpoint = store.endpoint } = {},
+  ) {
     const said = { stdout: "", stderr: "" };
     const io = {
       out: (text: string | Uint8Array) => {
@@ -50,7 +56,7 @@ suite("logctl check", () => {
       },
       input: Readable.from([]),
       isTerminal: true,
-      env: { ETCDCTL_ENDPOINTS: store.endpoint, ETCDCTL_COMMAND_TIMEOUT: "60s" },
+      env: { ETCDCTL_ENDPOINTS: endpoint, ETCDCTL_COMMAND_TIMEOUT: "60s" },
       signal: ending,
     };
     using session = new Session(createProgram(io), io);
@@ -70,12 +76,34 @@ suite("logctl check", () => {
     assert.match(stderr, /\r1 \/ 1 \[={40}\]\n/);
   });
 
+  test("datascale prints on both servers what a whole run of etcdctl prints on logstore", async () => {
+    const same = (text: string, endpoint: string) =>
+      text.replaceAll(endpoint, "ENDPOINT").replaceAll(/revision \d+|-?\d+\.\d\d MB/g, "NUMBER");
+    const small = loadOf("s");
+    const flags = { ...FLAGS, autoCompact: true, autoDefrag: true };
+    let expected = "";
+    for (const { name, start } of STORES.toReversed()) {
+      await using roomy = await start();
+      const { endpoint } = roomy;
+      if (name === "logstore") {
+        const args = ["check", "datascale", "--auto-compact", "--auto-defrag", "--dial-timeout=60s"];
+        const { code, stdout } = await etcdctl(args, { endpoint, timeoutMs: 240_000 });
+        assert.equal(code, 0, stdout);
+        expected = same(stdout, endpoint).replace(`[${small.keys} `, `[${LOAD.keys} `);
+      }
+      const { code, stdout } = await run(
+        (session) => checkDatascale(session, { ...small, keys: LOAD.keys }, flags),
+        { endpoint },
+      );
+      assert.deepEqual([code, same(stdout, endpoint)], [0, expected]);
+    }
+  });
+
   test("datascale leaves no key when a signal ends it, and gives no verdict", async () => {
     const ending = new AbortController();
-    const running = run(
-      (session) => checkDatascale(session, { ...LOAD, keys: 10 ** 9 }, FLAGS),
-      ending.signal,
-    );
+    const running = run((session) => checkDatascale(session, { ...LOAD, keys: 10 ** 9 }, FLAGS), {
+      ending: ending.signal,
+    });
     await eventually(async () => assert.ok((await all()).count > 1), { timeoutMs: 60_000 });
     ending.abort(new Error("Ctrl-C"));
     await assert.rejects(running, /Ctrl-C/);

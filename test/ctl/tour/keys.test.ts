@@ -164,12 +164,8 @@ const KEYS: Parts = {
     "check datascale --load S",
   ),
   // These come last. How many keys `check perf` writes is a matter of time, and so is when the short lease ends.
+  // A whole run of `check datascale` on each side takes too long. check-run.test.ts compares it.
   check: [
-    {
-      line: "check datascale --auto-compact --auto-defrag",
-      same: (text) => text.replace(/-?[\d.]+ MB/, "<size>"),
-    },
-    "get /etcdctl-check-datascale/ --prefix -w json",
     "lease grant 0",
     {
       line: "check perf",
