@@ -21,7 +21,9 @@ const tlsFiles = {
 /** Where the collect config is, and where the status goes. */
 const storeSchema = z.strictObject({
   endpoints: z
-    .array(z.string().refine(isEndpoint, "http://host:port or https://host:port"))
+    .array(
+      z.string().refine(isEndpoint, "http://host:port or https://host:port, unix:///path or unixs:///path"),
+    )
     .min(1)
     .max(64)
     .default(["http://127.0.0.1:2379"])
@@ -34,7 +36,7 @@ const storeSchema = z.strictObject({
     .describe(
       "Key that holds this agent's status for as long as it lives; a second agent of the identity uses one below it.",
     ),
-  tls: z.strictObject(tlsFiles).prefault({}).describe("For https endpoints."),
+  tls: z.strictObject(tlsFiles).prefault({}).describe("For https and unixs endpoints."),
   username: z.string().default("").describe("Empty: no login."),
   password: z.string().default("").describe("Better set by its variable than in the file."),
 });
@@ -261,5 +263,5 @@ function isHostPort(value: string): boolean {
 }
 
 function isEndpoint(value: string): boolean {
-  return isHostPort(value.replace(/^https?:\/\//, "").replace(/\/$/, ""));
+  return /^unixs?:\/\/\/./.test(value) || isHostPort(value.replace(/^https?:\/\//, "").replace(/\/$/, ""));
 }

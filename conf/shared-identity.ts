@@ -17,6 +17,7 @@ export function sharedIdentity({ ip, store }: Pick<AgentConfig, "ip" | "store">)
 }
 
 function isLocal(endpoint: string): boolean {
+  if (/^unixs?:\/\//.test(endpoint)) return true;
   const host = endpoint
     .replace(/^https?:\/\//, "")
     .replace(/:\d+\/?$/, "")

@@ -25,7 +25,11 @@ export const linuxMachine: Machine = {
     cards: cardMarks(),
   }),
   addresses: () => interfaces().map(({ address }) => address),
-  routeTo: (endpoint) => sourceFor(splitHostPort(parseEndpoint(endpoint).address)),
+  routeTo: (endpoint) => {
+    const { address, socket } = parseEndpoint(endpoint);
+    // A store behind a Unix socket is on this machine, like one on the loopback.
+    return socket === undefined ? sourceFor(splitHostPort(address)) : Promise.resolve("127.0.0.1");
+  },
   mainAddress,
 };
 
