@@ -1,0 +1,289 @@
+import assert from "node:assert/strict";
+import path from "node:path";
+import { after, before, suite, test } from "node:test";
+import { agentStatusSchema } from "../../conf/agent-status.ts";
+import { root } from "../../deploy/part-cache.js";
+import { GuideMachine, printedVariables } from "../compat/guide-machines.ts";
+import { consumeAll } from "../support/consume.ts";
+import { etcdProgram } from "../support/etcd.ts";
+import { sharedKafka, uniqueTopic } from "../support/kafka.ts";
+import { eventually, type RunResult, run, runBin, temporaryFolder } from "../support/process.ts";
+import { LoggingServer } from "./operator-day-agents.ts";
+
+/**
+ * An operator who knows only etcd's guides: transport security, access control, maintenance, runtime reconfiguration and disaster
+ * recovery. The commands are typed into a shell, with the real etcdctl and etcdutl. `logstore` stands where the guides start `etcd`.
+ * Two agents ship lines all day. One logs in by a password, the other by its certificate.
+ */
+const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };
+const QUOTA_BYTES = 4 * 1024 * 1024;
+
+const desk = temporaryFolder("operator");
+const pem = (name: string) => path.join(desk, "certificates", name);
+const peerUrl = ({ address }: GuideMachine) => `https://${address}:2380`;
+const clientUrl = ({ address }: GuideMachine) => `https://${address}:2379`;
+const words = (text: string) => text.trim().split(/\s+/);
+const threeMachines = () =>
+  [new GuideMachine("m1", 1), new GuideMachine("m2", 2), new GuideMachine("m3", 3)] as const;
+
+const [m1, m2, m3] = threeMachines();
+const m4 = new GuideMachine("m4", 4);
+const servers = [new LoggingServer("web1"), new LoggingServer("web2")] as const;
+const topic = uniqueTopic("operator-day");
+/** The members that run. The operator talks to these. */
+let members: readonly GuideMachine[] = [m1, m2, m3];
+let brokers: readonly string[] = [];
+/** The revision of each agent's config in the nightly backup. */
+let backedUp: readonly number[] = [];
+let unfinishedStep: string | undefined;
+
+suite("an operator's day, by etcd's guides", () => {
+  before(async () => {
+    const kafka = await sharedKafka();
+    await kafka.createTopic(topic);
+    brokers = kafka.brokers;
+    const holders = [m1, m2, m3, m4].map(({ name, address }) => `--member ${name}=${address}`).join(" ");
+    await sh(`"${root}/deploy/certificates" ${holders} --agent web1 --agent web2`);
+  });
+  after(async () => {
+    await Promise.all(servers.map((server) => server.stop())).finally(() =>
+      Promise.all(members.map((member) => member.stop())),
+    );
+  });
+
+  step("transport security: three members ask each other and their clients for certificates", async () => {
+    await Promise.all(members.map((member) => member.start(firstFlags(member))));
+    await untilDone("etcdctl endpoint health");
+    const stranger = await trySh(
+      "env -u ETCDCTL_CERT -u ETCDCTL_KEY etcdctl --dial-timeout=1s --command-timeout=1s get foo",
+    );
+    assert.match(stranger.stderr, /certificate required/);
+  });
+
+  step("access control: users and roles are made, and logins are required", async () => {
+    await sh(`
+      echo rootpw | etcdctl user add root --interactive=false
+      etcdctl role add myrolename
+      etcdctl role grant-permission myrolename --prefix=true readwrite /pub/
+      etcdctl user add myusername --new-user-password mypw
+      etcdctl user grant-role myusername myrolename
+      etcdctl auth enable`);
+    assert.equal(await sh("etcdctl --user root:rootpw user list"), "myusername\nroot\n");
+    await assertRightsHold();
+  });
+
+  step("two agents are enrolled with the least rights, and get their config", async () => {
+    const logins = [["--name", "web1-by-password"], ["--no-password"]];
+    for (const [index, server] of servers.entries()) {
+      const args = ["fleet", "enroll", "--ip", server.name, ...(logins[index] ?? [])];
+      const { code, stdout, stderr } = await runBin("logctl", args, { env: operatorVariables() });
+      assert.equal(code, 0, stderr);
+      const tls = { cert: pem(`agents/${server.name}.pem`), key: pem(`agents/${server.name}.key`) };
+      server.setUp({ enrolled: stdout, tls, brokers });
+    }
+    await Promise.all(servers.map((server) => server.startAgent()));
+    await changeConfigs();
+    const asWeb2 = `ETCDCTL_CERT=${pem("agents/web2.pem")} ETCDCTL_KEY=${pem("agents/web2.key")}`;
+    const foreign = await trySh(`${asWeb2} etcdctl get /logagent/web1/collect_config`);
+    assert.match(foreign.stderr, /etcdserver: permission denied/);
+  });
+
+  step("maintenance: the quota is reached, and compact, defrag and disarm end the alarm", async () => {
+    const filled = await trySh(
+      "while [ 1 ]; do dd if=/dev/urandom bs=1024 count=1024 | ETCDCTL_API=3 etcdctl put key || break; done",
+    );
+    assert.match(filled.stderr, /etcdserver: mvcc: database space exceeded/);
+    assert.match(await sh("etcdctl alarm list"), /^memberID:\d+ +alarm:NOSPACE/);
+    assert.match(await sh("etcdctl --write-out=table endpoint status"), /NOSPACE/);
+    const mended = await sh(`
+      etcdctl del key
+      export ETCDCTL_ENDPOINTS=${clientUrl(m1)}
+      etcdctl get key
+      rev=$(etcdctl endpoint status --write-out="json" | grep -Eo '"revision":[0-9]*' | grep -Eo '[0-9].*')
+      etcdctl compact $rev
+      etcdctl defrag --cluster
+      etcdctl alarm disarm
+      etcdctl put newkey 123`);
+    assert.match(
+      mended,
+      /compacted revision \d+\n(Finished defragmenting .*\n){3}(memberID.*NOSPACE *\n)+OK\n$/,
+    );
+    assert.match((await trySh("etcdctl get --rev=2 somekey")).stderr, /required revision has been compacted/);
+    backedUp = await changeConfigs();
+  });
+
+  step("maintenance: the nightly backup is saved and checked", async () => {
+    const printed = await sh(`
+      ETCDCTL_ENDPOINTS=${clientUrl(m2)} etcdctl snapshot save backup.db
+      etcdutl --write-out=table snapshot status backup.db`);
+    assert.match(printed, /Snapshot saved at backup\.db\n.*HASH.*REVISION.*TOTAL KEYS/s);
+  });
+
+  step("reconfiguration: a machine is lost, and another one takes its place", async () => {
+    await m1.crash();
+    members = [m2, m3];
+    await changeConfigs();
+    await replace(m1, m4);
+  });
+
+  step("reconfiguration: a member loses its data folder, and is added anew", async () => {
+    await m2.crash();
+    m2.loseDisk();
+    members = [m3, m4];
+    assert.match(
+      await m2.startInVain(firstFlags(m2)),
+      /has already been bootstrapped|member count is unequal/,
+    );
+    m2.loseDisk();
+    await replace(m2, m2);
+    // Of the members that the agents know, only the one that was added anew is left.
+    await m3.crash();
+    members = [m2, m4];
+    await changeConfigs();
+  });
+
+  step("recovery: all members are lost, and the backup takes the revision back", async () => {
+    const lost = await changeConfigs();
+    await loseAllAndRestore("--initial-cluster-token etcd-cluster-1");
+    await agentsRun(backedUp);
+    const revisions = await changeConfigs();
+    assert.ok(Math.max(...revisions) < Math.min(...lost), `${revisions} are not before ${lost}`);
+    await assertRightsHold();
+  });
+
+  step("recovery: the same with --bump-revision, and an agent starts while there is no store", async () => {
+    const flags = "--initial-cluster-token etcd-cluster-2 --bump-revision 1000000000 --mark-compacted";
+    await loseAllAndRestore(flags, () => servers[0].startAgent());
+    await agentsRun(backedUp);
+    assert.ok(Math.min(...(await changeConfigs())) > 1_000_000_000);
+    await assertRightsHold();
+  });
+
+  step("every line has arrived", async () => {
+    for (const server of servers) server.stopWriting();
+    const written = servers.flatMap((server) => server.written);
+    await eventually(async () => {
+      const arrived = new Set((await consumeAll({ brokers, topic })).map(({ value }) => value.toString()));
+      const missing = written.filter((line) => !arrived.has(line));
+      assert.deepEqual(missing.slice(0, 10), [], `${missing.length} of ${written.length} lines are missing`);
+      assert.equal(arrived.size, written.length);
+    }, PATIENCE);
+  });
+});
+
+/** Each step needs those before it. After a failure the others would only wait out their patience. */
+function step(name: string, act: () => Promise<void>): void {
+  test(name, async () => {
+    assert.equal(unfinishedStep, undefined, "an earlier step has failed");
+    unfinishedStep = name;
+    await act();
+    unfinishedStep = undefined;
+  });
+}
+
+/** What each start of a member has, also one on a restored folder. */
+function ownFlags(machine: GuideMachine): string[] {
+  const [cert, key] = [pem(`members/${machine.name}.pem`), pem(`members/${machine.name}.key`)];
+  return words(`
+    --listen-client-urls ${clientUrl(machine)} --advertise-client-urls ${clientUrl(machine)}
+    --listen-peer-urls ${peerUrl(machine)} --quota-backend-bytes=${QUOTA_BYTES} --auto-compaction-retention=1
+    --client-cert-auth --trusted-ca-file=${pem("ca.pem")} --cert-file=${cert} --key-file=${key}
+    --peer-client-cert-auth --peer-trusted-ca-file=${pem("ca.pem")} --peer-cert-file=${cert} --peer-key-file=${key}`);
+}
+
+function firstFlags(machine: GuideMachine): string[] {
+  const cluster = words(
+    `${placeFlags(machine)} --initial-cluster-token etcd-cluster-1 --initial-cluster-state new`,
+  );
+  return [...cluster, ...ownFlags(machine)];
+}
+
+function placeFlags(machine: GuideMachine): string {
+  const cluster = [m1, m2, m3].map((one) => `${one.name}=${peerUrl(one)}`).join(",");
+  return `--name ${machine.name} --initial-cluster ${cluster} --initial-advertise-peer-urls ${peerUrl(machine)}`;
+}
+
+/** Removes first, then adds, and starts the new member with the variables that `member add` prints. */
+async function replace(lost: GuideMachine, next: GuideMachine): Promise<void> {
+  const listed = await untilDone("etcdctl member list");
+  const id = new RegExp(`^(\\w+), started, ${lost.name},`, "m").exec(listed)?.[1];
+  await untilDone(`etcdctl member remove ${id}`);
+  const printed = await untilDone(`etcdctl member add ${next.name} --peer-urls=${peerUrl(next)}`);
+  members = [...members, next];
+  await next.start(ownFlags(next), printedVariables(printed));
+  await untilDone("etcdctl endpoint health --cluster");
+}
+
+/** The new machines have the names and addresses of the first three. */
+async function loseAllAndRestore(flags: string, meanwhile?: () => Promise<void>): Promise<void> {
+  await Promise.all(members.map((member) => member.crash()));
+  await meanwhile?.();
+  members = threeMachines();
+  const restoreAndStart = async (member: GuideMachine) => {
+    const home = path.dirname(member.dataFolder);
+    await sh(`cd ${home}; etcdutl snapshot restore ${desk}/backup.db ${placeFlags(member)} ${flags}`);
+    await member.start(["--name", member.name, ...ownFlags(member)]);
+  };
+  await Promise.all(members.map(restoreAndStart));
+  await untilDone("etcdctl endpoint health --cluster");
+}
+
+/** Gives each agent one more file, and waits until both run that config. Returns the revisions of the two puts. */
+async function changeConfigs(): Promise<number[]> {
+  const revisions: number[] = [];
+  for (const server of servers) {
+    const put = `etcdctl -w json put /logagent/${server.name}/collect_config '${server.addLog(topic)}'`;
+    revisions.push((JSON.parse(await untilDone(put)) as { header: { revision: number } }).header.revision);
+  }
+  await agentsRun(revisions);
+  return revisions;
+}
+
+/** Waits until each agent says so, in its log and in its status. The status alone may be one from the backup. */
+async function agentsRun(revisions: readonly number[]): Promise<void> {
+  for (const [index, server] of servers.entries()) {
+    await eventually(async () => {
+      assert.equal(server.appliedRevision(), revisions[index], server.said());
+    }, PATIENCE);
+    await eventually(async () => {
+      const text = await sh(`etcdctl get /logagent/${server.name}/status --print-value-only`);
+      assert.notEqual(text, "", server.said());
+      const { config } = agentStatusSchema.parse(JSON.parse(text));
+      assert.equal(config.applied, revisions[index], `${text}${server.said()}`);
+    }, PATIENCE);
+  }
+}
+
+async function assertRightsHold(): Promise<void> {
+  assert.equal(await sh("etcdctl --user myusername --password mypw put /pub/a 1"), "OK\n");
+  assert.match(
+    (await trySh("etcdctl --user myusername:mypw get foo")).stderr,
+    /etcdserver: permission denied/,
+  );
+}
+
+/** The common name of the operator's certificate is root. */
+function operatorVariables(): Record<string, string> {
+  return {
+    ETCDCTL_ENDPOINTS: members.map(clientUrl).join(","),
+    ETCDCTL_CACERT: pem("ca.pem"),
+    ETCDCTL_CERT: pem("root.pem"),
+    ETCDCTL_KEY: pem("root.key"),
+  };
+}
+
+async function trySh(script: string): Promise<RunResult> {
+  const PATH = `${path.dirname(await etcdProgram("etcdctl"))}${path.delimiter}${process.env.PATH}`;
+  return run("sh", ["-ec", script], { cwd: desk, env: { PATH, ...operatorVariables() } });
+}
+
+async function sh(script: string): Promise<string> {
+  const { code, stdout, stderr } = await trySh(script);
+  assert.equal(code, 0, `${script}\n${stdout}${stderr}`);
+  return stdout;
+}
+
+/** For a command that has to wait for an election, or for the five seconds after which a member counts. */
+function untilDone(script: string): Promise<string> {
+  return eventually(() => sh(script), PATIENCE);
+}
