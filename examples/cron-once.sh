@@ -1,0 +1,32 @@
+#!/bin/sh
+# Runs COMMAND once for each RUN, on one of all servers that have this line in their crontab:
+#   0 3 * * * cron-once.sh /cron/report "$(date +\%F)" ./make-report --mail
+# A lock alone is not enough: the second server would wait for it, and then do the job again.
+set -u
+[ $# -ge 3 ] || { echo "usage: cron-once.sh JOB RUN COMMAND..." >&2; exit 2; }
+job=$1 run=$2
+
+# The script starts itself again under the lock.
+case ${ETCD_LOCK_KEY:-} in
+  "$job/lock/"*) shift 2 ;;
+  *) exec logctl lock --ttl "${TTL:-10}" "$job/lock" -- sh "$0" "$@" ;;
+esac
+
+# If the store is away, a call is tried again until the lock is lost.
+until last=$(logctl get --print-value-only "$job/done"); do sleep 1; done
+[ "$last" != "$run" ] || exit 0
+
+# SIGTERM says that the lock is lost. The next server begins the job, so this one must stop.
+trap 'kill $! 2> /dev/null; wait; exit 1' INT TERM
+"$@" &
+wait $! || exit
+
+# Only the holder of the lock writes this.
+until logctl txn > /dev/null << END
+create("$ETCD_LOCK_KEY") > "0"
+
+put "$job/done" "$run"
+
+
+END
+do sleep 1; done

@@ -1,0 +1,36 @@
+// Prints all services under PREFIX as one line of JSON, at the start and after each change.
+//   node discover.js /services/web/
+import { keepRunning } from "./connect.js";
+
+const [prefix = "/services/"] = process.argv.slice(2);
+let printed;
+
+await keepRunning(async (client) => {
+  const { header, kvs } = await client.getAll().prefix(prefix).exec();
+  const services = new Map(kvs.map(({ key, value }) => [key.toString(), value.toString()]));
+  print(services);
+
+  // The watch begins right after the read, so no change falls between the two.
+  const next = String(BigInt(header.revision) + 1n);
+  const watcher = client.watch().prefix(prefix).startRevision(next).watcher();
+  watcher.on("data", ({ events }) => {
+    for (const { type, kv } of events) {
+      if (type === "Put") services.set(kv.key.toString(), kv.value.toString());
+      else services.delete(kv.key.toString());
+    }
+    print(services);
+  });
+
+  // After a break everything is read anew: the missed changes may be compacted, or the store restored from a backup.
+  // The last list stands until then.
+  const reason = await new Promise((resolve) => watcher.on("error", resolve).on("disconnected", resolve));
+  watcher.cancel().catch(console.error);
+  throw reason;
+});
+
+/** @param {Map<string, string>} services */
+function print(services) {
+  const line = JSON.stringify(Object.fromEntries([...services].sort()));
+  if (line !== printed) console.log(line);
+  printed = line;
+}

@@ -1,0 +1,72 @@
+// One of many workers. It takes a job, runs COMMAND with the job's text as the last argument, and reports.
+//   node work.js "$(hostname)" gzip --verbose
+//   logctl put /work/jobs/1 /var/log/old.log       adds a job; each one needs an id of its own
+//   logctl get --prefix /work/claims/              shows who works on what
+//   logctl get --prefix /work/reports/             shows what became of each job
+import { execFile } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
+import { keepRunning } from "./connect.js";
+
+const TTL_SECONDS = Number(process.env.TTL ?? 10);
+/** Keep it above the number of workers. */
+const JOBS_READ_MAX = 500;
+const IDLE_MS = 1_000;
+const [worker, command, ...args] = process.argv.slice(2);
+if (command === undefined) throw new Error("usage: node work.js NAME COMMAND...");
+
+await keepRunning(async (client) => {
+  const store = client.namespace("/work/");
+  // The claims of a worker that dies end with its lease. Its job is then free again.
+  const lease = store.lease(TTL_SECONDS);
+  const lost = new AbortController();
+  lease.on("lost", (error) => lost.abort(error));
+  try {
+    const leaseId = await lease.grant();
+    for (;;) {
+      lost.signal.throwIfAborted();
+      const job = await freeJob(store);
+      if (job === undefined) await sleep(IDLE_MS);
+      else await claimAndWork(store, { job, leaseId, signal: lost.signal });
+    }
+  } finally {
+    lease.release();
+  }
+});
+
+/** Picks by chance, so that the workers do not all reach for the same job. */
+async function freeJob(store) {
+  const { kvs } = await store.getAll().prefix("jobs/").limit(JOBS_READ_MAX).exec();
+  const claims = new Set(await store.getAll().prefix("claims/").keys());
+  const free = kvs
+    .map((kv) => ({ id: kv.key.toString().slice("jobs/".length), kv }))
+    .filter(({ id }) => !claims.has(`claims/${id}`));
+  return free[Math.floor(Math.random() * free.length)];
+}
+
+async function claimAndWork(store, { job: { id, kv }, leaseId, signal }) {
+  const claim = `claims/${id}`;
+  const claimed = await store
+    .if(claim, "Create", "==", 0)
+    .and(`jobs/${id}`, "Mod", "==", kv.mod_revision)
+    .then(store.put(claim).value(worker).lease(leaseId))
+    .commit();
+  if (!claimed.succeeded) return;
+
+  const report = await new Promise((resolve) => {
+    execFile(command, [...args, kv.value.toString()], { signal }, (error, output) =>
+      resolve(JSON.stringify({ worker, output, error: error?.message })),
+    );
+  });
+  signal.throwIfAborted();
+
+  // The store takes the report only while this very claim stands. So a job may run twice, but it gets one report.
+  const reported = await store
+    .if(claim, "Create", "==", claimed.header.revision)
+    .then(
+      store.put(`reports/${id}`).value(report),
+      store.delete().key(`jobs/${id}`),
+      store.delete().key(claim),
+    )
+    .commit();
+  console.log(`job ${id}: ${reported.succeeded ? "reported" : "the claim was lost"}`);
+}

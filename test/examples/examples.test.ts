@@ -1,0 +1,187 @@
+import assert from "node:assert/strict";
+import { rmSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { suite, test } from "node:test";
+import { startSecuredStore } from "../clients/secured-store.ts";
+import { type Example, ExampleBed } from "./example-bed.ts";
+
+/**
+ * A holder notices a revoked lease after a third of its time. A busy machine must not lose one by itself, and a restart of the store
+ * has to fit into two thirds.
+ */
+const LEASE = { ttlSeconds: 21 };
+/** For a test that holds also when a lease runs out by itself. */
+const SHORT_LEASE = { ttlSeconds: 4 };
+
+/** A command that notes its start and its end in the file `journal`. It works for as long as the file `busy` is there. */
+const job = (name: string) => [
+  "sh",
+  "-c",
+  `trap 'echo stopped $0 >> journal; exit 1' TERM
+   echo $ETCD_LOCK_REV >> revisions; echo began $0 >> journal
+   while [ -e busy ]; do sleep 0.2; done; echo finished $0 >> journal`,
+  name,
+];
+
+suite("examples/", { concurrency: true }, () => {
+  test("register.sh and discover.js: the list follows a lost lease, a restart, a compaction, a stop and a death", async () => {
+    await using bed = await ExampleBed.open();
+    const web1 = await bed.start(["register.sh", "/services/web1", "10.0.0.1:80"], SHORT_LEASE);
+    const finder = await bed.start(["node", "discover.js", "/services/"], SHORT_LEASE);
+    const listed = (services: Record<string, string>) =>
+      bed.until(() =>
+        assert.equal(
+          finder
+            .output()
+            .match(/^\{.*$/gm)
+            ?.at(-1),
+          JSON.stringify(services),
+        ),
+      );
+    const one = { "/services/web1": "10.0.0.1:80" };
+    await listed(one);
+
+    await bed.until(async () => bed.ctl("lease", "revoke", (await bed.keys("/services/"))[0]?.lease ?? ""));
+    await bed.until(async () => assert.equal((await bed.keys("/services/")).length, 1));
+    await bed.ctl("put", "/services/old", "x");
+    await listed({ "/services/old": "x", ...one });
+
+    // The finder sleeps through a restart and a change, and the history of that is gone.
+    finder.signal("SIGSTOP");
+    await bed.store.restart();
+    await bed.ctl("del", "/services/old");
+    await bed.compact();
+    finder.signal("SIGCONT");
+    await listed(one);
+
+    // Its lease outlasts the test: only its own revoke can take it off the list.
+    const web2 = await bed.start(["register.sh", "/services/web2", "10.0.0.2:80"], { ttlSeconds: 600 });
+    await listed({ ...one, "/services/web2": "10.0.0.2:80" });
+    web2.signal("SIGTERM");
+    await listed(one);
+    web1.signal("SIGKILL");
+    await listed({});
+  });
+
+  test("register.sh and discover.js take TLS and a login from the same variables", async () => {
+    await using bed = await ExampleBed.open();
+    await using secured = await startSecuredStore("logstore", "password");
+    const { STORE_PORT, STORE_CA = "", STORE_PASSWORD } = secured.variables;
+    const env = {
+      ETCDCTL_ENDPOINTS: `https://localhost:${STORE_PORT}`,
+      ETCDCTL_CACERT: STORE_CA,
+      ETCDCTL_USER: `app:${STORE_PASSWORD}`,
+    };
+    const finder = await bed.start(["node", "discover.js", "/app/"], { ...LEASE, env });
+    await bed.until(() => assert.match(finder.output(), /^\{\}$/m));
+    await bed.start(["register.sh", "/app/web1", "a"], { ...LEASE, env });
+    await bed.until(() => assert.match(finder.output(), /^\{"\/app\/web1":"a"\}$/m));
+  });
+
+  test("lead.sh: one leads through a restart and a compaction, and the next after a lost lease and after a stop", async () => {
+    await using bed = await ExampleBed.open();
+    writeFileSync(path.join(bed.folder, "busy"), "");
+    const stand = (name: string) => bed.start(["lead.sh", "/election", name, ...job(name)], LEASE);
+    const queue = (names: readonly string[]) =>
+      bed.until(async () => {
+        const keys = await bed.keys("/election/");
+        assert.deepEqual(
+          keys.map(({ value }) => value),
+          names,
+        );
+        return keys;
+      });
+    await stand("a");
+    await queue(["a"]);
+    const b = await stand("b");
+    const [leader] = await queue(["a", ""]);
+    await bed.until(() => assert.deepEqual(bed.lines("journal"), ["began a"]));
+
+    await bed.compact();
+    await bed.store.restart();
+    assert.deepEqual((await queue(["a", ""]))[0], leader);
+    assert.deepEqual(bed.lines("journal"), ["began a"]);
+
+    await bed.ctl("lease", "revoke", leader?.lease ?? "");
+    await queue(["b", ""]);
+    await bed.until(() => assert.deepEqual(bed.lines("journal").sort(), ["began a", "began b", "stopped a"]));
+
+    b.signal("SIGTERM");
+    await queue(["a"]);
+    await bed.until(() => assert.deepEqual(bed.lines("journal").slice(3), ["stopped b", "began a"]));
+    const [first = 0, second = 0, third = 0] = bed.lines("revisions").map(Number);
+    assert.ok(first < second && second < third, `${bed.lines("revisions")}`);
+  });
+
+  test("cron-once.sh: a run is finished once, also after a failure, a lost lease, a restart and a compaction", async () => {
+    await using bed = await ExampleBed.open();
+    const busy = path.join(bed.folder, "busy");
+    const cron = (run: string, command: readonly string[]) =>
+      bed.start(["cron-once.sh", "/cron/report", run, ...command], LEASE);
+    const codeOf = ({ exited, output }: Example) => {
+      let code: number | null | undefined;
+      void exited.then((exit) => {
+        code = exit.code;
+      });
+      return bed.until(() => (code === undefined ? assert.fail(output()) : code));
+    };
+    const waiting = (count: number) =>
+      bed.until(async () => assert.equal((await bed.keys("/cron/report/lock/")).length, count));
+    await bed.ctl("put", "/cron/report/done", "day 1");
+    assert.equal(await codeOf(await cron("day 2", ["sh", "-c", "exit 7"])), 7);
+
+    writeFileSync(busy, "");
+    const a = await cron("day 2", job("a"));
+    await bed.until(() => assert.deepEqual(bed.lines("journal"), ["began a"]));
+    const b = await cron("day 2", job("b"));
+    await waiting(2);
+    const c = await cron("day 2", job("c"));
+    await waiting(3);
+
+    await bed.ctl("lease", "revoke", (await bed.keys("/cron/report/lock/"))[0]?.lease ?? "");
+    assert.equal(await codeOf(a), 1);
+    await bed.until(() => assert.deepEqual(bed.lines("journal").sort(), ["began a", "began b", "stopped a"]));
+
+    // The job ends while the store is away.
+    await bed.compact();
+    await bed.store.kill();
+    rmSync(busy);
+    await bed.store.restart();
+    assert.deepEqual([await codeOf(b), await codeOf(c)], [0, 0]);
+    assert.deepEqual(bed.lines("journal").slice(3), ["finished b"]);
+    assert.equal(await bed.ctl("get", "--prefix", "/cron/"), "/cron/report/done\nday 2\n");
+  });
+
+  test("work.js: each job gets one report, whatever becomes of workers, leases and the store", async () => {
+    await using bed = await ExampleBed.open();
+    const busy = path.join(bed.folder, "busy");
+    writeFileSync(busy, "");
+    const ids = Array.from({ length: 12 }, (_, index) => String(index + 1));
+    for (const id of ids) await bed.ctl("put", `/work/jobs/${id}`, id);
+    const square = ["sh", "-c", "while [ -e busy ]; do sleep 0.2; done; echo $(($0 * $0))"];
+    const start = (name: string) => bed.start(["node", "work.js", name, ...square], SHORT_LEASE);
+    const [dead, frozen] = await Promise.all([start("dead"), start("frozen"), start("c"), start("d")]);
+    const claimers = async () => (await bed.keys("/work/claims/")).map(({ value }) => value).sort();
+    await bed.until(async () => assert.deepEqual(await claimers(), ["c", "d", "dead", "frozen"]));
+
+    dead.signal("SIGKILL");
+    frozen.signal("SIGSTOP");
+    await bed.compact();
+    await bed.store.kill();
+    rmSync(busy);
+    await bed.store.restart();
+    await bed.until(async () => assert.deepEqual(await bed.keys("/work/jobs/"), []));
+    const reports = await bed.keys("/work/reports/");
+    assert.deepEqual(
+      Object.fromEntries(reports.map(({ key, value }) => [key, JSON.parse(value).output])),
+      Object.fromEntries(ids.map((id) => [`/work/reports/${id}`, `${Number(id) ** 2}\n`])),
+    );
+
+    // It wakes up with a job that another worker has reported.
+    const said = frozen.output();
+    frozen.signal("SIGCONT");
+    await bed.until(() => assert.match(frozen.output().slice(said.length), /claim was lost|starting over/));
+    assert.deepEqual(await bed.keys("/work/"), reports);
+    assert.doesNotMatch(await bed.ctl("get", "--prefix", "/work/", "-w", "fields"), /"Version" : (?!1\n)/);
+  });
+});
