@@ -12,8 +12,8 @@ export type ClaimResult =
 const ROUNDS_MAX = 5;
 
 /**
- * Puts the status under our lease, if the key is absent or under our lease already; a key under `previous`, the lease of
- * this agent before its restart, is ours too and is taken over. Throws what the client throws, and
+ * Puts the status under our lease, if the key is absent or under our lease already; a key under an earlier lease of
+ * this agent is ours too and is taken over. Throws what the client throws, and
  * CodedError "ECONTENDED" when others change the key all the time.
  */
 export async function claimStatusKey(
@@ -22,11 +22,11 @@ export async function claimStatusKey(
     readonly key: string;
     readonly value: Uint8Array;
     readonly lease: bigint;
-    readonly previous: bigint | undefined;
+    readonly wasOurs: (lease: bigint) => boolean;
     readonly signal: AbortSignal;
   },
 ): Promise<ClaimResult> {
-  const { key, value, lease, previous, signal } = claim;
+  const { key, value, lease, wasOurs, signal } = claim;
   const put: Operation = { kind: "put", key, value, lease };
   const read: Operation = { kind: "range", key };
   let transaction: Transaction = {
@@ -39,7 +39,7 @@ export async function claimStatusKey(
     if (succeeded) return { kind: "written" };
     const [response] = responses;
     const found = response?.kind === "range" ? response.kvs[0] : undefined;
-    if (found !== undefined && found.lease !== lease && found.lease !== previous) {
+    if (found !== undefined && found.lease !== lease && !wasOurs(found.lease)) {
       return { kind: "taken", lease: found.lease, holder: holderIn(found.value) };
     }
     transaction = {

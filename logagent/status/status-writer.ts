@@ -17,7 +17,7 @@ import { WriteBudget } from "./write-budget.ts";
 export interface StatusWriterDeps {
   readonly client: Pick<StoreClient, "txn" | "leaseRevoke">;
   readonly lease: Pick<LeaseKeeper, "held" | "id" | "reportLost">;
-  readonly previousLease: Pick<PreviousLease, "read" | "write">;
+  readonly previousLease: Pick<PreviousLease, "read" | "write" | "wasOurs">;
   readonly key: string;
   readonly build: () => AgentStatus;
   readonly clock: Clock;
@@ -171,8 +171,8 @@ export class StatusWriter {
     const { client, key, previousLease, build } = this.#deps;
     if (lease !== this.#noted) await previousLease.write(lease, key);
     this.#noted = lease;
-    const previous = this.#written?.lease ?? this.#previous;
-    const result = await claimStatusKey(client, { key, value, lease, previous, signal });
+    const wasOurs = (other: bigint) => previousLease.wasOurs(other);
+    const result = await claimStatusKey(client, { key, value, lease, wasOurs, signal });
     this.#noteConflict(result);
     this.#troubled = false;
     if (result.kind === "written") await this.#rival.remove({ signal });

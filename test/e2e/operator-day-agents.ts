@@ -69,6 +69,11 @@ export class LoggingServer {
     return applied === undefined ? undefined : (JSON.parse(applied) as { revision: number }).revision;
   }
 
+  /** The lines of the agent's log that tell of another agent with its identity. */
+  rivals(): string[] {
+    return this.#agent?.output().match(/^.*another agent has the same identity.*$/gm) ?? [];
+  }
+
   /** The end of the agent's log, for a failure's message. */
   said(): string {
     return this.#agent?.output().split("\n").slice(-25).join("\n") ?? "";

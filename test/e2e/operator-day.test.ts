@@ -54,10 +54,12 @@ suite("an operator's day, by etcd's guides", () => {
   step("transport security: three members ask each other and their clients for certificates", async () => {
     await Promise.all(members.map((member) => member.start(firstFlags(member))));
     await untilDone("etcdctl endpoint health");
-    const stranger = await trySh(
-      "env -u ETCDCTL_CERT -u ETCDCTL_KEY etcdctl --dial-timeout=1s --command-timeout=1s get foo",
+    const stranger =
+      "unset ETCDCTL_CERT ETCDCTL_KEY; ETCDCTL_DIAL_TIMEOUT=1s ETCDCTL_COMMAND_TIMEOUT=1s etcdctl get foo";
+    await eventually(
+      async () => assert.match((await trySh(stranger)).stderr, /certificate required/),
+      PATIENCE,
     );
-    assert.match(stranger.stderr, /certificate required/);
   });
 
   step("access control: users and roles are made, and logins are required", async () => {
@@ -95,19 +97,15 @@ suite("an operator's day, by etcd's guides", () => {
     assert.match(filled.stderr, /etcdserver: mvcc: database space exceeded/);
     assert.match(await sh("etcdctl alarm list"), /^memberID:\d+ +alarm:NOSPACE/);
     assert.match(await sh("etcdctl --write-out=table endpoint status"), /NOSPACE/);
-    const mended = await sh(`
-      etcdctl del key
+    const compacted = await sh(`
       export ETCDCTL_ENDPOINTS=${clientUrl(m1)}
-      etcdctl get key
+      etcdctl del key
       rev=$(etcdctl endpoint status --write-out="json" | grep -Eo '"revision":[0-9]*' | grep -Eo '[0-9].*')
-      etcdctl compact $rev
-      etcdctl defrag --cluster
-      etcdctl alarm disarm
-      etcdctl put newkey 123`);
-    assert.match(
-      mended,
-      /compacted revision \d+\n(Finished defragmenting .*\n){3}(memberID.*NOSPACE *\n)+OK\n$/,
-    );
+      etcdctl compact $rev`);
+    assert.match(compacted, /^compacted revision \d+$/m);
+    // The members compact in the background, so a defrag may come too early.
+    const mended = await untilDone("etcdctl defrag --cluster; etcdctl alarm disarm; etcdctl put newkey 123");
+    assert.match(mended, /^(Finished defragmenting .*\n){3}(memberID.*NOSPACE *\n)+OK\n$/);
     assert.match((await trySh("etcdctl get --rev=2 somekey")).stderr, /required revision has been compacted/);
     backedUp = await changeConfigs();
   });
@@ -117,6 +115,8 @@ suite("an operator's day, by etcd's guides", () => {
       ETCDCTL_ENDPOINTS=${clientUrl(m2)} etcdctl snapshot save backup.db
       etcdutl --write-out=table snapshot status backup.db`);
     assert.match(printed, /Snapshot saved at backup\.db\n.*HASH.*REVISION.*TOTAL KEYS/s);
+    // The backup now has a status of this agent under a lease that it has given back.
+    await servers[1].startAgent();
   });
 
   step("reconfiguration: a machine is lost, and another one takes its place", async () => {
@@ -143,6 +143,8 @@ suite("an operator's day, by etcd's guides", () => {
   });
 
   step("recovery: all members are lost, and the backup takes the revision back", async () => {
+    // The day's other work keeps the lost revisions well ahead of the agents' statuses after the restore.
+    await sh("for count in $(seq 20); do etcdctl put /pub/count $count; done");
     const lost = await changeConfigs();
     await loseAllAndRestore("--initial-cluster-token etcd-cluster-1");
     await agentsRun(backedUp);
@@ -251,6 +253,7 @@ async function agentsRun(revisions: readonly number[]): Promise<void> {
       const { config } = agentStatusSchema.parse(JSON.parse(text));
       assert.equal(config.applied, revisions[index], `${text}${server.said()}`);
     }, PATIENCE);
+    assert.deepEqual(server.rivals(), []);
   }
 }
 
@@ -266,6 +269,8 @@ async function assertRightsHold(): Promise<void> {
 function operatorVariables(): Record<string, string> {
   return {
     ETCDCTL_ENDPOINTS: members.map(clientUrl).join(","),
+    ETCDCTL_DIAL_TIMEOUT: "20s",
+    ETCDCTL_COMMAND_TIMEOUT: "20s",
     ETCDCTL_CACERT: pem("ca.pem"),
     ETCDCTL_CERT: pem("root.pem"),
     ETCDCTL_KEY: pem("root.key"),

@@ -4,9 +4,10 @@ import path from "node:path";
 import { suite, test } from "node:test";
 import { nodeDisk } from "../../../base/node-disk.ts";
 import { seededRandom } from "../../../base/random.ts";
+import { versionedFile } from "../../../base/versioned-file.ts";
 import type { AgentStatus } from "../../../conf/agent-status.ts";
 import { buildStatus } from "../../../logagent/status/build-status.ts";
-import { PreviousLease } from "../../../logagent/status/previous-lease.ts";
+import { LEASES_KEPT_MAX, PreviousLease } from "../../../logagent/status/previous-lease.ts";
 import { StatusWriter } from "../../../logagent/status/status-writer.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import type { Compare, Transaction } from "../../../store/client/operations.ts";
@@ -114,7 +115,11 @@ async function withWriter(
       held: async () => lease.id,
       reportLost: (id) => void lease.lost.push(id),
     },
-    previousLease: { read: async () => options.previous, write: async (id) => void lease.noted.push(id) },
+    previousLease: {
+      read: async () => options.previous,
+      write: async (id) => void lease.noted.push(id),
+      wasOurs: (id) => id === options.previous || lease.noted.includes(id),
+    },
     key: KEY,
     build: () =>
       buildStatus(
@@ -281,6 +286,18 @@ suite("StatusWriter", () => {
       { kv: { lease: 0x9n }, previous: 0x9n },
     ));
 
+  test("takes over a key that a restore has brought back under a lease of long ago", () =>
+    withWriter(async ({ store, clock, writer, lease, messages }) => {
+      for (const id of [0xbn, 0xcn]) {
+        lease.id = id;
+        store.put("{}", 0xan);
+        writer.changed();
+        await clock.advance(0);
+        assert.equal(store.kv?.lease, id);
+      }
+      assert.deepEqual(messages(), []);
+    }));
+
   test("leaves another agent's key alone, says so once, and takes it when it is gone", () =>
     withWriter(
       async ({ store, clock, writer, messages }) => {
@@ -355,5 +372,28 @@ suite("PreviousLease", () => {
     await writeFile(file, "{");
     assert.equal(await previous.read(KEY), undefined);
     assert.equal(lines[0]?.msg, "previous lease not readable");
+  });
+
+  test("wasOurs() knows the newest leases of earlier runs with the same key, also one that the release has noted", async () => {
+    const nextRun = async (key: string) => {
+      const previous = new PreviousLease({ disk: nodeDisk, path: file, log: recordedLog().log });
+      await previous.read(key);
+      return previous;
+    };
+    const known = (previous: PreviousLease) => [1n, 2n, 3n].filter((lease) => previous.wasOurs(lease));
+    const released = versionedFile({
+      disk: nodeDisk,
+      path: file,
+      version: 1,
+      parse: (value) => value as object,
+    });
+    await released.write({ lease: "1", key: KEY });
+    await (await nextRun(KEY)).write(2n, KEY);
+    assert.deepEqual(known(await nextRun("/logagent/clone/status")), []);
+
+    const third = await nextRun(KEY);
+    assert.deepEqual(known(third), [1n, 2n]);
+    for (let more = 1; more < LEASES_KEPT_MAX; more += 1) await third.write(BigInt(100 + more), KEY);
+    assert.deepEqual(known(await nextRun(KEY)), [2n]);
   });
 });
