@@ -8,7 +8,7 @@ import { etcdctl } from "../support/etcd.ts";
 import { eventually, type RunningProcess, startProcess, temporaryFolder } from "../support/process.ts";
 import { type SceneStore, startLogstore } from "../support/scene.ts";
 
-const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };
+const PATIENCE = { timeoutMs: 60_000, intervalMs: 500 };
 let modules: Promise<string> | undefined;
 
 /** An example that runs, with all that it has started. */

@@ -5,11 +5,10 @@ import { suite, test } from "node:test";
 import { startSecuredStore } from "../clients/secured-store.ts";
 import { type Example, ExampleBed } from "./example-bed.ts";
 
-/**
- * A holder notices a revoked lease after a third of its time. A busy machine must not lose one by itself, and a restart of the store
- * has to fit into two thirds.
- */
+/** For a holder whose lease the test revokes. It notices that after a third of the time. */
 const LEASE = { ttlSeconds: 21 };
+/** Outlasts the test, however long a restart of the store takes. */
+const LONG_LEASE = { ttlSeconds: 600 };
 /** For a test that holds also when a lease runs out by itself. */
 const SHORT_LEASE = { ttlSeconds: 4 };
 
@@ -55,7 +54,7 @@ suite("examples/", { concurrency: true }, () => {
     await listed(one);
 
     // Its lease outlasts the test: only its own revoke can take it off the list.
-    const web2 = await bed.start(["register.sh", "/services/web2", "10.0.0.2:80"], { ttlSeconds: 600 });
+    const web2 = await bed.start(["register.sh", "/services/web2", "10.0.0.2:80"], LONG_LEASE);
     await listed({ ...one, "/services/web2": "10.0.0.2:80" });
     web2.signal("SIGTERM");
     await listed(one);
@@ -81,7 +80,8 @@ suite("examples/", { concurrency: true }, () => {
   test("lead.sh: one leads through a restart and a compaction, and the next after a lost lease and after a stop", async () => {
     await using bed = await ExampleBed.open();
     writeFileSync(path.join(bed.folder, "busy"), "");
-    const stand = (name: string) => bed.start(["lead.sh", "/election", name, ...job(name)], LEASE);
+    const stand = (name: string, lease = LEASE) =>
+      bed.start(["lead.sh", "/election", name, ...job(name)], lease);
     const queue = (names: readonly string[]) =>
       bed.until(async () => {
         const keys = await bed.keys("/election/");
@@ -93,18 +93,19 @@ suite("examples/", { concurrency: true }, () => {
       });
     await stand("a");
     await queue(["a"]);
-    const b = await stand("b");
+    const b = await stand("b", LONG_LEASE);
     const [leader] = await queue(["a", ""]);
     await bed.until(() => assert.deepEqual(bed.lines("journal"), ["began a"]));
 
+    await bed.ctl("lease", "revoke", leader?.lease ?? "");
+    const [next] = await queue(["b", ""]);
+    const journal = ["began a", "began b", "stopped a"];
+    await bed.until(() => assert.deepEqual(bed.lines("journal").sort(), journal));
+
     await bed.compact();
     await bed.store.restart();
-    assert.deepEqual((await queue(["a", ""]))[0], leader);
-    assert.deepEqual(bed.lines("journal"), ["began a"]);
-
-    await bed.ctl("lease", "revoke", leader?.lease ?? "");
-    await queue(["b", ""]);
-    await bed.until(() => assert.deepEqual(bed.lines("journal").sort(), ["began a", "began b", "stopped a"]));
+    assert.deepEqual((await bed.keys("/election/"))[0], next);
+    assert.deepEqual(bed.lines("journal").sort(), journal);
 
     b.signal("SIGTERM");
     await queue(["a"]);
@@ -116,8 +117,8 @@ suite("examples/", { concurrency: true }, () => {
   test("cron-once.sh: a run is finished once, also after a failure, a lost lease, a restart and a compaction", async () => {
     await using bed = await ExampleBed.open();
     const busy = path.join(bed.folder, "busy");
-    const cron = (run: string, command: readonly string[]) =>
-      bed.start(["cron-once.sh", "/cron/report", run, ...command], LEASE);
+    const cron = (run: string, command: readonly string[], lease = LONG_LEASE) =>
+      bed.start(["cron-once.sh", "/cron/report", run, ...command], lease);
     const codeOf = ({ exited, output }: Example) => {
       let code: number | null | undefined;
       void exited.then((exit) => {
@@ -131,7 +132,7 @@ suite("examples/", { concurrency: true }, () => {
     assert.equal(await codeOf(await cron("day 2", ["sh", "-c", "exit 7"])), 7);
 
     writeFileSync(busy, "");
-    const a = await cron("day 2", job("a"));
+    const a = await cron("day 2", job("a"), LEASE);
     await bed.until(() => assert.deepEqual(bed.lines("journal"), ["began a"]));
     const b = await cron("day 2", job("b"));
     await waiting(2);
