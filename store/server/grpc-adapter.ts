@@ -1,7 +1,7 @@
 import type { Logger } from "../../base/log.ts";
 import type { GrpcCode } from "../proto/errors.ts";
 import type { TlsAcceptor } from "../tls/port.ts";
-import type { AnswerHttp } from "./http-answer.ts";
+import type { AnswerHttp } from "./http/exchange.ts";
 import type { ServiceTable } from "./service.ts";
 
 /** Room above the store's own limit, so that a request a little over it is refused in the store's words (as in etcd). */
@@ -22,6 +22,8 @@ export interface GrpcAdapterOptions {
   readonly keepaliveTimeoutMs: number;
   /** Told of every call's end, for metrics. */
   readonly onHandled: (path: string, kind: "unary" | "stream", code: GrpcCode) => void;
+  /** The size of each message is added here, for metrics. */
+  readonly traffic?: { sentBytes: number; receivedBytes: number };
 }
 
 /** Carries a service table as gRPC. `--grpc-transport` chooses between grpc/own-adapter.ts and grpc-js/grpc-js-adapter.ts. */

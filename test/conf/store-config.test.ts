@@ -3,7 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { FLAGS_REFUSED, FLAGS_WITHOUT_EFFECT } from "../../conf/etcd-flags.ts";
+import { socketAddressText } from "../../base/socket-address.ts";
+import { FLAGS_WITHOUT_EFFECT } from "../../conf/etcd-flags.ts";
 import { parseGoDuration } from "../../conf/go-duration.ts";
 import { loadStoreConfig } from "../../conf/load-store-config.ts";
 import { KNOWN_FLAGS, UsageError } from "../../conf/store-command-line.ts";
@@ -66,10 +67,7 @@ test("loadStoreConfig() gives etcd's defaults of membership, and this member alo
   const { peerAddresses, advertisePeerUrls, initialCluster, clusterToken, mayBootstrap, flags } = settings([
     "--name=a",
   ]);
-  assert.deepEqual(
-    peerAddresses.map(({ host, port }) => [host, port]),
-    [["127.0.0.1", 2380]],
-  );
+  assert.deepEqual(peerAddresses.map(socketAddressText), ["127.0.0.1:2380"]);
   assert.deepEqual(advertisePeerUrls, ["http://localhost:2380"]);
   assert.deepEqual([...initialCluster], [["a", ["http://localhost:2380"]]]);
   assert.deepEqual([clusterToken, mayBootstrap], ["etcd-cluster", true]);
@@ -181,27 +179,16 @@ test("loadStoreConfig() warns of unknown variables and of flags without effect",
   );
 });
 
-test("loadStoreConfig() refuses flags whose absence would betray who sets them", () => {
-  assert.equal(
-    refusal(["--unsafe-no-fsync"]),
-    "Cannot use --unsafe-no-fsync: what is acknowledged is always on disk",
-  );
-  assert.equal(
-    refusal([], { ETCD_WAL_DIR: "/w" }),
-    "Cannot use ETCD_WAL_DIR: the log is kept in the data folder",
-  );
-  settings(["--unsafe-no-fsync=false", "--wal-dir=", "--host-whitelist=*"]);
-});
-
 test("loadStoreConfig() takes the keys of old releases from a config file, unless they ask for something", () => {
   withFile(
     "discovery:\ndiscovery-fallback: proxy\nproxy: 'off'\nproxy-dial-timeout: 1000\nenable-v2: false\n",
     (path) => {
-      assert.equal(load(["--config-file", path]).warnings[0]?.names.length, 4);
+      assert.equal(load(["--config-file", path]).warnings[0]?.names.length, 3);
     },
   );
-  for (const line of ["proxy: 'on'", "discovery: https://example.com/token", "enable-v2: true"])
-    withFile(`${line}\n`, (path) => assert.match(refusal(["--config-file", path]), /is not in this release/));
+  withFile("proxy: 'on'\n", (path) =>
+    assert.match(refusal(["--config-file", path]), /is not in this release/),
+  );
 });
 
 test("loadStoreConfig() reads the two sections for TLS of a config file", () => {
@@ -324,8 +311,8 @@ test("loadStoreConfig() refuses values that are none, with flag, value and expec
       "error setting up initial cluster: URL must not contain a path: http://a:2380/x",
     ],
     [
-      ["--initial-cluster=a=unix://a:2380"],
-      "error setting up initial cluster: sockets on the file system are not in this release: unix://a:2380",
+      ["--listen-peer-urls=unix://"],
+      "Cannot use --listen-peer-urls unix://: expected a path of 1 to 107 bytes, not 0",
     ],
     [
       ["--listen-peer-urls=http://example.com:1"],
@@ -361,11 +348,7 @@ test("loadStoreConfig() answers --version and --help before anything else is loo
 });
 
 test("every flag is in one class alone", () => {
-  const classes = [
-    Object.keys(storeFlagsSchema.shape),
-    FLAGS_WITHOUT_EFFECT,
-    Object.keys(FLAGS_REFUSED),
-  ].flat();
+  const classes = [Object.keys(storeFlagsSchema.shape), FLAGS_WITHOUT_EFFECT].flat();
   assert.equal(new Set(classes).size, classes.length);
   assert.equal(new Set(KNOWN_FLAGS).size, KNOWN_FLAGS.length);
 });
