@@ -5,8 +5,6 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { launch } from "../base/launch.js";
 
-// grpc-js gives an IP address as the name of a TLS server. Node would warn of that at each command, and cron would mail it.
-if (!process.noDeprecation) process.noDeprecation = true;
 keepCompiledCode();
 await launch({ command: "logctl", folder: "ctl" });
 

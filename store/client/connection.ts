@@ -1,4 +1,4 @@
-import type { Socket } from "node:net";
+import { isIP, type Socket } from "node:net";
 import { checkServerIdentity } from "node:tls";
 import {
   type ChannelCredentials,
@@ -209,10 +209,12 @@ export class Connection {
         cert = null,
         skipVerify,
       } = typeof tls === "function" ? await tls() : tls;
-      return credentials.createSsl(ca, key, cert, {
-        rejectUnauthorized: skipVerify !== true,
-        ...(socket && { checkServerIdentity: (_, shown) => checkServerIdentity(socket.serverName, shown) }),
-      });
+      return withoutAddressAsName(
+        credentials.createSsl(ca, key, cert, {
+          rejectUnauthorized: skipVerify !== true,
+          ...(socket && { checkServerIdentity: (_, shown) => checkServerIdentity(socket.serverName, shown) }),
+        }),
+      );
     } catch (error) {
       throw new TransportTrouble(errorMessage(error), { left: false });
     }
@@ -223,6 +225,21 @@ interface ConnectionOptions {
   readonly limits: ClientLimits;
   readonly messageLimits?: MessageLimits;
   readonly tls: TlsOptions | TlsSource;
+}
+
+/**
+ * grpc-js names the host in the handshake, also an IP address. RFC 6066 forbids that, and Node warns of it on stderr (DEP0123).
+ * The library has no option for it. Without the name, Node checks the certificate against the host all the same.
+ */
+function withoutAddressAsName(secure: ChannelCredentials): ChannelCredentials {
+  const create = secure._createSecureConnector.bind(secure);
+  secure._createSecureConnector = (...args) => {
+    const connector = create(...args);
+    const { connectionOptions } = connector as { connectionOptions?: { servername?: string } };
+    if (isIP(connectionOptions?.servername ?? "") !== 0) delete connectionOptions?.servername;
+    return connector;
+  };
+  return secure;
 }
 
 function channelOptions({ limits, messageLimits }: ConnectionOptions): ChannelOptions {

@@ -48,8 +48,6 @@ export async function openV3Registry(discovery: V3Discovery): Promise<Registry> 
 async function clientOf(discovery: V3Discovery): Promise<StoreClient> {
   const { endpoints, dialTimeoutMs, requestTimeoutMs, keepAlive, login } = discovery;
   const hasTls = endpoints.some((endpoint) => /^https:/i.test(endpoint));
-  // The library names an IP address as the server. Node would write a warning about that among the lines of the log.
-  if (hasTls && !process.noDeprecation) process.noDeprecation = true;
   return StoreClient.create({
     endpoints,
     limits: {

@@ -100,5 +100,7 @@ suite("logagent and logctl, with an etcd that asks for certificates", () => {
     assert.match(wrong.stderr, /^Error: cannot read --key .*server\.key: it is not the key of/);
     const right = await runBin("logctl", ["get", KEY, "--print-value-only", ...flags, "--key", client.key]);
     assert.equal(right.code, 0, right.stderr);
+    // Node warns of an IP address as the name in a handshake.
+    assert.doesNotMatch(agent.output(), /DeprecationWarning/);
   });
 });
