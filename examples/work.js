@@ -1,8 +1,8 @@
 // One of many workers. It takes a job, runs COMMAND with the job's text as the last argument, and reports.
 //   node work.js "$(hostname)" gzip --verbose
-//   logctl put /work/jobs/1 /var/log/old.log       adds a job; each one needs an id of its own
-//   logctl get --prefix /work/claims/              shows who works on what
-//   logctl get --prefix /work/reports/             shows what became of each job
+//   logctl put /workers/jobs/1 /var/log/old.log       adds a job; each one needs an id of its own
+//   logctl get --prefix /workers/claims/              shows who works on what
+//   logctl get --prefix /workers/reports/             shows what became of each job
 import { execFile } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { keepRunning } from "./connect.js";
@@ -15,7 +15,7 @@ const [worker, command, ...args] = process.argv.slice(2);
 if (command === undefined) throw new Error("usage: node work.js NAME COMMAND...");
 
 await keepRunning(async (client) => {
-  const store = client.namespace("/work/");
+  const store = client.namespace("/workers/");
   // The claims of a worker that dies end with its lease. Its job is then free again.
   const lease = store.lease(TTL_SECONDS);
   const lost = new AbortController();

@@ -66,7 +66,8 @@ async function discover(
   const urls = await clientEndpointsBySrv({ domain, serviceName, resolve }).catch((cause: unknown) => {
     throw new CodedError("EDNS", `Cannot use --discovery-srv ${domain}: ${errorMessage(cause)}`, { cause });
   });
-  const trusted = urls.map(parseEndpoint).map(async (endpoint) => {
+  const trusted = urls.map(async (url) => {
+    const endpoint = parseEndpoint(url);
     const { priority = 0, weight = 0 } = ranks.get(endpoint.address) ?? {};
     const target = { ...endpoint, priority, weight };
     if (takesPlain) return [target];

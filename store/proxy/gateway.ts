@@ -39,7 +39,7 @@ export class Gateway implements AsyncDisposable {
   /** Throws CodedError. */
   static async open(settings: GatewaySettings, world: World): Promise<Gateway> {
     const { memberTls, srv } = settings;
-    const files = srv && memberTls && (await CredentialFiles.open(memberTls, world.logger));
+    const files = srv && memberTls && (await CredentialFiles.open(memberTls, world));
     const check = files && ((target: Target) => checkCertificate(target, files, srv.domain));
     return new Gateway(settings, await findMembers(settings, { logger: world.logger, check }), world);
   }

@@ -76,7 +76,7 @@ export class GrpcProxy implements AsyncDisposable {
     const endpoints = found.map((endpoint) =>
       settings.prefersTls && !/^http:\/\//i.test(endpoint.text) ? { ...endpoint, tls: true } : endpoint,
     );
-    const memberFiles = await CredentialFiles.open(settings.memberTls, world.logger);
+    const memberFiles = await CredentialFiles.open(settings.memberTls, world);
     const clientTls = settings.clientTls && (await openTlsSide(settings.clientTls, world));
     return new GrpcProxy(settings, { endpoints, memberFiles, clientTls }, world);
   }

@@ -158,11 +158,11 @@ suite("examples/", { concurrency: true }, () => {
     const busy = path.join(bed.folder, "busy");
     writeFileSync(busy, "");
     const ids = Array.from({ length: 12 }, (_, index) => String(index + 1));
-    for (const id of ids) await bed.ctl("put", `/work/jobs/${id}`, id);
+    for (const id of ids) await bed.ctl("put", `/workers/jobs/${id}`, id);
     const square = ["sh", "-c", "while [ -e busy ]; do sleep 0.2; done; echo $(($0 * $0))"];
     const start = (name: string) => bed.start(["node", "work.js", name, ...square], SHORT_LEASE);
     const [dead, frozen] = await Promise.all([start("dead"), start("frozen"), start("c"), start("d")]);
-    const claimers = async () => (await bed.keys("/work/claims/")).map(({ value }) => value).sort();
+    const claimers = async () => (await bed.keys("/workers/claims/")).map(({ value }) => value).sort();
     await bed.until(async () => assert.deepEqual(await claimers(), ["c", "d", "dead", "frozen"]));
 
     dead.signal("SIGKILL");
@@ -171,18 +171,18 @@ suite("examples/", { concurrency: true }, () => {
     await bed.store.kill();
     rmSync(busy);
     await bed.store.restart();
-    await bed.until(async () => assert.deepEqual(await bed.keys("/work/jobs/"), []));
-    const reports = await bed.keys("/work/reports/");
+    await bed.until(async () => assert.deepEqual(await bed.keys("/workers/jobs/"), []));
+    const reports = await bed.keys("/workers/reports/");
     assert.deepEqual(
       Object.fromEntries(reports.map(({ key, value }) => [key, JSON.parse(value).output])),
-      Object.fromEntries(ids.map((id) => [`/work/reports/${id}`, `${Number(id) ** 2}\n`])),
+      Object.fromEntries(ids.map((id) => [`/workers/reports/${id}`, `${Number(id) ** 2}\n`])),
     );
 
     // It wakes up with a job that another worker has reported.
     const said = frozen.output();
     frozen.signal("SIGCONT");
     await bed.until(() => assert.match(frozen.output().slice(said.length), /claim was lost|starting over/));
-    assert.deepEqual(await bed.keys("/work/"), reports);
-    assert.doesNotMatch(await bed.ctl("get", "--prefix", "/work/", "-w", "fields"), /"Version" : (?!1\n)/);
+    assert.deepEqual(await bed.keys("/workers/"), reports);
+    assert.doesNotMatch(await bed.ctl("get", "--prefix", "/workers/", "-w", "fields"), /"Version" : (?!1\n)/);
   });
 });
