@@ -1,3 +1,6 @@
+/** A longer timer of Node would fire at once. */
+export const TIMER_MS_MAX = 2 ** 31 - 1;
+
 /** Time as a port: what decides takes it as an argument, so that a seed replays it. */
 export interface Clock {
   /** Milliseconds since an arbitrary start; never goes back. Leases, elections, timeouts and back-off use this one only. */

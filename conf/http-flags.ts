@@ -9,7 +9,7 @@ export const HTTP_FLAGS = {
     .transform(listOf)
     .default([])
     .describe(
-      'Origins, such as https://app.example, whose web pages may use the API; "*": all. Without it, any page may GET, and none may POST.',
+      'Origins, such as https://app.example, whose web pages may use the API; "*": all. Without it, pages get only the probes and the metrics.',
     ),
   "host-whitelist": goText
     .transform(listOf)

@@ -1,4 +1,4 @@
-import { type Clock, sleepUnlessAborted } from "../../base/clock.ts";
+import { type Clock, sleepUnlessAborted, TIMER_MS_MAX } from "../../base/clock.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ClientError } from "../../store/client/client-error.ts";
 import type { CallOptions } from "../../store/client/operations.ts";
@@ -10,8 +10,6 @@ interface Deps {
 
 /** Between tries of a renewal that has failed. */
 const RETRY_MS = 200;
-/** A timer of Node can't wait longer. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /**
  * One lease, renewed every third of its time. It counts as lost when the store says so, and when no renewal was confirmed for

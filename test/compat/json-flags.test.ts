@@ -51,14 +51,18 @@ test("--cors, --host-whitelist and --enable-grpc-gateway=false work as etcd's", 
   assert.deepEqual([...seen].sort(), [200, 403, 404, 421]);
 });
 
-test("a web page may write only if --cors allows it", async () => {
+test("a web page may read or write keys only if --cors allows it", async () => {
   for (const [args, status] of [
     [[], 403],
     [["--cors=*"], 200],
   ] as const) {
-    await using store = await startLogstore({ folder: temporaryFolder("logstore"), args });
+    await using store = await startLogstore({
+      folder: temporaryFolder("logstore"),
+      args: [...args, "--enable-v2"],
+    });
     const headers = { origin: "http://a.example" };
     assert.equal((await send(`${store.endpoint}/v3/kv/put`, '{"key": "YQ=="}', { headers })).status, status);
+    assert.equal((await send(`${store.endpoint}/v2/keys/`, "", { method: "GET", headers })).status, status);
   }
 });
 

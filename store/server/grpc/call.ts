@@ -1,3 +1,4 @@
+import { TIMER_MS_MAX } from "../../../base/clock.ts";
 import type { Client } from "../../http2/client-socket.ts";
 import { ERROR, type Span } from "../../http2/protocol.ts";
 import type { RequestHead } from "../../http2/request-head.ts";
@@ -31,8 +32,6 @@ export interface Exchange {
 
 /** Of one connection, on top of one largest message. */
 export const UNREAD_BYTES_MAX = 256 * 1024 * 1024;
-/** A longer timer of Node would fire at once. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 /** All calls share it, because a stack trace costs more than a call. */
 const CANCELLED = new DOMException("The call is over", "AbortError");
 

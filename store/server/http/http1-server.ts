@@ -4,7 +4,7 @@ import type { Duplex } from "node:stream";
 import type { Client } from "../../http2/client-socket.ts";
 import { type AnswerHttp, type HttpAnswer, type HttpRequest, headersOf } from "./exchange.ts";
 
-/** A connection of HTTP/1 is closed when its client owes us bytes, or takes none, for this long. */
+/** A connection of HTTP/1 is closed when its client owes us bytes, or takes none, for this long. The headers have this long in all. */
 export const HTTP1_SILENCE_MS = 60_000;
 /** A client may send so many requests ahead of their answers. One more ends its connection. */
 export const PIPELINED_REQUESTS_MAX = 256;
@@ -21,9 +21,16 @@ interface Connection {
 export class Http1Server {
   readonly #server: Server;
   readonly #connections = new Map<Duplex, Connection>();
+  #isChecking = false;
 
-  constructor(answer: AnswerHttp) {
-    this.#server = createServer((incoming, response) => {
+  constructor(answer: AnswerHttp, { headersMs = HTTP1_SILENCE_MS }: { readonly headersMs?: number } = {}) {
+    // The body of a watch never ends, so only the headers have a deadline.
+    const limits = {
+      headersTimeout: headersMs,
+      connectionsCheckingInterval: headersMs / 2,
+      requestTimeout: 0,
+    };
+    this.#server = createServer(limits, (incoming, response) => {
       const connection = this.#connections.get(incoming.socket);
       if (connection === undefined || incoming.socket.destroyed) return;
       if (connection.exchanges.size >= PIPELINED_REQUESTS_MAX) incoming.socket.destroy();
@@ -35,6 +42,9 @@ export class Http1Server {
 
   /** `first`: bytes that were read from the socket already. */
   accept(socket: Duplex, client: Client, first?: Buffer): void {
+    // Node checks the deadline only on a server that listens. Until the first client, an idle member needs no timer for it.
+    if (!this.#isChecking) this.#server.emit("listening");
+    this.#isChecking = true;
     const exchanges = new Set<AbortController>();
     this.#connections.set(socket, { client, exchanges });
     socket.once("close", () => {
@@ -50,6 +60,7 @@ export class Http1Server {
   /** Ends all connections at once. */
   destroy(): void {
     for (const socket of this.#connections.keys()) socket.destroy();
+    this.#server.close();
   }
 }
 

@@ -1,12 +1,10 @@
-import type { Clock } from "../../../base/clock.ts";
+import { type Clock, TIMER_MS_MAX } from "../../../base/clock.ts";
 import { GRPC_CODE } from "../../proto/errors.ts";
 import { parseTimeoutMs } from "../grpc/wire.ts";
 import type { HttpRequest } from "../http/exchange.ts";
 import { type CallContext, CallError } from "../service.ts";
 
 const METADATA_PREFIX = "grpc-metadata-";
-/** A longer timer of Node would fire at once. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /**
  * What a handler sees of a request: Authorization, the headers `Grpc-Metadata-*`, and the deadline of `Grpc-Timeout`. It does not

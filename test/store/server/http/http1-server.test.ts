@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { connect, type Socket } from "node:net";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { test } from "node:test";
 import { OwnAdapter } from "../../../../store/server/grpc/own-adapter.ts";
 import { type AnswerHttp, textAnswer } from "../../../../store/server/http/exchange.ts";
-import { PIPELINED_REQUESTS_MAX } from "../../../../store/server/http/http1-server.ts";
+import { Http1Server, PIPELINED_REQUESTS_MAX } from "../../../../store/server/http/http1-server.ts";
 import { eventually } from "../../../support/process.ts";
 import { withAdapterOf } from "../adapter-bed.ts";
 
@@ -36,3 +36,15 @@ test("Http1Server ends a connection with too many requests that wait for their a
     await eventually(() => assert.ok(socket.destroyed && signals.every(({ aborted }) => aborted)));
     assert.equal(signals.length, PIPELINED_REQUESTS_MAX);
   }));
+
+test("Http1Server ends a connection whose headers trickle in without end", async () => {
+  const http = new Http1Server(async () => textAnswer(200, "ok"), { headersMs: 100 });
+  await using listener = createServer((socket) => http.accept(socket, { peer: "test", isSecure: false }));
+  await once(listener.listen(0, "127.0.0.1"), "listening");
+  const socket = connect((listener.address() as AddressInfo).port, "127.0.0.1").on("error", () => undefined);
+  socket.resume().write("GET / HTTP/1.1\r\nX: ");
+  await eventually(() => {
+    socket.write("x");
+    assert.ok(socket.destroyed);
+  }).finally(() => http.destroy());
+});

@@ -1,4 +1,4 @@
-import { type AnswerHttp, type HttpAnswer, type HttpRequest, textAnswer } from "../http/exchange.ts";
+import { type AnswerHttp, type HttpAnswer, type HttpRequest, textAnswer } from "./exchange.ts";
 
 /** etcd's `--cors` and `--host-whitelist`. A list that is empty, or has "*", lets all read. */
 export interface BrowserAccess {
@@ -13,7 +13,7 @@ const PREFLIGHT: HttpAnswer = { status: 200, type: "", body: "" };
  * The same answers, with the rules for web pages: which origins may read them, and under which names the member may be asked
  * without TLS. The second keeps a page from reaching the member by pointing its own name at it.
  *
- * A browser sends a POST without asking. So only a page that `--cors` allows in so many words may write. (In etcd, any may.)
+ * A browser sends a POST without asking. So only a page that `--cors` allows in so many words may read or write keys. In etcd, any may.
  */
 export function withBrowserAccess(answer: AnswerHttp, access: BrowserAccess): AnswerHttp {
   const { cors: origins, "host-whitelist": hosts } = access;
@@ -25,12 +25,8 @@ export function withBrowserAccess(answer: AnswerHttp, access: BrowserAccess): An
         `The host ${JSON.stringify(host)} is not in --host-whitelist. Add it there, or use TLS.`,
       );
     const page = request.headers.get("origin") ?? "";
-    if (
-      page !== "" &&
-      !READING_METHODS.includes(request.method) &&
-      !origins.includes(page) &&
-      !origins.includes("*")
-    )
+    const isProbe = READING_METHODS.includes(request.method) && !request.url.startsWith("/v2/");
+    if (page !== "" && !isProbe && !origins.includes(page) && !origins.includes("*"))
       return textAnswer(403, `The web page at ${JSON.stringify(page)} is not in --cors. Add it there.`);
     const answered = request.method === "OPTIONS" ? PREFLIGHT : await answer(request);
     const origin = allowsAll(origins) ? "*" : origins.find((name) => name === page);
