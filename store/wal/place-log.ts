@@ -6,6 +6,9 @@ import type { Random } from "../../base/random.ts";
 
 /** Each log has a folder of its own in --wal-dir. So none is ever taken for another member's, or for that of an earlier life. */
 const FOLDER_PREFIX = "logstore-";
+const ID_DIGITS = 16;
+/** The prefix alone does not tell: an operator may have linked the log to a folder such as `logstore-wal`. */
+const OWN_FOLDER = new RegExp(`^${FOLDER_PREFIX}[0-9a-f]{${ID_DIGITS}}$`);
 
 export interface PlaceOptions {
   /** --wal-dir. Undefined: the log stays where it is. */
@@ -66,7 +69,7 @@ async function copyInto(
   from: string | undefined,
   { disk, random }: PlaceOptions,
 ): Promise<string> {
-  const folder = join(walDir, `${FOLDER_PREFIX}${random.uint64().toString(16)}`);
+  const folder = join(walDir, `${FOLDER_PREFIX}${random.uint64().toString(16).padStart(ID_DIGITS, "0")}`);
   await disk.makeFolder(folder);
   try {
     if (from !== undefined) await copyFiles({ from, to: folder }, disk);
@@ -104,7 +107,7 @@ async function finishMove(path: string, disk: Disk): Promise<void> {
 /** A link takes its folder with it only if that is one of ours. */
 async function removeLog(path: string): Promise<void> {
   const target = await readlink(path).catch(() => "");
-  if (basename(target).startsWith(FOLDER_PREFIX)) await rm(target, { recursive: true, force: true });
+  if (OWN_FOLDER.test(basename(target))) await rm(target, { recursive: true, force: true });
   await rm(path, { recursive: true });
 }
 

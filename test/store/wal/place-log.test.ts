@@ -1,5 +1,14 @@
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import type { Disk } from "../../../base/disk.ts";
@@ -29,6 +38,19 @@ test("placeLog() moves a log from disk to disk, and leaves it there without the 
   assert.deepEqual(
     [readdirSync(join(root, "a")), readdirSync(join(root, "member")), readFileSync(segment, "utf8")],
     [[], ["wal"], "first"],
+  );
+});
+
+test("placeLog() removes no folder that an operator has linked the log to", async () => {
+  const { root, path, place, segment } = bed();
+  const own = join(root, "logstore-db");
+  renameSync(path, own);
+  symlinkSync(own, path);
+  mkdirSync(join(own, "backups"));
+  await place("a");
+  assert.deepEqual(
+    [readdirSync(own).sort(), readFileSync(segment, "utf8")],
+    [["backups", "segment"], "first"],
   );
 });
 
