@@ -1,4 +1,5 @@
 import { CodedError } from "../../base/errors.ts";
+import { writeUsersFormat } from "../backend/format.ts";
 import { type Backend, type BackendPair, BUCKETS, type Bucket } from "../backend/port.ts";
 import { encodeLease, encodeLeaseKey } from "../lease/lease-record.ts";
 import { encodeRevisionKey } from "../mvcc/revision.ts";
@@ -28,8 +29,6 @@ export interface ImportOptions {
   /** Above 0: the revision goes up by this, and all before it counts as compacted. */
   readonly bumpRevision: number;
   readonly signal?: AbortSignal | undefined;
-  /** The buckets that the backend has. */
-  readonly buckets?: readonly Bucket[];
 }
 
 /**
@@ -41,8 +40,8 @@ export async function importContent(
   backend: Backend,
   options: ImportOptions,
 ): Promise<number> {
-  const { buckets = BUCKETS, bumpRevision, signal } = options;
-  await refuseUnknown(content, buckets);
+  const { bumpRevision, signal } = options;
+  await refuseUnknown(content);
   const leases = new Set<bigint>();
   /** Keys whose newest record so far names a lease that is not there. */
   const orphans = new Map<string, bigint>();
@@ -61,9 +60,11 @@ export async function importContent(
     },
   };
   // The leases come before the keys.
-  for (const bucket of new Set<Bucket>(["lease", ...buckets])) {
+  for (const bucket of new Set<Bucket>(["lease", ...BUCKETS])) {
     if (!NOT_COPIED.includes(bucket)) await copyBucket({ content, backend, signal }, bucket, checks[bucket]);
   }
+  // A release without logins may be the first to start on the folder. It must refuse it, and not serve it to everybody.
+  if (hasPairs(backend, "authUsers") || hasPairs(backend, "authRoles")) writeUsersFormat(backend);
   // etcd keeps such keys for ever. Here every key needs its lease.
   for (const id of new Set(orphans.values())) {
     const lease = encodeLease({ id, ttlSeconds: ENDLESS_TTL_SECONDS, remainingSeconds: 0 });
@@ -82,7 +83,11 @@ export async function hasLogins(content: Content): Promise<boolean> {
   return (await readBucket(content, "auth")).get("authEnabled")?.[0] === 1;
 }
 
-async function refuseUnknown(content: Content, buckets: readonly string[]): Promise<void> {
+function hasPairs(backend: Backend, bucket: Bucket): boolean {
+  return Array.from(backend.range(bucket, EMPTY, undefined, 1)).length > 0;
+}
+
+async function refuseUnknown(content: Content): Promise<void> {
   const refusal = (why: string) => new CodedError("ESNAPSHOT", `Cannot use ${content.path}: ${why}`);
   if (!content.buckets.includes("key") || !content.buckets.includes("meta")) {
     throw refusal(
@@ -92,12 +97,6 @@ async function refuseUnknown(content: Content, buckets: readonly string[]): Prom
   const version = (await readBucket(content, "meta")).get("storageVersion")?.toString() ?? "";
   if (!/^(?:3\.[0-7]\.\d+)?$/.test(version)) {
     throw refusal(`its storage version is ${JSON.stringify(version)}, expected 3.7 or older`);
-  }
-  if ((await hasLogins(content)) && !(buckets.includes("authUsers") && buckets.includes("authRoles"))) {
-    throw refusal(
-      "it has logins enabled, and this store has no users and roles. Everybody could read it. " +
-        "Run `etcdctl auth disable` on etcd first, if that is what you want",
-    );
   }
 }
 

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BUCKETS } from "../../store/backend/port.ts";
 import { logctl } from "../ctl/run-logctl.ts";
 import { etcdctl, etcdutl } from "../support/etcd.ts";
 import { newFile, type Seat, seat, snapshot, succeeded } from "./backup-bed.ts";
@@ -35,9 +34,6 @@ test("a snapshot with logins is never restored without them", async () => {
   assert.match(denied.stderr, /permission denied/);
   await snapshot("save", file, "--user=root:secret", `--endpoints=${origin.endpoint}`);
   const restored = await logctl(["snapshot", "restore", file, ...ours.flags]);
-  if (!BUCKETS.some((name: string) => name === "authUsers")) {
-    return assert.match(restored.stderr, /it has logins enabled/);
-  }
   assert.equal(restored.code, 0, restored.stderr);
   await using _store = await ours.start("logstore");
   await requireRights(ours);

@@ -53,13 +53,13 @@ test("importContent() and etcdBuckets() carry a bucket over by its name, as it i
   }
 });
 
-test("importContent() refuses logins when the store has no buckets for users and roles", async () => {
-  const buckets = ["key", "meta", "lease", "auth"] as const;
-  await imported({ auth: [pair("authEnabled", "\0")] }, { buckets });
-  await assert.rejects(imported({ auth: [pair("authEnabled", "\x01")] }, { buckets }), {
-    code: "ESNAPSHOT",
-    message: /it has logins enabled/,
-  });
+test("importContent() marks a backend with users or roles, so that a release without logins refuses it", async () => {
+  const isMarked = async (buckets: Buckets) =>
+    (await imported(buckets)).get("meta", "formatVersion")?.at(-1) === 3;
+  assert.deepEqual(
+    await Promise.all([{}, { authUsers: [pair("root")] }, { authRoles: [pair("root")] }].map(isMarked)),
+    [false, true, true],
+  );
 });
 
 test("importContent() refuses a damaged authEnabled, which would turn logins off", () =>
