@@ -1,6 +1,7 @@
 import { untilAborted } from "../../base/until-aborted.ts";
 import { STORE_ERRORS } from "../proto/errors.ts";
 import {
+  ResponseHeader,
   type WatchCreateRequest,
   WatchCreateRequest_FilterType,
   WatchRequest,
@@ -214,7 +215,9 @@ export class ClientWatches implements WatchClient {
   }
 
   #notify(fields: Partial<WatchResponse>): void {
-    this.#send({ ...WatchResponse.fromPartial({}), header: this.#shared.newest, ...fields });
+    // Clients count on a header, also before a member has sent one.
+    const header = this.#shared.newest ?? ResponseHeader.fromPartial({});
+    this.#send({ ...WatchResponse.fromPartial({}), header, ...fields });
   }
 
   /** `whole`: the member's response, which stays in memory as long as a part of it does. */

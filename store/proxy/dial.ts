@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { connect, isIP, type Socket } from "node:net";
-import { type ConnectionOptions, connect as connectTls } from "node:tls";
+import { type ConnectionOptions, checkServerIdentity, connect as connectTls } from "node:tls";
 import { errorMessage } from "../../base/errors.ts";
 import { splitSocketAddress } from "../../base/socket-address.ts";
 import type { Endpoint } from "../client/endpoint.ts";
@@ -9,13 +9,13 @@ import { PROXY_LIMITS } from "./proxy-limits.ts";
 
 /** Connects to a member, with TLS if `tls` is given. Rejects with an Error whose message is a clause. */
 export async function dial(
-  { address }: Pick<Endpoint, "address">,
+  endpoint: Pick<Endpoint, "address" | "socket">,
   { tls, signal }: { readonly tls?: ConnectionOptions | undefined; readonly signal: AbortSignal },
 ): Promise<Socket> {
   signal.throwIfAborted();
-  const place = splitSocketAddress(address);
+  const place = splitSocketAddress(endpoint.address);
   const name = "host" in place && isIP(place.host) === 0 ? { servername: place.host } : {};
-  const secure = tls && connectTls({ ...place, ...name, ...tls });
+  const secure = tls && connectTls({ ...place, ...name, ...identityOf(endpoint), ...tls });
   const socket = secure ?? connect(place);
   socket
     .setNoDelay(true)
@@ -34,4 +34,9 @@ export async function dial(
   } finally {
     clearTimeout(timer);
   }
+}
+
+/** Node would expect a certificate for `localhost` at each Unix socket. Clients go by the file's name. */
+function identityOf({ socket }: Pick<Endpoint, "socket">): ConnectionOptions {
+  return socket ? { checkServerIdentity: (_, shown) => checkServerIdentity(socket.serverName, shown) } : {};
 }

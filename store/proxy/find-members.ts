@@ -84,7 +84,7 @@ async function discover(
 }
 
 /** Each connection to such an endpoint would make another one, without end. */
-async function isOwn({ address }: Endpoint, own: ProxyAddress): Promise<boolean> {
+export async function isOwn({ address }: Endpoint, own: ProxyAddress): Promise<boolean> {
   const { host, port } = splitHostPort(address);
   if (port !== own.port) return false;
   const addresses = await addressesOf(host);

@@ -6,6 +6,7 @@ import type { Endpoint } from "../client/endpoint.ts";
 import { bind } from "../server/client-listeners.ts";
 import { OwnAdapter } from "../server/grpc/own-adapter.ts";
 import type { GrpcAdapterOptions } from "../server/grpc-adapter.ts";
+import { codeName } from "../server/metrics/call-metrics.ts";
 import type { Handler } from "../server/service.ts";
 import { CredentialFiles } from "../tls/credentials.ts";
 import { openTlsSide, type TlsSide } from "../tls/side.ts";
@@ -18,7 +19,7 @@ import { orderedReads } from "./ordered-reads.ts";
 import { type PassOptions, passThrough } from "./pass-through.ts";
 import { proxyHttp } from "./proxy-http.ts";
 import { PROXY_LIMITS } from "./proxy-limits.ts";
-import { codeName, ProxyMetrics } from "./proxy-metrics.ts";
+import { ProxyMetrics } from "./proxy-metrics.ts";
 import { keepRegistered, listProxies, type RegistrationOptions } from "./registration.ts";
 import { KEEP_ALIVE_PATH } from "./shared-renewals.ts";
 import { WATCH_PATH } from "./shared-watches.ts";
@@ -93,13 +94,13 @@ export class GrpcProxy implements AsyncDisposable {
     this.#warnOfRisks();
     if (flags["resolver-prefix"] !== "") this.#chores.push(keepRegistered(this.#registration(), { signal }));
     const everyMs = flags["endpoints-auto-sync-interval"];
-    if (everyMs > 0) this.#chores.push(syncEndpoints(this.#members, { ...this.#world, everyMs, signal }));
+    if (everyMs > 0)
+      this.#chores.push(syncEndpoints(this.#members, { ...this.#world, everyMs, address, signal }));
     return fields;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing.abort();
-
     await Promise.all([this.#clientPort.stop(), this.#metricsPort.stop(), ...this.#chores]);
     this.#leases.close();
     this.#members.close();

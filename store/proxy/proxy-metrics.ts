@@ -1,16 +1,11 @@
 import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import { GRPC_CODE, type GrpcCode } from "../proto/errors.ts";
+import { codeName } from "../server/metrics/call-metrics.ts";
 import { PROXY_LIMITS } from "./proxy-limits.ts";
 import type { WatchCounts } from "./watch-proxy.ts";
 
 const BOTH_WAYS = /\.Watch\/Watch$|\/LeaseKeepAlive$/;
 const ANSWERS_ONLY = /\/(?:RangeStream|Snapshot|Observe|Watch)$/;
-const CODE_NAMES: ReadonlyMap<GrpcCode, string> = new Map(
-  Object.entries(GRPC_CODE).map(([name, code]) => [
-    code,
-    name === "ok" ? "OK" : `${name.charAt(0).toUpperCase()}${name.slice(1)}`,
-  ]),
-);
 
 /** What `/proxy/metrics` shows. The names that begin with `etcd_` and `grpc_` are those of etcd's proxy. */
 export class ProxyMetrics {
@@ -74,9 +69,4 @@ export class ProxyMetrics {
       grpc_code: codeName(code),
     });
   }
-}
-
-/** As gRPC writes it: `OK`, `InvalidArgument`. */
-export function codeName(code: GrpcCode): string {
-  return CODE_NAMES.get(code) ?? String(code);
 }

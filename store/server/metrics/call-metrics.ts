@@ -148,6 +148,11 @@ export class CallMetrics {
   }
 }
 
+/** As gRPC writes it: `OK`, `InvalidArgument`. */
+export function codeName(code: GrpcCode): string {
+  return CODE_LABELS.get(code) ?? String(code);
+}
+
 function counting(handler: Handler, tally: Tally): Handler {
   if (handler.kind === "unary") {
     return {
