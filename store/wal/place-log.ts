@@ -1,5 +1,5 @@
 import { copyFile, lstat, readlink, realpath, rm, symlink } from "node:fs/promises";
-import { basename, dirname, join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import type { Disk } from "../../base/disk.ts";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import type { Random } from "../../base/random.ts";
@@ -7,8 +7,6 @@ import type { Random } from "../../base/random.ts";
 /** Each log has a folder of its own in --wal-dir. So none is ever taken for another member's, or for that of an earlier life. */
 const FOLDER_PREFIX = "logstore-";
 const ID_DIGITS = 16;
-/** The prefix alone does not tell: an operator may have linked the log to a folder such as `logstore-wal`. */
-const OWN_FOLDER = new RegExp(`^${FOLDER_PREFIX}[0-9a-f]{${ID_DIGITS}}$`);
 
 export interface PlaceOptions {
   /** --wal-dir. Undefined: the log stays where it is. */
@@ -22,7 +20,7 @@ export interface PlaceOptions {
  *
  * 1. The files are copied, and the link is made as `path.link`.
  * 2. `path` is renamed to `path.moved`. After a crash from here on, the next call goes on with step 3.
- * 3. `path.link` is renamed to `path`, and the old files are removed.
+ * 3. `path.link` is renamed to `path`, and `path.moved` is removed.
  *
  * The caller has locked the data folder. Throws CodedError EFOLDER.
  */
@@ -97,18 +95,14 @@ async function copyFiles(
 /** Step 3. A link of step 1 is dropped while `path` is there, because the log may have grown since it was copied. */
 async function finishMove(path: string, disk: Disk): Promise<void> {
   if (await exists(`${path}.link`)) {
-    if (await exists(path)) await removeLog(`${path}.link`);
-    else await disk.rename(`${path}.link`, path);
+    if (await exists(path)) {
+      await rm(await readlink(`${path}.link`), { recursive: true, force: true });
+      await rm(`${path}.link`);
+    } else await disk.rename(`${path}.link`, path);
     await disk.syncFolder(dirname(path));
   }
-  if ((await exists(`${path}.moved`)) && (await exists(path))) await removeLog(`${path}.moved`);
-}
-
-/** A link takes its folder with it only if that is one of ours. */
-async function removeLog(path: string): Promise<void> {
-  const target = await readlink(path).catch(() => "");
-  if (OWN_FOLDER.test(basename(target))) await rm(target, { recursive: true, force: true });
-  await rm(path, { recursive: true });
+  // Of a link only the link goes. Its folder may be the operator's, or the log of the data folder that this one is a copy of.
+  if (await exists(path)) await rm(`${path}.moved`, { recursive: true, force: true });
 }
 
 function exists(path: string): Promise<boolean> {

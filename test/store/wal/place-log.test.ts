@@ -27,7 +27,7 @@ function bed() {
   return { root, path, place, segment: join(path, "segment") };
 }
 
-test("placeLog() moves a log from disk to disk, and leaves it there without the flag", async () => {
+test("placeLog() moves a log from disk to disk, removes none outside the data folder, and leaves it there without the flag", async () => {
   const { root, path, place, segment } = bed();
   await place("a");
   const first = realpathSync(path);
@@ -36,8 +36,8 @@ test("placeLog() moves a log from disk to disk, and leaves it there without the 
   assert.equal(realpathSync(path), first);
   await place("b");
   assert.deepEqual(
-    [readdirSync(join(root, "a")), readdirSync(join(root, "member")), readFileSync(segment, "utf8")],
-    [[], ["wal"], "first"],
+    [readdirSync(first), readdirSync(join(root, "member")), readFileSync(segment, "utf8")],
+    [["segment"], ["wal"], "first"],
   );
 });
 
