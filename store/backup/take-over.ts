@@ -44,7 +44,10 @@ export async function takeOverFromEtcd(dataFolder: string, ports: TakeOverOption
     }
     // Other starts do not wait for the code that reads etcd's files.
     const { convertEtcdFolder } = await import("./convert-etcd-folder.ts");
-    const walFolder = ports.walDir ?? join(dataFolder, MEMBER_FOLDER, "wal");
+    const inside = join(dataFolder, MEMBER_FOLDER, "wal");
+    // A restore without --wal-dir leaves its log here, and --wal-dir may still have that of the lost cluster.
+    const isInside = (await namesIn(disk, inside)).some((name) => name.endsWith(".wal"));
+    const walFolder = isInside ? inside : (ports.walDir ?? inside);
     await convertEtcdFolder(dataFolder, { ...ports, walFolder });
   } catch (error) {
     const code = errorCode(error);

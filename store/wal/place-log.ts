@@ -1,12 +1,14 @@
 import { copyFile, lstat, readlink, realpath, rm, symlink } from "node:fs/promises";
-import { dirname, join, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import type { Disk } from "../../base/disk.ts";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import type { Random } from "../../base/random.ts";
+import { claimLog, ownerFileOf } from "./log-owner.ts";
 
 /** Each log has a folder of its own in --wal-dir. So none is ever taken for another member's, or for that of an earlier life. */
 const FOLDER_PREFIX = "logstore-";
 const ID_DIGITS = 16;
+const OWN_FOLDER = new RegExp(`^${FOLDER_PREFIX}[0-9a-f]{${ID_DIGITS}}$`);
 
 export interface PlaceOptions {
   /** --wal-dir. Undefined: the log stays where it is. */
@@ -27,6 +29,7 @@ export interface PlaceOptions {
 export async function placeLog(path: string, options: PlaceOptions): Promise<void> {
   const { walDir, disk } = options;
   await finishMove(path, disk);
+  await followLink(path, options);
   const present = await presentFolder(path);
   if (walDir === undefined || resolve(walDir) === resolve(path)) return;
   try {
@@ -35,7 +38,9 @@ export async function placeLog(path: string, options: PlaceOptions): Promise<voi
     if (present === wanted || (present !== undefined && dirname(present) === wanted)) return;
     if (present !== undefined && wanted.startsWith(`${present}/`))
       throw new CodedError("EINVAL", "it lies inside the folder of the log");
-    await symlink(await copyInto(wanted, present, options), `${path}.link`);
+    const folder = await copyInto(wanted, present, options);
+    await symlink(folder, `${path}.link`);
+    await claimLog({ path, folder }, disk);
     await disk.syncFolder(dirname(path));
     if (present !== undefined) await disk.rename(path, `${path}.moved`);
     await finishMove(path, disk);
@@ -44,6 +49,21 @@ export async function placeLog(path: string, options: PlaceOptions): Promise<voi
     const message = `Cannot put the log into ${walDir} (--wal-dir): ${errorMessage(error)}`;
     throw new CodedError("EFOLDER", message, { cause: error });
   }
+}
+
+/** Checks that the log behind a link of ours is this data folder's. If --wal-dir has that log under a new path, the link follows. */
+async function followLink(path: string, { walDir, disk }: PlaceOptions): Promise<void> {
+  const target = await readlink(path).catch(() => "");
+  if (!OWN_FOLDER.test(basename(target))) return;
+  const moved = walDir === undefined ? target : resolve(walDir, basename(target));
+  const folder = (await exists(moved)) ? moved : target;
+  if (!(await exists(folder))) return;
+  await claimLog({ path, folder }, disk);
+  if (folder === target) return;
+  await rm(`${path}.next`, { force: true });
+  await symlink(folder, `${path}.next`);
+  await disk.rename(`${path}.next`, path);
+  await disk.syncFolder(dirname(path));
 }
 
 /** The real folder of the log. Undefined: there is no log yet. */
@@ -55,7 +75,7 @@ async function presentFolder(path: string): Promise<string | undefined> {
     throw new CodedError(
       "EFOLDER",
       `Cannot find the log: ${path} leads to ${await readlink(path)}, which is not there. ` +
-        "Mount that disk. If the log is lost, replace the member as one that has lost its disk",
+        "Mount that disk, or name its new place with --wal-dir. If the log is lost, replace the member as one that has lost its disk",
       { cause: error },
     );
   }
@@ -96,7 +116,8 @@ async function copyFiles(
 async function finishMove(path: string, disk: Disk): Promise<void> {
   if (await exists(`${path}.link`)) {
     if (await exists(path)) {
-      await rm(await readlink(`${path}.link`), { recursive: true, force: true });
+      const unused = await readlink(`${path}.link`);
+      for (const name of [unused, ownerFileOf(unused)]) await rm(name, { recursive: true, force: true });
       await rm(`${path}.link`);
     } else await disk.rename(`${path}.link`, path);
     await disk.syncFolder(dirname(path));

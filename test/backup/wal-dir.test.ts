@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync, realpathSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { etcdctl } from "../support/etcd.ts";
+import { etcdctl, etcdutl } from "../support/etcd.ts";
 import { temporaryFolder } from "../support/process.ts";
 import { newFile, type Seat, seat, snapshot, stateAt, succeeded } from "./backup-bed.ts";
 
@@ -37,4 +37,9 @@ test("--wal-dir holds the log through a take-over from etcd, a kill, a start wit
   await using _restored = await other.start("logstore", [flag]);
   assert.equal(diskOfLog(other), walDir);
   assert.deepEqual(await stateAt(other), expected);
+
+  const third = await seat();
+  succeeded(await etcdutl(["snapshot", "restore", file, ...third.flags]));
+  await using _byEtcdutl = await third.start("logstore", [flag]);
+  assert.deepEqual(await stateAt(third), expected);
 });

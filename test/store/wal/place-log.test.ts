@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import {
+  cpSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -16,6 +17,8 @@ import { nodeDisk } from "../../../base/node-disk.ts";
 import { systemRandom } from "../../../base/random.ts";
 import { placeLog } from "../../../store/wal/place-log.ts";
 import { temporaryFolder } from "../../support/process.ts";
+
+const logsIn = (folder: string) => readdirSync(folder).filter((name) => !name.includes(".owner"));
 
 function bed() {
   const root = realpathSync(temporaryFolder("place"));
@@ -59,7 +62,7 @@ test("placeLog() gives a new member a new folder, whatever is in --wal-dir", asy
   await place("a");
   rmSync(path);
   await place("a");
-  assert.deepEqual([readdirSync(path), readdirSync(join(root, "a")).length], [[], 2]);
+  assert.deepEqual([readdirSync(path), logsIn(join(root, "a")).length], [[], 2]);
 });
 
 test("placeLog() refuses to go on without the disk of the log", async () => {
@@ -93,9 +96,41 @@ test("placeLog() keeps the log when it is stopped at any step, and when the memb
     writeFileSync(segment, ", second", { flag: "a" });
     await place("a");
     assert.deepEqual(
-      [readFileSync(segment, "utf8"), readdirSync(join(root, "member")), readdirSync(join(root, "a")).length],
+      [readFileSync(segment, "utf8"), readdirSync(join(root, "member")), logsIn(join(root, "a")).length],
       ["first, second", ["wal"], 1],
       `stopped at step ${steps}`,
     );
   }
+});
+
+test("placeLog() lets no copy of a data folder use or move the original's log", async () => {
+  const { root, path, place } = bed();
+  await place("a");
+  cpSync(dirname(path), join(root, "copy"), { recursive: true, verbatimSymlinks: true });
+  const placeCopy = (walDir?: string) =>
+    placeLog(join(root, "copy", "wal"), {
+      walDir: walDir && join(root, walDir),
+      disk: nodeDisk,
+      random: systemRandom,
+    });
+  for (const walDir of ["a", "b", undefined])
+    await assert.rejects(placeCopy(walDir), /belongs to another data folder/);
+  await place("a");
+
+  rmSync(`${realpathSync(path)}.owner`);
+  await placeCopy("a");
+  await assert.rejects(place("a"), /belongs to another data folder/);
+});
+
+test("placeLog() finds the log when both folders have new paths", async () => {
+  const { root, place } = bed();
+  await place("a");
+  renameSync(join(root, "a"), join(root, "b"));
+  renameSync(join(root, "member"), join(root, "moved"));
+  await placeLog(join(root, "moved", "wal"), {
+    walDir: join(root, "b"),
+    disk: nodeDisk,
+    random: systemRandom,
+  });
+  assert.equal(readFileSync(join(root, "moved", "wal", "segment"), "utf8"), "first");
 });

@@ -1,0 +1,33 @@
+import { readFile, stat } from "node:fs/promises";
+import { dirname } from "node:path";
+import { writeFileAtomically } from "../../base/atomic-file.ts";
+import type { Disk } from "../../base/disk.ts";
+import { CodedError, errorCode } from "../../base/errors.ts";
+
+/**
+ * Makes sure that the log in `folder`, outside the data folder, is used only through the link `path`. A copy of the data folder has
+ * the same link, and would change the original's keys. So a file beside the log has the inode of the folder that holds the link: a
+ * rename and another mount point keep it, and a copy does not. A log without that file is claimed. Throws CodedError EFOLDER.
+ */
+export async function claimLog(
+  { path, folder }: { readonly path: string; readonly folder: string },
+  disk: Disk,
+): Promise<void> {
+  const file = ownerFileOf(folder);
+  const mine = `${(await stat(dirname(path), { bigint: true })).ino}\n`;
+  const owner = await readFile(file, "utf8").catch((error: unknown) =>
+    errorCode(error) === "ENOENT" ? undefined : Promise.reject(error),
+  );
+  if (owner === undefined) await writeFileAtomically(disk, file, Buffer.from(mine));
+  else if (owner !== mine) {
+    throw new CodedError(
+      "EFOLDER",
+      `Cannot use the log in ${folder}: it belongs to another data folder, and ${dirname(path)} is a copy. ` +
+        `Make copies with \`cp -aL\`, which takes the log along. If the original has not run since and never will, remove ${file}`,
+    );
+  }
+}
+
+export function ownerFileOf(folder: string): string {
+  return `${folder}.owner`;
+}
