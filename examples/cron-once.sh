@@ -5,6 +5,7 @@
 set -u
 [ $# -ge 3 ] || { echo "usage: cron-once.sh JOB RUN COMMAND..." >&2; exit 2; }
 job=$1 run=$2
+case $job$run in *[!A-Za-z0-9/._:\ +-]*) echo "cron-once.sh: JOB and RUN may have letters, digits, blanks and / . _ : + -" >&2; exit 2 ;; esac
 
 # The script starts itself again under the lock.
 case ${ETCD_LOCK_KEY:-} in
@@ -16,9 +17,9 @@ esac
 until last=$(logctl get --print-value-only "$job/done"); do sleep 1; done
 [ "$last" != "$run" ] || exit 0
 
-# SIGTERM says that the lock is lost. The next server begins the job, so this one must stop.
-trap 'kill $! 2> /dev/null; wait; exit 1' INT TERM
-"$@" &
+# SIGTERM says that the lock is lost. The next server begins the job, so this one must stop, with all that it has started.
+trap 'trap "" INT TERM; kill -TERM -$! 2> /dev/null || kill $!; wait; exit 1' INT TERM
+setsid "$@" &
 wait $! || exit
 
 # Only the holder of the lock writes this.

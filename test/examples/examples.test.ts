@@ -130,9 +130,10 @@ suite("examples/", { concurrency: true }, () => {
       bed.until(async () => assert.equal((await bed.keys("/cron/report/lock/")).length, count));
     await bed.ctl("put", "/cron/report/done", "day 1");
     assert.equal(await codeOf(await cron("day 2", ["sh", "-c", "exit 7"])), 7);
+    assert.equal(await codeOf(await cron('a"b', ["true"])), 2);
 
     writeFileSync(busy, "");
-    const a = await cron("day 2", job("a"), LEASE);
+    const a = await cron("day 2", ["sh", "-c", '"$@"; true', "script", ...job("a")], LEASE);
     await bed.until(() => assert.deepEqual(bed.lines("journal"), ["began a"]));
     const b = await cron("day 2", job("b"));
     await waiting(2);
