@@ -62,7 +62,7 @@ export function loadStoreConfig(
   const settings = storeSettings(new Map(effective));
   warn(
     warnings,
-    "these URLs serve without TLS, because they begin with http://",
+    "these URLs serve without TLS, because they begin with http:// or unix://",
     urlsWithoutTls(settings.flags),
   );
   return { kind: "run", settings, warnings };

@@ -57,7 +57,14 @@ export function addFleet(program: Command, session: Session): void {
     const login = flags.noPassword ? {} : { username: user, ...(enrolled.isUserNew ? { password } : {}) };
     const config = { ip: flags.ip, store: { ...(await placeOf(session)), ...keysOf(flags), ...login } };
     session.io.out(session.formatName === "json" ? `${JSON.stringify(config)}\n` : stringify(config));
-    for (const note of notes(flags, { ...enrolled, user, role, enabled })) session.io.err(`${note}\n`);
+    for (const note of notes(flags, {
+      ...enrolled,
+      user,
+      role,
+      enabled,
+      showsCertificate: session.options.cert !== "",
+    }))
+      session.io.err(`${note}\n`);
   });
 }
 
@@ -98,11 +105,18 @@ function keysOf(flags: EnrollFlags): object {
 
 function* notes(
   flags: EnrollFlags,
-  facts: Enrolled & { readonly user: string; readonly role: string; readonly enabled: boolean },
+  facts: Enrolled & {
+    readonly user: string;
+    readonly role: string;
+    readonly enabled: boolean;
+    readonly showsCertificate: boolean;
+  },
 ): Generator<string> {
   const { user, role } = facts;
   if (flags.noPassword)
     yield `Note: set store.tls.cert and store.tls.key to a certificate with the common name ${user}`;
+  else if (facts.showsCertificate)
+    yield "Note: if the store asks for certificates, set store.tls.cert and store.tls.key too; deploy/certificates --agent makes them";
   if (!facts.isUserNew)
     yield `Note: user ${user} was there already, and logs in as before; --new-password gives it a new password`;
   if (facts.hasOtherPermissions)

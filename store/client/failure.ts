@@ -46,6 +46,15 @@ const OUTDATED_TOKEN = /^(etcdserver: revision of auth store is old|auth: revisi
 /** What grpc-js throws for a call on a connection that was closed while the call was about to begin. */
 const SHUT_DOWN = "Channel has been shut down";
 
+/** OpenSSL's words for two common mistakes, and ours. It puts them among addresses and the names of its source files. */
+const TLS_PROBLEMS = [
+  [
+    "alert certificate required",
+    "TLS: certificate required; give the client one (store.tls.cert, or --cert) and its key",
+  ],
+  ["wrong version number", "TLS: wrong version number; the store speaks without TLS at this address"],
+] as const;
+
 /** Reads what a try threw: a gRPC status, or trouble before there was one. Throws anything else on: it is a bug. */
 export function failureOf(error: unknown): Failure {
   if (error instanceof TransportTrouble) {
@@ -123,6 +132,8 @@ function isTransient(error: ServiceError): boolean {
 
 /** "No connection established. Last error: connect ECONNREFUSED 127.0.0.1:1. Resolution note: " → the middle part. */
 function readableDetail(details: string): string {
+  const known = TLS_PROBLEMS.find(([words]) => details.includes(words));
+  if (known !== undefined) return known[1];
   const lastError = /Last error: (?:Error: )?(.*?)\.? Resolution note:/s.exec(details)?.[1];
   // The library puts the time into some; a reason that is the same must read the same.
   if (lastError !== undefined) return lastError.replace(/ \(\d{4}-\d\d-\d\dT[^)]*\)$/, "");

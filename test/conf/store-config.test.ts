@@ -234,7 +234,7 @@ test("loadStoreConfig() refuses flags for TLS that would not do what they seem t
   for (const [flags, message] of table) assert.equal(refusal([...secure, ...flags]), message);
   assert.deepEqual(load(["--cert-file=/c", "--key-file=/k"]).warnings, [
     {
-      message: "these URLs serve without TLS, because they begin with http://",
+      message: "these URLs serve without TLS, because they begin with http:// or unix://",
       names: ["http://localhost:2379"],
     },
   ]);

@@ -23,6 +23,12 @@ suite("failureOf()", () => {
     assert.equal(failureOf(status(14, details)).detail, "Failed to connect");
   });
 
+  test("OpenSSL's words for a missing certificate become advice", () => {
+    const details =
+      "40CDD1CD:error:0A00045C:SSL routines:ssl3_read_bytes:tlsv13 alert certificate required:rec_layer_s3.c:916";
+    assert.match(failureOf(status(14, details)).detail, /^TLS: certificate required; .*store\.tls\.cert/);
+  });
+
   test("a connection that broke under a request leaves open what became of it", () => {
     for (const [code, details] of [
       [14, "Connection dropped"],

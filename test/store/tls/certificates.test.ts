@@ -13,7 +13,14 @@ suite("deploy/certificates", () => {
     const before = readFileSync(authority.ca);
     const list = join(authority.folder, "agents.txt");
     writeFileSync(list, "\ufeff10.0.0.7\r\n\r\n# the shop\r\nfd00::8\r\n");
-    await authority.issue(["--agents", list, "--member", "m4=fd00::4,store4.example.com"]);
+    await authority.issue([
+      "--agents",
+      list,
+      "--member",
+      "m4=fd00::4,store4.example.com",
+      "--proxy",
+      "p1=10.0.1.20",
+    ]);
     const certificateOf = (holder: string) => new X509Certificate(readFileSync(authority.pair(holder).cert));
 
     assert.deepEqual(readFileSync(authority.ca), before);
@@ -23,6 +30,8 @@ suite("deploy/certificates", () => {
     }
     const member = certificateOf("members/m4");
     assert.ok(member.checkIP("fd00::4") && member.checkHost("store4.example.com"));
+    const proxy = certificateOf("proxies/p1");
+    assert.deepEqual([proxy.subject, proxy.checkIP("10.0.1.20")], ["CN=logstore-proxy", "10.0.1.20"]);
   });
 
   test("refuses a name that would change a path or a subject, and writes nothing", async () => {
