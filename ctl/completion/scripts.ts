@@ -23,7 +23,7 @@ _logctl() {
   local -a offers
   offers=(\${(f)"$(\${words[1]} completion --offers -- "\${(@)words[2,CURRENT]}" 2>/dev/null)"})
   offers=("\${(@)offers/$'\\t'/:}")
-  if [[ -n $offers ]]; then _describe logctl offers; else _files; fi
+  if [[ -n $offers ]]; then _describe logctl offers; else compset -P '--*='; _files; fi
 }
 if [[ $funcstack[1] == _logctl ]]; then _logctl "$@"; else compdef _logctl logctl; fi
 `,

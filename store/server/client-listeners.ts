@@ -8,6 +8,7 @@ import { ClientPorts } from "./client-ports.ts";
 import type { GrpcAdapter } from "./grpc-adapter.ts";
 import type { AnswerHttp } from "./http/exchange.ts";
 import { Http1Server } from "./http/http1-server.ts";
+import { stopServers } from "./stop-servers.ts";
 
 /** What is listened on, for the log. The port is the real one where 0 was asked for. */
 export interface BoundAddress {
@@ -58,9 +59,8 @@ export class ClientListeners {
   /** Ends every call and every connection. */
   async close(): Promise<void> {
     const plain = [this.#http, this.#metrics];
-    const closed = [this.#options.grpc.stop(), ...plain.map(({ ports }) => ports.close())];
-    for (const { server } of plain) server.destroy();
-    await Promise.all(closed);
+    const stopped = plain.map(({ server, ports }) => stopServers([server], ports.close()));
+    await Promise.all([this.#options.grpc.stop(), ...stopped]);
   }
 }
 

@@ -66,6 +66,14 @@ test("a web page may read or write keys only if --cors allows it", async () => {
   }
 });
 
+test("a watch in JSON is told that the member stops", async () => {
+  await using store = await startLogstore({ folder: temporaryFolder("logstore") });
+  const body = '{"create_request": {"key": "YQ=="}}';
+  const watch = await fetch(`${store.endpoint}/v3/watch`, { method: "POST", body });
+  const [text] = await Promise.all([watch.text(), store.process.stop()]);
+  assert.match(text, /"created":true.*\n\{"error":\{"code":14,/);
+});
+
 test("over TLS any host is served, and a certificate with a name is refused once logins are required", async () => {
   const authority = await Authority.make();
   const urls = [`https://127.0.0.1:${await freePort()}`, `https://127.0.0.1:${await freePort()}`] as const;

@@ -5,8 +5,9 @@ import { Http2Server } from "../../http2/http2-server.ts";
 import { ConnectionError, ERROR } from "../../http2/protocol.ts";
 import type { TlsAcceptor } from "../../tls/port.ts";
 import { ClientPorts } from "../client-ports.ts";
-import { type GrpcAdapter, type GrpcAdapterOptions, STOP_LIMIT_MS } from "../grpc-adapter.ts";
+import type { GrpcAdapter, GrpcAdapterOptions } from "../grpc-adapter.ts";
 import { Http1Server } from "../http/http1-server.ts";
+import { stopServers } from "../stop-servers.ts";
 import { router } from "./route.ts";
 
 /** etcd's default of `--max-concurrent-streams`, which means that nobody chose a limit. */
@@ -50,11 +51,7 @@ export class OwnAdapter implements GrpcAdapter {
 
   async #stop(): Promise<void> {
     const closed = this.#ports.close();
-    this.#http1.destroy();
-    this.#http2.drain();
-    const force = setTimeout(() => this.#http2.destroy(), STOP_LIMIT_MS);
-    await closed;
-    clearTimeout(force);
+    await stopServers([this.#http1, this.#http2], closed);
   }
 
   #logFailure(peer: string, error: unknown): void {

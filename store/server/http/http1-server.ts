@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import type { Client } from "../../http2/client-socket.ts";
+import { StoreError } from "../../proto/errors.ts";
 import { type AnswerHttp, type HttpAnswer, type HttpRequest, headersOf } from "./exchange.ts";
 
 /** A connection of HTTP/1 is closed when its client owes us bytes, or takes none, for this long. The headers have this long in all. */
@@ -22,6 +23,7 @@ export class Http1Server {
   readonly #server: Server;
   readonly #connections = new Map<Duplex, Connection>();
   #isChecking = false;
+  #isDraining = false;
 
   constructor(answer: AnswerHttp, { headersMs = HTTP1_SILENCE_MS }: { readonly headersMs?: number } = {}) {
     // The body of a watch never ends, so only the headers have a deadline.
@@ -35,6 +37,7 @@ export class Http1Server {
       if (connection === undefined || incoming.socket.destroyed) return;
       if (connection.exchanges.size >= PIPELINED_REQUESTS_MAX) incoming.socket.destroy();
       else exchange(incoming, response, { ...connection, answer }).catch(() => response.destroy());
+      response.once("close", () => this.#isDraining && incoming.socket.destroySoon());
     });
     this.#server.timeout = HTTP1_SILENCE_MS;
     this.#server.keepAliveTimeout = HTTP1_SILENCE_MS;
@@ -55,6 +58,15 @@ export class Http1Server {
     if (first !== undefined) socket.pause().unshift(first);
     this.#server.emit("connection", socket);
     socket.resume();
+  }
+
+  /** Tells each request that the server stops. A connection ends after its answer, and an idle one at once. */
+  drain(): void {
+    this.#isDraining = true;
+    for (const [socket, { exchanges }] of this.#connections) {
+      if (exchanges.size === 0) socket.destroy();
+      for (const over of exchanges) over.abort(new StoreError("Stopped"));
+    }
   }
 
   /** Ends all connections at once. */

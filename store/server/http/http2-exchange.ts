@@ -8,6 +8,8 @@ import { type AnswerHttp, type HttpAnswer, headersOf, textAnswer } from "./excha
 
 /** The headers of an answer leave in one frame. A redirect may have more, because it repeats the request's path. */
 const HEAD_BYTES_MAX = PAYLOAD_BYTES_MAX - EMPTY_TABLE.length;
+/** A whole answer waits so long for the end of its request. What comes meanwhile is thrown away. */
+const SKIP_REQUEST_MS = 2_000;
 
 /** One request of HTTP/2 that is not gRPC, and its answer. Over TLS, curl and Prometheus ask in this way. */
 export class Http2Exchange implements StreamListener {
@@ -15,7 +17,6 @@ export class Http2Exchange implements StreamListener {
   readonly #over = new AbortController();
   /** At most one window of the stream, because the client gets a new one only when this is empty. */
   #unread: Buffer[] = [];
-  #isBodyRead = false;
   #changed: PromiseWithResolvers<void> | undefined;
 
   constructor(stream: Stream) {
@@ -58,7 +59,6 @@ export class Http2Exchange implements StreamListener {
   }
 
   async *#body(): AsyncGenerator<Uint8Array> {
-    this.#isBodyRead = true;
     for (;;) {
       this.#over.signal.throwIfAborted();
       if (this.#unread.length > 0) yield Buffer.concat(this.#unread.splice(0));
@@ -77,7 +77,7 @@ export class Http2Exchange implements StreamListener {
       return this.#send(
         textAnswer(500, `The answer has ${head.length} bytes of headers, the limit is ${HEAD_BYTES_MAX}.`),
       );
-    if (typeof answer.body === "string" && !this.#isBodyRead) await this.#endOfRequest();
+    if (typeof answer.body === "string") await this.#skipRequest();
     stream.begin(head);
     if (typeof answer.body === "string") stream.write(Buffer.from(answer.body));
     else {
@@ -92,11 +92,16 @@ export class Http2Exchange implements StreamListener {
     stream.end();
   }
 
-  /** An answer before the end of the request resets the stream, and some clients take that for a failure. */
-  async #endOfRequest(): Promise<void> {
-    const stream = this.#stream;
-    while (!stream.hasRequestEnded && stream.receiveWindow > 0 && !this.#over.signal.aborted)
+  /** An answer before the end of the request resets the stream, and curl then drops the answer. */
+  async #skipRequest(): Promise<void> {
+    if (this.#stream.hasRequestEnded) return;
+    const late = AbortSignal.timeout(SKIP_REQUEST_MS);
+    late.addEventListener("abort", () => this.#wake());
+    while (!this.#stream.hasRequestEnded && !late.aborted && !this.#over.signal.aborted) {
+      this.#unread = [];
+      this.#stream.askForMore();
       await this.#change();
+    }
   }
 
   #change(): Promise<void> {

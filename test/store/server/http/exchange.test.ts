@@ -73,6 +73,13 @@ for (const [version, ask] of Object.entries(VERSIONS)) {
         assert.equal((await answer).status, 413);
       }));
 
+    test("takes the rest of a request that it refuses, so that the client can finish it", () =>
+      asking(measure, async ({ upload, answer }) => {
+        const sent = once(upload.end(Buffer.alloc(2 * MIB)), "finish");
+        assert.equal((await answer).status, 413);
+        await sent;
+      }));
+
     test("streams both ways, and tells the handler when the client has left", () => {
       let signal: AbortSignal | undefined;
       const echo: AnswerHttp = async (request) => {
