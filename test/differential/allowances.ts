@@ -99,6 +99,8 @@ function ownRefusal([etcd, ours]: Both<Answer>, { method, request }: Circumstanc
   }
   // The rights to keys are checked as late as in etcd.
   const isAboutKeys = ours.text === AUTH_ERRORS.PermissionDenied[1] && KEY_METHODS.has(method);
+  if (isAboutKeys && etcd.text === STORE_ERRORS.Corrupt[1] && txn !== undefined && isReadOnly(txn))
+    return "nested read";
   if (!LOGIN_ERRORS.has(ours.text) || isAboutKeys) return undefined;
   // etcd lets each caller ask for its own user, and the name of a stranger is empty.
   const asksForNobody = method === "UserGet" && Reflect.get(request ?? {}, "name") === "";

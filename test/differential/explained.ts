@@ -14,6 +14,8 @@ export const EXPLAINED = {
   "login first":
     "A call without a login or the role root is refused for that. etcd names its other faults first, and answers an empty transaction.",
   "reads under CORRUPT": "With this alarm our store refuses reads too. etcd serves data that may be wrong.",
+  "nested read":
+    "etcd takes a nested transaction that only reads for a write. So under CORRUPT it names the alarm, where ours names a missing right.",
   "lost right":
     "A watch ends when its user loses the right. In etcd it goes on and shows what the user may not read.",
   "second grant":
