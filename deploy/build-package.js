@@ -49,6 +49,8 @@ async function bundle(program, dist) {
       comments: false,
       // One character beyond Latin-1 makes V8 keep the whole file with two bytes for each.
       minify: { compress: false, mangle: false, codegen: { removeWhitespace: false, asciiOnly: true } },
+      // What the store loads at its start stays in one file. Between files each call goes through a getter, also on the hot path.
+      ...(program === "store" && { codeSplitting: { groups: [{ name: "start", tags: ["$initial"] }] } }),
       entryFileNames: "[name].cjs",
       chunkFileNames: "[name].cjs",
     },

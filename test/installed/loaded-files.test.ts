@@ -32,3 +32,12 @@ test("logctl put loads its own bundle alone, and of that neither other verbs nor
     [],
   );
 });
+
+/** A call from one file of a bundle into another is slow. */
+test("logstore starts from one file, though its proxies share the code of its hot path", async () => {
+  const folder = await builtPackage();
+  const args = ["--import", PRINT_MODULES, path.join(folder, "store/bin.js"), "--version"];
+  const { stdout } = await run(process.execPath, args);
+  const files = [...stdout.matchAll(/^module .*\/dist\/store\/(.*)$/gm)].map(([, name]) => name);
+  assert.deepEqual(files.sort(), ["main.cjs", "rolldown-runtime.cjs", "start.cjs"]);
+});
