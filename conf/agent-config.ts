@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { LOG_LEVELS } from "../base/log.ts";
+import { GROUPS_MAX, groupNameField } from "./fleet/group-names.ts";
 import { ownPath } from "./own-path.ts";
 import { readWord } from "./spelled-value.ts";
 import { variablesField } from "./variables-field.ts";
@@ -171,6 +172,13 @@ export const agentConfigSchema = z.strictObject({
     .regex(/^[A-Za-z0-9][A-Za-z0-9._:-]{0,252}$/, "auto, an address, or a name of a-z A-Z 0-9 . _ : -")
     .default("auto")
     .describe("The identity: auto (the address that routes to the store), an address, or any name."),
+  groups: z
+    .array(groupNameField)
+    .max(GROUPS_MAX)
+    .default([])
+    .describe(
+      "Groups whose lists it runs too, the first one first. The store may name more; `all` comes last.",
+    ),
   store: storeSchema.prefault({}),
   sink: sinkSchema.prefault({}),
   dataDir: ownPath

@@ -12,6 +12,9 @@ export const STATUS_WORST_TASKS_MAX = 20;
 /** Slips of the config that a status tells; of further ones it says how many there are. */
 export const STATUS_WARNINGS_MAX = 5;
 
+/** Conflicts of groups that a status names; `logctl explain` shows all. */
+export const STATUS_CONFLICTS_MAX = 5;
+
 /** The largest `accepts`, in bytes of its JSON: an agent with more than that leaves it out. */
 export const STATUS_ACCEPTS_BYTES_MAX = 4 * 1024;
 
@@ -61,6 +64,16 @@ export const statusLossSchema = z.object({
   at: z.string(),
 });
 
+/** One of the lists that an agent runs. */
+export const statusSourceSchema = z.object({
+  /** Absent: its own list. */
+  group: z.string().optional(),
+  /** mod_revision of the key. */
+  revision: count,
+  /** The value is that of a rollout, from the staged key. */
+  staged: z.literal(true).optional(),
+});
+
 /** What the agent holds a collect config against, so that who puts one hears at once what the agent would say. */
 export const statusAcceptsSchema = z.object({
   /** Its option `allow`. */
@@ -88,11 +101,19 @@ export const agentStatusSchema = z.object({
   startedAt: z.string(),
   /** When the figures were taken, ISO 8601 in UTC, by the agent's clock. */
   asOf: z.string().optional(),
+  /** Those in the agent's own file. Absent: the agent follows no groups. It is older, or its keys have no place for them. */
+  groups: z.array(z.string()).optional(),
   config: z.object({
-    /** mod_revision of the collect config that runs; 0: none yet. */
+    /** mod_revision of the collect config that runs; of several keys, the newest. 0: none yet. */
     applied: count,
+    /** Of the lists that run (fleet/host-lists.ts). Absent: none yet, or an agent that knows no groups. */
+    digest: z.string().optional(),
+    /** The lists that run, in the order in which they count. Absent: its own plain key at `applied`, or none. */
+    sources: z.array(statusSourceSchema).optional(),
+    /** Paths on which two of its groups disagree; the first group counts. Absent: none. */
+    conflicts: z.array(z.object({ path: z.string(), groups: z.tuple([z.string(), z.string()]) })).optional(),
     /** The newest revision that was refused, while the applied one kept running. */
-    failed: z.object({ revision: count, reason: z.string() }).optional(),
+    failed: z.object({ revision: count, reason: z.string(), digest: z.string().optional() }).optional(),
     /** What in the applied one most likely does something else than was meant, as sentences. Absent: nothing, or an older agent. */
     warnings: z.array(z.string()).optional(),
   }),
@@ -107,6 +128,8 @@ export const agentStatusSchema = z.object({
     bytesLost: count,
     /** Losses of unknown extent. Absent: an agent older than this field. */
     lossesUnknown: count.optional(),
+    /** Failed tries to deliver. Absent: an agent older than this field. */
+    sinkErrors: count.optional(),
     /** Of the oldest byte in the agent that was read and not acknowledged; 0 when there is none. */
     oldestUnackedAgeMs: z.number().min(0),
   }),
@@ -127,5 +150,6 @@ export const agentStatusSchema = z.object({
 export type AgentInstance = z.output<typeof agentInstanceSchema>;
 export type StatusAccepts = z.output<typeof statusAcceptsSchema>;
 export type StatusLoss = z.output<typeof statusLossSchema>;
+export type StatusSource = z.output<typeof statusSourceSchema>;
 export type StatusTask = z.output<typeof statusTaskSchema>;
 export type AgentStatus = z.output<typeof agentStatusSchema>;

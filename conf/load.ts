@@ -6,6 +6,7 @@ import { decodeText } from "./decode-text.ts";
 import { type Override, readOverrides } from "./env-overrides.ts";
 import { type FieldIssue, parseFields, shownValue } from "./field-issues.ts";
 import { fileProblem } from "./file-problem.ts";
+import { prefixOfTemplate } from "./fleet/keys.ts";
 import { missingBlank } from "./missing-blank.ts";
 import { ownPathSlips, withAbsolutePaths } from "./own-path.ts";
 import { allowSlips } from "./path-slips.ts";
@@ -59,7 +60,7 @@ export function parseAgentConfig(
     );
   if (parsed.kind === "invalid") throw badFields(parsed.issues);
   const config = withAbsolutePaths(parsed.value, file.path);
-  const issues = [...controlCharacters(written), ...check(config)];
+  const issues = [...controlCharacters(written), ...groupsWithoutPlace(config), ...check(config)];
   if (issues.length > 0) throw badFields(issues);
   return {
     config,
@@ -72,6 +73,12 @@ export function parseAgentConfig(
       ...mergedVariables(config),
     ],
   };
+}
+
+function groupsWithoutPlace({ groups, store }: AgentConfig): readonly FieldIssue[] {
+  if (groups.length === 0 || prefixOfTemplate(store.key) !== undefined) return [];
+  const sentence = `field "groups" needs a store.key with "/%s/" in it, because groups lie beside the folders of the agents`;
+  return [{ path: ["groups"], sentence }];
 }
 
 async function readText(path: string): Promise<string> {

@@ -2,10 +2,12 @@ import { CodedError } from "../base/errors.ts";
 import { type Entry, entrySchema } from "./collect-config.ts";
 import { decodeText } from "./decode-text.ts";
 import { parseFields, shownValue } from "./field-issues.ts";
+import { type MergedList, mergeLists, type PlacedEntry, type WrittenList } from "./fleet/merge-lists.ts";
 import { findJsonError } from "./json-syntax.ts";
 import { pathSlips, pathsAmongPatterns } from "./path-slips.ts";
 import { ruleSlips } from "./rule-slips.ts";
 import { withWordEdges } from "./stored-patterns.ts";
+import type { Variables } from "./variables-in-text.ts";
 
 /** Entries in one collect config. */
 export const ENTRIES_MAX = 10_000;
@@ -14,6 +16,8 @@ const SHOWN_ISSUES_MAX = 10;
 
 /** Names of the fields that an entry may have. */
 export const ENTRY_FIELDS: readonly string[] = Object.keys(entrySchema.shape);
+/** The same, and what says that an entry does not run. */
+export const LIST_FIELDS: readonly string[] = [...ENTRY_FIELDS, "off"];
 
 /** What a further test says of one entry, in clauses. */
 export interface EntryFinding {
@@ -31,6 +35,11 @@ export interface CollectConfig {
   readonly warnings: readonly string[];
 }
 
+export interface MergedConfig extends CollectConfig {
+  /** Its `entries` are the same ones, as they were written. */
+  readonly merged: MergedList;
+}
+
 export interface ParseOptions {
   readonly checks?: readonly EntryCheck[];
   /** The list is in the store, and not on its way there: what earlier versions took is read as it was meant, with a warning. */
@@ -42,24 +51,38 @@ export interface ParseOptions {
  * 10) by entry and field. Nothing of a list with a mistake is used.
  */
 export function parseCollectConfig(value: Uint8Array, options: ParseOptions = {}): CollectConfig {
-  const { checks = [], isStored = false } = options;
-  const list = readEntries(value);
-  if (list.length > ENTRIES_MAX) {
-    throw badConfig([`the list has ${list.length} entries, expected at most ${ENTRIES_MAX}`]);
+  return checkList(mergeLists([{ group: undefined, entries: readEntries(value) }]), options);
+}
+
+/** The same of a host's own list and those of its groups, in the order in which they count. A mistake is named with its group. */
+export function parseLists(
+  lists: readonly { readonly group: string | undefined; readonly value: Uint8Array }[],
+  options: ParseOptions & { readonly variables?: Variables } = {},
+): MergedConfig {
+  const written = lists.map(
+    ({ group, value }): WrittenList => ({ group, entries: readEntries(value, group) }),
+  );
+  const merged = mergeLists(written, options.variables);
+  const { entries, warnings } = checkList(merged, options);
+  return { entries, warnings: [...warnings, ...offForNothing(merged)], merged };
+}
+
+function checkList(merged: MergedList, { checks = [], isStored = false }: ParseOptions): CollectConfig {
+  if (merged.entries.length > ENTRIES_MAX) {
+    throw badConfig([`the list has ${merged.entries.length} entries, expected at most ${ENTRIES_MAX}`]);
   }
-  const numbers = new Map<string, number>();
-  const read = list.map((written, index) => {
+  const numbers = new Map(merged.off.map(({ path, number }) => [path, number]));
+  const read = merged.entries.map((placed) => {
     const pathTwice: EntryCheck = ({ path }) => {
       const first = numbers.get(path);
       if (first !== undefined)
         return { refusal: `the same path is in entry ${first}, expected each path once` };
-      numbers.set(path, index + 1);
+      numbers.set(path, placed.number);
       return {};
     };
     const allChecks = [pathTwice, controlCharacterInPath, slipsIn, ...checks];
-    const { entry, refusals, warnings } = readEntry(written, { checks: allChecks, isStored });
-    const named = (clauses: readonly string[]) =>
-      clauses.map((clause) => `${nameOf(index, written)}: ${clause}`);
+    const { entry, refusals, warnings } = readEntry(placed.written, { checks: allChecks, isStored });
+    const named = (clauses: readonly string[]) => clauses.map((clause) => `${nameOf(placed)}: ${clause}`);
     return { entry, refusals: named(refusals), warnings: named(warnings) };
   });
   const refusals = read.flatMap((one) => one.refusals);
@@ -68,6 +91,22 @@ export function parseCollectConfig(value: Uint8Array, options: ParseOptions = {}
     entries: read.flatMap(({ entry }) => entry ?? []),
     warnings: read.flatMap((one) => one.warnings),
   };
+}
+
+/** A group's entry may be off for hosts that this one is not among, and an entry with a topic may rest for a while. */
+function offForNothing({ off, hidden }: MergedList): readonly string[] {
+  const effective = new Set(hidden.map(({ by }) => by));
+  return off
+    .filter(
+      (entry) => entry.group === undefined && !effective.has(entry) && !hasField(entry.written, "topic"),
+    )
+    .map(
+      (entry) => `${nameOf(entry)}: it turns nothing off, because no group of this host has just this path`,
+    );
+}
+
+function hasField(written: unknown, name: string): boolean {
+  return typeof written === "object" && written !== null && name in written;
 }
 
 /** One entry, if its fields are valid, and what is to be said of it, in clauses. */
@@ -79,6 +118,14 @@ function readEntry(
   readonly refusals: readonly string[];
   readonly warnings: readonly string[];
 } {
+  // Where it is true or false, the merging has taken it away.
+  if (hasField(written, "off")) {
+    return {
+      entry: undefined,
+      refusals: ['field "off" has to be true or false, beside a "path"'],
+      warnings: [],
+    };
+  }
   const { entry: raw, warnings } = isStored ? withWordEdges(written) : { entry: written, warnings: [] };
   const parsed = parseFields(entrySchema, raw);
   if (parsed.kind === "invalid") {
@@ -113,32 +160,32 @@ function controlCharacterInPath({ path }: Entry): EntryFinding {
 }
 
 /** The entries as they were written, of a value that is a JSON list; throws as {@link parseCollectConfig}. */
-export function readEntries(value: Uint8Array): readonly unknown[] {
+export function readEntries(value: Uint8Array, group?: string): readonly unknown[] {
+  const refused = (problem: string) =>
+    badConfig([group === undefined ? problem : `group ${group}: ${problem}`]);
   const decoded = decodeText(value);
-  if ("problem" in decoded) throw badConfig([decoded.problem]);
+  if ("problem" in decoded) throw refused(decoded.problem);
   const { text, encoding } = decoded;
   // Other readers of the store, older agents among them, know UTF-8 alone.
-  if (encoding !== "utf-8") throw badConfig([`it is ${encoding.toUpperCase()}: save it as UTF-8`]);
-  if (text.trim() === "") throw badConfig(["the value is empty, expected a JSON list ([] for no entries)"]);
+  if (encoding !== "utf-8") throw refused(`it is ${encoding.toUpperCase()}: save it as UTF-8`);
+  if (text.trim() === "") throw refused("the value is empty, expected a JSON list ([] for no entries)");
   const error = findJsonError(text);
   if (error !== undefined) {
-    throw badConfig([`not JSON at line ${error.line}, column ${error.column}: ${error.reason}`]);
+    throw refused(`not JSON at line ${error.line}, column ${error.column}: ${error.reason}`);
   }
   const parsed: unknown = JSON.parse(text);
   if (!Array.isArray(parsed)) {
-    throw badConfig([
+    throw refused(
       `the value is ${shownValue(parsed)}, expected a list of entries ([{"path": …, "topic": …}])`,
-    ]);
+    );
   }
   return parsed;
 }
 
-/** `entry 2 ("/var/log/a.log")` */
-function nameOf(index: number, raw: unknown): string {
-  const number = `entry ${index + 1}`;
-  if (typeof raw !== "object" || raw === null || !("path" in raw) || typeof raw.path !== "string")
-    return number;
-  return `${number} (${shownValue(raw.path)})`;
+/** `entry 2 ("/var/log/a.log")`, or `group web, entry 2 (…)` */
+function nameOf({ group, number, path }: PlacedEntry): string {
+  const name = `${group === undefined ? "" : `group ${group}, `}entry ${number}`;
+  return path === undefined ? name : `${name} (${shownValue(path)})`;
 }
 
 function badConfig(problems: readonly string[]): CodedError<"EBADCONFIG"> {

@@ -91,7 +91,8 @@ export async function runAgent(config: AgentConfig, log: Logger, signals: AgentS
   });
   const conditions = (): readonly Condition[] =>
     [member, folder, http].flatMap((part) => part?.conditions ?? []);
-  const view = viewOf(config, { member, supervisor, sink, checkpoints, memory, conditions });
+  const sinkErrors = (): number => metrics.sinkErrors;
+  const view = viewOf(config, { member, supervisor, sink, checkpoints, memory, conditions, sinkErrors });
   const metrics: AgentMetrics = createMetrics(view);
   const http =
     config.http === "off"
@@ -133,10 +134,9 @@ function viewOf(
     readonly sink: BatchedSink;
     readonly checkpoints: CheckpointStore;
     readonly memory: MemoryLimit | undefined;
-    readonly conditions: AgentView["conditions"];
-  },
+  } & Pick<AgentView, "conditions" | "sinkErrors">,
 ): AgentView {
-  const { member, supervisor, sink, checkpoints, memory, conditions } = parts;
+  const { member, supervisor, sink, checkpoints, memory, conditions, sinkErrors } = parts;
   const ip = () => member.session?.ip ?? (config.ip === "auto" ? "" : config.ip);
   return {
     version: packageVersion(),
@@ -153,6 +153,7 @@ function viewOf(
     listRules: () => listRules(config, { ip: ip() }),
     tasks: () => supervisor.tasks.map((task) => task.status),
     topic: (name) => sink.topic(name),
+    sinkErrors,
     checkpointFailure: () => checkpoints.failure,
     hasLostCheckpoints: checkpoints.lostEverything,
     newestLosses: () => checkpoints.newestLosses,

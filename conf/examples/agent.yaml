@@ -4,6 +4,9 @@
 # The identity: auto (the address that routes to the store), an address, or any name. [LOGAGENT_IP]
 ip: auto
 
+# Groups whose lists it runs too, the first one first. The store may name more; `all` comes last. [LOGAGENT_GROUPS]
+groups: []
+
 store:
   # Members of the store (or of an etcd cluster); any of them that answers is used. [LOGAGENT_STORE_ENDPOINTS]
   endpoints: [http://127.0.0.1:2379]

@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import path from "node:path";
 import type { Command } from "commander";
 import { stringify } from "yaml";
+import { hostKeys } from "../../conf/fleet/keys.ts";
 import { parseEndpoint } from "../../store/client/endpoint.ts";
 import { flagWithNo } from "../flags.ts";
 import { configKeyOf, statusKeyOf } from "../fleet/agent-key.ts";
@@ -46,12 +47,12 @@ export function addFleet(program: Command, session: Session): void {
     const { auth } = await session.client();
     const role = `logagent-${flags.ip}`;
     const user = flags.name ?? role;
-    const configKey = configKeyOf(flags.prefix.replace(/\/+$/, ""), flags.ip);
+    const keys = hostKeys(flags.prefix.replace(/\/+$/, ""), flags.ip);
     const password = flags.noPassword ? undefined : randomBytes(PASSWORD_BYTES).toString("hex");
     const { enabled } = await auth.status(session);
     const enrolled = await enroll(
       auth,
-      { user, role, configKey, password, replacesUser: flags.newPassword },
+      { user, role, keys, password, replacesUser: flags.newPassword },
       session,
     );
     const login = flags.noPassword ? {} : { username: user, ...(enrolled.isUserNew ? { password } : {}) };

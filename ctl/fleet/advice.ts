@@ -52,6 +52,11 @@ const ADVICE: readonly Row[] = [
     "note",
     "nothing on a single machine; in a fleet, give each machine a config and delete this one",
   ],
+  [
+    /^groups-not-readable$/,
+    "warning",
+    "run logctl fleet enroll for it again; until then it follows its own list alone",
+  ],
   [/^own-config-unused$/, "warning", "delete one of the two configs"],
   [/^address-missing$/, "warning", "look at its network, or set ip: in its config"],
   [

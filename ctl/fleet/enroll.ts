@@ -1,3 +1,4 @@
+import type { HostKeys } from "../../conf/fleet/keys.ts";
 import type { AuthCalls } from "../../store/client/auth-calls.ts";
 import { ClientError } from "../../store/client/client-error.ts";
 import type { CallOptions } from "../../store/client/operations.ts";
@@ -7,7 +8,7 @@ import { agentRights } from "./agent-rights.ts";
 export interface Enrollment {
   readonly user: string;
   readonly role: string;
-  readonly configKey: string;
+  readonly keys: HostKeys;
   /** Of a user that is made. Undefined: it logs in by a certificate. */
   readonly password: string | undefined;
   /** A user that is there is made anew, with its roles. */
@@ -49,13 +50,13 @@ export async function enroll(
 /** Returns whether the role has more permissions than the agent needs. */
 async function ensureRole(
   auth: AuthCalls,
-  { role, configKey }: Enrollment,
+  { role, keys }: Enrollment,
   options: CallOptions,
 ): Promise<boolean> {
   const found = await auth.roleGet(role, options).catch(ignoreNotFound);
   if (found === undefined) await auth.roleAdd(role, options);
   const granted = found?.permissions ?? [];
-  const needed = agentRights(configKey);
+  const needed = agentRights(keys);
   for (const right of needed) {
     const isGranted = granted.some((one) => isSameRange(one, right) && one.type === right.type);
     if (!isGranted) await auth.roleGrantPermission(role, right, options);

@@ -49,7 +49,7 @@ export async function guardConfig(
   // Loaded for these keys alone: the schemas of all fields are large.
   const [{ checkConfig, checkKnownFields }, { readStatus }] = await Promise.all([
     import("./check-config.ts"),
-    import("./report.ts"),
+    import("./hosts.ts"),
   ]);
   try {
     // A typo is told also while the store is away.

@@ -4,10 +4,8 @@ import { ClientError } from "../../store/client/client-error.ts";
 import type { KeyValue } from "../../store/client/types.ts";
 import { configKeyOf } from "./agent-key.ts";
 import { agentTasks, type ListedEntry, listedEntries } from "./agent-tasks.ts";
+import { readFolder } from "./fleet-keys.ts";
 import { type AgentReport, fleetReport } from "./report.ts";
-
-/** Keys asked for at a time: a fleet of thousands is more than one message should hold. */
-const PAGE_KEYS = 1_000;
 
 export interface FleetSource {
   readonly client: Pick<StoreClient, "range" | "get">;
@@ -19,12 +17,12 @@ export interface FleetSource {
 
 /** Every agent of the fleet. */
 export async function readFleet(source: FleetSource): Promise<readonly AgentReport[]> {
-  return fleetReport(source.prefix, await readFolder(source, `${source.prefix}/`), source.nowMs);
+  return fleetReport(source.prefix, (await readFolder(source, `${source.prefix}/`)).kvs, source.nowMs);
 }
 
 /** The agent of that identity with its tasks, and those that claim to be it; none: there is no key of it. */
 export async function readAgent(source: FleetSource, id: string): Promise<readonly AgentReport[]> {
-  const kvs = await readFolder(source, `${source.prefix}/${id}/`);
+  const { kvs } = await readFolder(source, `${source.prefix}/${id}/`);
   const own = fleetReport(source.prefix, kvs, source.nowMs);
   // The machine with this address may go by another identity.
   const isSettled = isIP(id) === 0 || own.some(({ status }) => status !== undefined);
@@ -56,19 +54,4 @@ async function runningEntries(
     if (error instanceof ClientError && ["Compacted", "FutureRev"].includes(error.code)) return undefined;
     throw error;
   }
-}
-
-/** All keys of a folder ("/a/") at one revision, a page at a time. */
-async function readFolder({ client, signal }: FleetSource, folder: string): Promise<readonly KeyValue[]> {
-  const first = await client.range(folder, { prefix: true, limit: PAGE_KEYS, signal });
-  const kvs = [...first.kvs];
-  const rangeEnd = Buffer.from(`${folder.slice(0, -1)}0`);
-  for (let page = first; page.more; ) {
-    const last = kvs.at(-1)?.key ?? Buffer.alloc(0);
-    const next = Buffer.concat([last, Buffer.from([0])]);
-    const { revision } = first.header;
-    page = await client.range(next, { rangeEnd, limit: PAGE_KEYS, revision, signal });
-    kvs.push(...page.kvs);
-  }
-  return kvs;
 }

@@ -1,5 +1,4 @@
-import { errorMessage } from "../../base/errors.ts";
-import { type AgentStatus, agentStatusSchema } from "../../conf/agent-status.ts";
+import type { AgentStatus } from "../../conf/agent-status.ts";
 import type { KeyValue } from "../../store/client/types.ts";
 import { CONFIG_KEY, STATUS_KEY } from "./agent-key.ts";
 import type { AgentTask } from "./agent-tasks.ts";
@@ -12,17 +11,7 @@ import {
   statusFindings,
   worstFirst,
 } from "./findings.ts";
-
-/** What became of the newest config in the store, as the agent tells. */
-export type ConfigOutcome =
-  | "applied"
-  /** The agent has not got to it yet. */
-  | "waiting"
-  | "refused"
-  /** There is no config for this agent. */
-  | "none"
-  /** Nobody tells: the agent is absent, or its status can't be read. */
-  | "unknown";
+import { type ConfigOutcome, readStatus } from "./hosts.ts";
 
 /** One agent of the fleet, put together from its config key and its status key. */
 export interface AgentReport {
@@ -103,18 +92,6 @@ function withNewAddresses(reports: readonly AgentReport[]): AgentReport[] {
     byId.set(id, [{ ...there, problems: [...there.problems, found.problem], findings }, ...duplicates]);
   }
   return [...byId.values()].flat();
-}
-
-/** The status in a key, or why there is none in it. */
-export function readStatus(kv: KeyValue): AgentStatus | { readonly unreadable: string } {
-  try {
-    const parsed = agentStatusSchema.safeParse(JSON.parse(kv.value.toString("utf8")));
-    if (parsed.success) return parsed.data;
-    const issue = parsed.error.issues[0];
-    return { unreadable: `${issue?.path.join(".")}: ${issue?.message}` };
-  } catch (error) {
-    return { unreadable: errorMessage(error) };
-  }
 }
 
 function agentKey(

@@ -1,9 +1,11 @@
 import { hostname } from "node:os";
+import { CodedError } from "../../base/errors.ts";
 import { interfaces } from "../../base/network-interfaces.ts";
 import type { AgentConfig } from "../../conf/agent-config.ts";
 import { fillEntry } from "../../conf/fill-entry.ts";
+import type { HostLists, ListSource } from "../../conf/fleet/host-lists.ts";
 import { type ListRules, listChecks } from "../../conf/list-checks.ts";
-import { type CollectConfig, type EntryCheck, parseCollectConfig } from "../../conf/parse-collect-config.ts";
+import { type EntryCheck, type MergedConfig, parseLists } from "../../conf/parse-collect-config.ts";
 import type { Variables } from "../../conf/variables-in-text.ts";
 
 type Asking = Pick<AgentConfig, "allow" | "variables" | "ip">;
@@ -16,18 +18,28 @@ interface Reader {
   readonly isLastGood?: boolean;
 }
 
-/** A collect config as the agent with this config and identity runs it. Throws as parseCollectConfig does. */
+/** One list as the agent with this config and identity runs it. Throws as {@link readLists}. */
 export function readCollectConfig(
   value: Uint8Array,
   config: Asking,
   reader: Reader & { readonly ip: string },
-): CollectConfig {
-  const { entries, warnings } = parseCollectConfig(value, {
-    checks: entryChecks(config, reader),
-    isStored: true,
-  });
+): MergedConfig {
+  return readLists({ lists: [{ group: undefined, value }], refusal: undefined }, config, reader);
+}
+
+/** The same of all lists of a host. Throws CodedError "EBADCONFIG" for any mistake. */
+export function readLists(
+  {
+    lists,
+    refusal,
+  }: { readonly lists: readonly Pick<ListSource, "group" | "value">[] } & Pick<HostLists, "refusal">,
+  config: Asking,
+  reader: Reader & { readonly ip: string },
+): MergedConfig {
+  if (refusal !== undefined) throw new CodedError("EBADCONFIG", refusal);
   const variables = variablesOf(config, reader.ip);
-  return { entries: entries.map((entry) => fillEntry(entry, variables, reader).entry), warnings };
+  const parsed = parseLists(lists, { checks: entryChecks(config, reader), isStored: true, variables });
+  return { ...parsed, entries: parsed.entries.map((entry) => fillEntry(entry, variables, reader).entry) };
 }
 
 /** What an agent with this config asks of an entry beyond its schema: see {@link listChecks}. */

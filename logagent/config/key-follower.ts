@@ -1,23 +1,26 @@
 import { backoffMs } from "../../base/backoff.ts";
 import type { Clock } from "../../base/clock.ts";
 import { sleepUnlessAborted } from "../../base/clock.ts";
-import { errorMessage } from "../../base/errors.ts";
 import { InvariantError } from "../../base/invariant.ts";
 import type { Random } from "../../base/random.ts";
 import type { StoreClient } from "../../store/client/client.ts";
-import type { WatchEvent, WatchOptions } from "../../store/client/types.ts";
+import type { WatchEvent, WatchedRange } from "../../store/client/types.ts";
 
 const RETRY = { baseMs: 250, maxMs: 10_000 } as const;
 
 export interface KeyFollowerDeps {
   readonly store: Pick<StoreClient, "watch">;
-  readonly range: Pick<WatchOptions, "key" | "prefix">;
-  /** Reads the keys, and returns the store's revision at that read. */
-  readonly read: (signal: AbortSignal) => Promise<number>;
-  /** Takes the newest of a burst of later changes. Absent: the keys are read again. */
-  readonly onEvent?: (event: WatchEvent, signal: AbortSignal) => Promise<void>;
+  /** Asked for each stream. */
+  readonly ranges: () => readonly [WatchedRange, ...WatchedRange[]];
+  /** Reads the keys, and returns the store's revision at that read. A new stream has no events. */
+  readonly read: (
+    signal: AbortSignal,
+    stream: { readonly ranges: readonly WatchedRange[]; readonly events: readonly WatchEvent[] },
+  ) => Promise<number>;
+  /** Whether an event is worth a read. Absent: each is. */
+  readonly matters?: (event: WatchEvent) => boolean;
   /** It is tried again. */
-  readonly onFailure: (reason: string) => void;
+  readonly onFailure: (error: unknown) => void;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -57,8 +60,8 @@ export class KeyFollower {
       } catch (error) {
         if (error instanceof InvariantError) throw error;
         if (signal.aborted) continue;
-        onFailure(errorMessage(error));
-        this.#isFailing = true;
+        onFailure(error);
+        this.#isFailing ||= !signal.aborted;
       }
       // A stream that has served for a while says nothing about the next one.
       if (clock.monotonicMs() - beganAtMs > RETRY.maxMs && !this.#isFailing) attempt = 0;
@@ -67,12 +70,18 @@ export class KeyFollower {
   }
 
   async #followStream(signal: AbortSignal): Promise<void> {
-    const { store, range, read, onEvent } = this.#deps;
+    const { store, read, matters = () => true } = this.#deps;
+    const ranges = this.#deps.ranges();
+    const [first, ...besides] = ranges;
     let readRevision = 0;
-    for await (const item of store.watch({ ...range, resumes: false, signal })) {
-      const event = item.kind === "events" && item.revision > readRevision ? item.events.at(-1) : undefined;
-      if (event !== undefined && onEvent !== undefined) await onEvent(event, signal);
-      else if (event !== undefined || item.kind === "created") readRevision = await read(signal);
+    // A deletion is told even if a read has seen its effect: it proves that the store has had the key.
+    const isNews = (event: WatchEvent) =>
+      (event.kv.modRevision > readRevision || event.type === "delete") && matters(event);
+    for await (const item of store.watch({ ...first, besides, resumes: false, signal })) {
+      const events = item.kind === "events" ? item.events : [];
+      if (item.kind === "created" || events.some(isNews))
+        readRevision = await read(signal, { ranges, events });
+      signal.throwIfAborted();
       this.#isFailing = false;
     }
   }

@@ -1,10 +1,10 @@
+import { seenKey, stagedKey } from "../../conf/fleet/keys.ts";
+import { readStaged } from "../../conf/fleet/staging.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ignoreRefusal } from "../../store/client/client-error.ts";
 import type { CallOptions } from "../../store/client/operations.ts";
-import type { LastGood } from "./last-good.ts";
-
-/** Outside the fleet's prefix, so that it stays when an agent's keys are deleted, and is in no listing of them. */
-const SEEN_PREFIX = "/.logagent/seen";
+import type { HostRead } from "./host-follower.ts";
+import type { KeptSource } from "./last-good.ts";
 
 type Store = Pick<StoreClient, "get" | "txn">;
 
@@ -12,27 +12,56 @@ type Store = Pick<StoreClient, "get" | "txn">;
  * Leaves a marker in the store that says: this history has had the key. Compaction removes every other trace of a deleted key.
  * Throws what the client throws.
  */
-export async function markSeen(store: Store, key: string, options: CallOptions): Promise<void> {
-  const marker = `${SEEN_PREFIX}${key}`;
+export async function markSeen(
+  store: Store,
+  source: Pick<KeptSource, "key" | "isStaged">,
+  options: CallOptions,
+): Promise<void> {
+  const marker = seenKey(source.key);
   // A transaction goes through the log even if it changes nothing, and a whole fleet may reconnect at once.
   if ((await store.get(marker, options)).kv !== undefined) return;
   await store.txn(
     {
-      compare: [{ key, target: "create", result: ">", operand: 0 }],
+      compare: [
+        { key: placeOfValue(source), target: "create", result: ">", operand: 0 },
+        // All hosts of a new group come here at once.
+        { key: marker, target: "create", result: "=", operand: 0 },
+      ],
       success: [{ kind: "put", key: marker, value: "" }],
     },
     options,
   );
 }
 
-/** For a key that is absent: is there proof that this store once had it? Throws when the store does not answer. */
-export async function wasDeleted(
+/**
+ * Of the keys that an agent has kept, those that the store lacks without proof that it once had them. In doubt the tasks go on: lines
+ * that nobody wants do less harm than lines that are missing. Throws when the store does not answer.
+ */
+export async function lostKeys(
   store: Store,
-  { key, revision, value }: LastGood,
+  { kept, read }: { readonly kept: readonly KeptSource[]; readonly read: HostRead },
   options: CallOptions,
-): Promise<boolean> {
-  if ((await store.get(`${SEEN_PREFIX}${key}`, options).catch(ignoreRefusal))?.kv !== undefined) return true;
+): Promise<readonly KeptSource[]> {
+  const lost: KeptSource[] = [];
+  for (const source of kept) {
+    const isKnown = [source.key, stagedKey(source.key)].some(
+      (key) => read.keys.has(key) || read.deleted.has(key),
+    );
+    if (isKnown || !read.covers(source.key) || /^\s*\[\s*\]\s*$/.test(source.value)) continue;
+    if (!(await wasDeleted(store, source, options))) lost.push(source);
+  }
+  return lost;
+}
+
+async function wasDeleted(store: Store, source: KeptSource, options: CallOptions): Promise<boolean> {
+  const { key, revision, value, isStaged } = source;
+  if ((await store.get(seenKey(key), options).catch(ignoreRefusal))?.kv !== undefined) return true;
   // An older agent has left no marker, or this one may not write it.
-  const past = await store.get(key, { ...options, revision }).catch(ignoreRefusal);
-  return past?.kv?.modRevision === revision && past.kv.value.toString("utf8") === value;
+  const past = (await store.get(placeOfValue(source), { ...options, revision }).catch(ignoreRefusal))?.kv;
+  if (past?.modRevision !== revision) return false;
+  return (isStaged ? readStaged(past.value)?.value : past.value.toString("utf8")) === value;
+}
+
+function placeOfValue({ key, isStaged }: Pick<KeptSource, "key" | "isStaged">): string {
+  return isStaged ? stagedKey(key) : key;
 }

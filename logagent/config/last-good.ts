@@ -1,19 +1,79 @@
 import { z } from "zod";
 import type { Disk } from "../../base/disk.ts";
+import { errorMessage } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
 import { type VersionedFile, versionedFile } from "../../base/versioned-file.ts";
+import type { HostLists, Snapshot, Source } from "../../conf/fleet/host-lists.ts";
+import type { MergedList } from "../../conf/fleet/merge-lists.ts";
 
-const contentSchema = z.object({
-  /** The store's key that it was read from: another identity must not run it. */
+const sourceSchema = z.object({
   key: z.string(),
   revision: z.int().min(0),
-  /** The value as the store gave it, JSON text. */
   value: z.string(),
+  isStaged: z.boolean(),
+});
+
+const contentSchema = z.object({
+  /** The key of the agent's own list: another identity must not run it. */
+  key: z.string(),
+  revision: z.int().min(0),
+  /** The list that ran, JSON text. An agent that knows no groups runs this one after a downgrade. */
+  value: z.string(),
+  /** The keys that it was made of. Absent: the own key alone, as `value` has it. */
+  sources: z.array(sourceSchema).optional(),
 });
 
 /** The last collect config that was applied. */
 export type LastGood = Readonly<z.output<typeof contentSchema>>;
+/** The value of one key, as the agent remembers it. */
+export type KeptSource = Readonly<z.output<typeof sourceSchema>>;
 
 /** The file that lets an agent start while the store is down. */
 export function lastGoodFile(disk: Disk, path: string): VersionedFile<LastGood> {
   return versionedFile({ disk, path, version: 1, parse: (value) => contentSchema.parse(value) });
+}
+
+/** Undefined: there is none, or none that can be read, or it is of another key than `key`. The log then says so. */
+export async function readLastGood(
+  file: Pick<VersionedFile<LastGood>, "read">,
+  { key, log }: { readonly key: string; readonly log: Logger },
+): Promise<LastGood | undefined> {
+  try {
+    const found = await file.read();
+    if (found === undefined || found.key === key) return found;
+    log.warn({ savedKey: found.key, key }, "last good config is of another key, not used");
+  } catch (error) {
+    log.error({ reason: errorMessage(error) }, "last good config not readable");
+  }
+  return undefined;
+}
+
+/** What is kept of lists that validated. `key` is that of the own list. */
+export function lastGoodOf(
+  { key, revision }: Pick<LastGood, "key" | "revision">,
+  { lists, membership }: Pick<HostLists, "lists" | "membership">,
+  merged: MergedList,
+): LastGood {
+  const sources = [membership ?? [], lists].flat().map(keptSource);
+  const [first] = sources;
+  if (first === undefined) return { key, revision, value: "[]" };
+  const isPlain = sources.length === 1 && first.key === key && !first.isStaged && merged.off.length === 0;
+  if (isPlain) return { key, revision, value: first.value };
+  return { key, revision, value: JSON.stringify(merged.entries.map(({ written }) => written)), sources };
+}
+
+export function keptSources({ key, revision, value, sources }: LastGood): readonly KeptSource[] {
+  return sources ?? [{ key, revision, value, isStaged: false }];
+}
+
+/** The keys of the store, with what the agent has kept in place of some that it lacks. */
+export function withKept(snapshot: Snapshot, kept: readonly KeptSource[]): Snapshot {
+  const values = new Map(
+    kept.map(({ key, revision, value }) => [key, { value: Buffer.from(value), modRevision: revision }]),
+  );
+  return { get: (key) => snapshot.get(key) ?? values.get(key) };
+}
+
+function keptSource({ key, revision, value, isStaged }: Source): KeptSource {
+  return { key, revision, value: Buffer.from(value).toString("utf8"), isStaged };
 }

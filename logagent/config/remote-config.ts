@@ -1,32 +1,43 @@
+import { isDeepStrictEqual } from "node:util";
 import { type Clock, sleepUnlessAborted } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import type { VersionedFile } from "../../base/versioned-file.ts";
 import type { Entry } from "../../conf/collect-config.ts";
-import type { CollectConfig } from "../../conf/parse-collect-config.ts";
+import { type HostLists, hostLists, type Snapshot } from "../../conf/fleet/host-lists.ts";
+import type { MergedConfig } from "../../conf/parse-collect-config.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ignoreRefusal } from "../../store/client/client-error.ts";
-import type { ConnectionState, WatchEvent } from "../../store/client/types.ts";
+import type { ConnectionState } from "../../store/client/types.ts";
 import type { ConfigState, KeyState } from "../status/config-state.ts";
 import { NO_CONFIG } from "../status/config-state.ts";
-import { KeyFollower } from "./key-follower.ts";
-import { markSeen, wasDeleted } from "./key-history.ts";
-import type { LastGood } from "./last-good.ts";
+import { appliedConfig } from "./applied-config.ts";
+import { type FollowedHost, HostFollower, type HostRead } from "./host-follower.ts";
+import { lostKeys, markSeen } from "./key-history.ts";
+import {
+  type KeptSource,
+  keptSources,
+  type LastGood,
+  lastGoodOf,
+  readLastGood,
+  withKept,
+} from "./last-good.ts";
 import { LastGoodWriter } from "./last-good-writer.ts";
 import { StoreContact } from "./store-contact.ts";
 
 export interface RemoteConfigDeps {
   readonly source: Pick<StoreClient, "get" | "txn" | "watch">;
-  /** Of the collect config, the identity filled in. */
-  readonly key: string;
-  /** Throws CodedError "EBADCONFIG" for a list with any mistake. */
-  readonly parse: (value: Uint8Array, isLastGood: boolean) => CollectConfig;
+  readonly host: FollowedHost;
+  /** Throws CodedError "EBADCONFIG" for lists with any mistake. */
+  readonly parse: (lists: HostLists, isLastGood: boolean) => MergedConfig;
   readonly lastGood: Pick<VersionedFile<LastGood>, "read" | "write">;
   /** Takes a whole list that validated; must not throw. */
   readonly apply: (entries: readonly Entry[], revision: number) => void;
   /** Told after every change of {@link RemoteConfig.state}. */
   readonly onChange: () => void;
+  /** Told of each read, for who wants other keys of the host than its lists. */
+  readonly onRead?: (read: HostRead) => void;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -34,21 +45,24 @@ export interface RemoteConfigDeps {
 
 /** How long a start waits for the store before the config on disk is used. */
 export const STORE_GRACE_MS = 2_000;
-const NO_ENTRIES: CollectConfig = { entries: [], warnings: [] };
+const NO_KEYS: Snapshot = new Map();
 
 /**
- * Whose config do I follow? The rule: **the list under my key in the store that answers now; if that store never had the key, the last
- * good list.** A deleted key is an empty list. A value that does not validate changes nothing but `state`.
+ * Whose config do I follow? The rule, for each key: **its value in the store that answers now; if that store never had the key, the last
+ * good one.** A deleted key is an empty list. Lists that do not validate change nothing but `state`.
  */
 export class RemoteConfig {
   readonly #deps: RemoteConfigDeps;
   #state: ConfigState = NO_CONFIG;
-  /** The last value that was looked at; undefined in it: no such key. */
-  #seen: { readonly revision: number; readonly value: Uint8Array | undefined } | undefined;
+  /** The last lists that were looked at. */
+  #seen: HostLists | undefined;
+  #keyState: KeyState = "unknown";
+  /** The keys that have their marker in the store of this stream. */
+  readonly #marked = new Set<string>();
   #storeAnswered = false;
-  /** The newest one from the store. The disk may be behind. */
-  #lastGood: LastGood | undefined;
-  readonly #follower: KeyFollower;
+  /** The newest one. The disk is read once, and may be behind afterwards. */
+  #lastGood: Promise<LastGood | undefined> | undefined;
+  readonly #follower: HostFollower;
   readonly #lastGoodWriter: LastGoodWriter;
   readonly #contact: StoreContact;
 
@@ -58,21 +72,18 @@ export class RemoteConfig {
     this.#contact = new StoreContact({ clock, log: logger, onChange });
     const onFailure = () => this.#change({ ...this.#state, saveFailure: this.#lastGoodWriter.failure });
     this.#lastGoodWriter = new LastGoodWriter({ file, onFailure, clock, logger });
-    this.#follower = new KeyFollower({
+    this.#follower = new HostFollower({
       store: deps.source,
-      range: { key: deps.key },
-      read: (signal) => this.#read(signal),
-      onEvent: (event, signal) => this.#onEvent(event, signal),
-      onFailure: (reason) => this.#contact.failed(reason),
+      host: deps.host,
+      onRead: (read, signal) => this.#onRead(read, signal),
+      onFailure: (error) => this.#contact.failed(errorMessage(error)),
       clock,
       random: deps.random,
     });
   }
 
   get keyState(): KeyState {
-    if (this.#state.storeIsOlder) return "lost";
-    if (this.#seen === undefined) return "unknown";
-    return this.#seen.value === undefined ? "none" : "present";
+    return this.#keyState;
   }
 
   /** Something suggests that the store is another one. */
@@ -82,7 +93,10 @@ export class RemoteConfig {
 
   get state(): ConfigState {
     const storeAway = this.#contact.away;
-    return storeAway === undefined ? this.#state : { ...this.#state, storeAway };
+    const { denial } = this.#follower;
+    const { hasFleet, groups } = this.#deps.host;
+    const ofGroups = denial === undefined ? hasFleet && { groups } : { groupsDenial: denial };
+    return { ...this.#state, ...ofGroups, ...(storeAway && { storeAway }) };
   }
 
   /** What becomes of the connection to the store: a watch that has lost it says nothing. */
@@ -109,87 +123,85 @@ export class RemoteConfig {
     await this.#lastGoodWriter.close();
   }
 
-  async #read(signal: AbortSignal): Promise<number> {
-    const { source, key, log } = this.#deps;
-    const { header, kv } = await source.get(key, { signal });
+  async #onRead(read: HostRead, signal: AbortSignal): Promise<void> {
+    const { source, host, log, onRead } = this.#deps;
+    const kept = await this.#kept();
+    const lost = await lostKeys(source, { kept, read }, { signal });
+    const unread = kept.filter(({ key }) => !read.covers(key));
+    const lists = hostLists(host, withKept(read.keys, [...lost, ...unread]));
+    if (!this.#follower.follows(lists.groups)) return;
     if (!this.#storeAnswered || this.#follower.isFailing)
-      log.info({ key, revision: header.revision }, "store answered");
-    const isLost = kv === undefined && (await this.#isLostByStore(signal));
+      log.info({ key: host.keys.list, revision: read.revision }, "store answered");
     this.#storeAnswered = true;
     this.#contact.answered();
-    if (isLost) await this.#keepLastGood(header.revision);
-    else await this.#take(kv?.value, kv?.modRevision ?? header.revision);
-    if (kv !== undefined) await markSeen(source, key, { signal }).catch(ignoreRefusal);
-    return header.revision;
+
+    const sources = [lists.membership ?? [], lists.lists].flat();
+    const stored = sources.filter(({ key }) => ![...lost, ...unread].some((one) => one.key === key));
+    const isOwn = ({ key }: { readonly key: string }) => key === host.keys.list || key === host.keys.groups;
+    const missed = lost.filter(({ key }) => sources.some((one) => one.key === key));
+    this.#keyState = stored.some(isOwn) ? "present" : missed.some(isOwn) ? "lost" : "none";
+    this.#noteMissed(missed, read.revision);
+    if (missed.length > 0 && missed.length === kept.length && stored.length === 0) await this.#keepLastGood();
+    else await this.#take(lists, lists.revision || read.revision);
+    onRead?.(read);
+
+    if (read.isFirst) this.#marked.clear();
+    for (const one of stored.filter(({ key }) => !this.#marked.has(key))) {
+      await markSeen(source, one, { signal }).catch(ignoreRefusal);
+      this.#marked.add(one.key);
+    }
   }
 
-  async #onEvent({ type, kv }: WatchEvent, signal: AbortSignal): Promise<void> {
-    const isNewKey = type === "put" && this.#seen?.value === undefined;
-    await this.#take(type === "put" ? kv.value : undefined, kv.modRevision);
-    if (isNewKey) await markSeen(this.#deps.source, this.#deps.key, { signal }).catch(ignoreRefusal);
-  }
-
-  /** `value` undefined: there is no such key at that revision. */
-  async #take(value: Uint8Array | undefined, revision: number): Promise<void> {
-    if (this.#isSeen(value, revision)) return;
-
-    this.#seen = { value, revision };
-    let config: CollectConfig;
+  async #take(lists: HostLists, revision: number): Promise<void> {
+    // A read after a broken watch mostly finds what is known.
+    if (lists.digest === this.#seen?.digest && isDeepStrictEqual(placesOf(lists), placesOf(this.#seen)))
+      return;
+    this.#seen = lists;
+    let config: MergedConfig;
     try {
-      config = value === undefined ? NO_ENTRIES : this.#deps.parse(value, false);
+      config = this.#deps.parse(lists, false);
     } catch (error) {
-      await this.#refuse(revision, errorMessage(error));
+      const reason = errorMessage(error);
+      this.#deps.log.error({ revision, reason }, "config refused, the running one stays");
+      this.#change({ ...this.#state, failed: { revision, reason, digest: lists.digest } });
+      await this.#applyLastGood();
       return;
     }
-    this.#apply(config, revision, "store");
-    this.#lastGood = {
-      key: this.#deps.key,
-      revision,
-      value: value === undefined ? "[]" : Buffer.from(value).toString("utf8"),
-    };
-    this.#lastGoodWriter.save(this.#lastGood);
+    this.#apply(config, { lists, revision, origin: "store" });
+    const lastGood = lastGoodOf({ key: this.#deps.host.keys.list, revision }, lists, config.merged);
+    this.#lastGood = Promise.resolve(lastGood);
+    this.#lastGoodWriter.save(lastGood);
   }
 
-  /** A get after a broken watch mostly finds what is known; the revision of an absent key is the store's, and moves. */
-  #isSeen(value: Uint8Array | undefined, revision: number): boolean {
-    if (this.#seen === undefined) return false;
-    if (value === undefined || this.#seen.value === undefined) return value === this.#seen.value;
-    return this.#seen.revision === revision && Buffer.compare(this.#seen.value, value) === 0;
+  #noteMissed(missed: readonly { readonly key: string }[], storeRevision: number): void {
+    const storeIsOlder = missed.length > 0;
+    if (storeIsOlder === this.#state.storeIsOlder) return;
+    if (storeIsOlder) {
+      const facts = { storeRevision, keys: missed.map(({ key }) => key) };
+      this.#deps.log.error(
+        facts,
+        "store has no config and is older than the applied one, the applied one stays",
+      );
+    }
+    this.#change({ ...this.#state, storeIsOlder });
   }
 
-  /** For an absent key. In doubt the tasks go on: lines that nobody wants do less harm than lines that are missing. */
-  async #isLostByStore(signal: AbortSignal): Promise<boolean> {
-    const lastGood = this.#lastGood ?? (await this.#readLastGood());
-    if (lastGood === undefined || /^\s*\[\s*\]\s*$/.test(lastGood.value)) return false;
-    return !(await wasDeleted(this.#deps.source, lastGood, { signal }));
-  }
-
-  async #keepLastGood(storeRevision: number): Promise<void> {
+  /** The store has none of the keys. */
+  async #keepLastGood(): Promise<void> {
     this.#seen = undefined;
-    if (this.#state.storeIsOlder) return;
-    this.#deps.log.error(
-      { storeRevision },
-      "store has no config and is older than the applied one, the applied one stays",
-    );
-    this.#change({ ...this.#state, failed: undefined, storeIsOlder: true });
+    if (this.#state.failed !== undefined) this.#change({ ...this.#state, failed: undefined });
     await this.#applyLastGood();
   }
 
-  async #refuse(revision: number, reason: string): Promise<void> {
-    this.#deps.log.error({ revision, reason }, "config refused, the running one stays");
-    this.#change({ ...this.#state, storeIsOlder: false, failed: { revision, reason } });
-    await this.#applyLastGood();
-  }
-
-  #apply({ entries, warnings }: CollectConfig, revision: number, origin: "store" | "disk"): void {
-    const paths = entries.map((entry) => entry.path);
-    const slips = warnings.length > 0 && { warnings };
-    const applied = { revision, entries: entries.length, origin, ...slips, paths };
-    this.#deps.apply(entries, revision);
-    const isTrusted = origin === "store" ? { failed: undefined, storeIsOlder: false } : {};
-    this.#change({ ...this.#state, ...isTrusted, applied });
-    this.#deps.log.info({ revision, entries: entries.length, origin }, "config applied");
-    if (warnings.length > 0) this.#deps.log.warn({ revision, warnings }, "config applied, with slips in it");
+  #apply(config: MergedConfig, from: Parameters<typeof appliedConfig>[1]): void {
+    const { entries, warnings } = config;
+    const { revision, origin } = from;
+    const { apply, log } = this.#deps;
+    apply(entries, revision);
+    const isTrusted = origin === "store" && { failed: undefined };
+    this.#change({ ...this.#state, ...isTrusted, applied: appliedConfig(config, from) });
+    log.info({ revision, entries: entries.length, origin }, "config applied");
+    if (warnings.length > 0) log.warn({ revision, warnings }, "config applied, with slips in it");
   }
 
   #change(state: ConfigState): void {
@@ -204,31 +216,37 @@ export class RemoteConfig {
 
   /** Does nothing when something is applied already. */
   async #applyLastGood(): Promise<void> {
-    if (this.#state.applied !== undefined) return;
+    const { host, parse, log } = this.#deps;
     const lastGood = await this.#readLastGood();
     if (this.#state.applied !== undefined) return;
     if (lastGood === undefined) {
-      this.#deps.log.warn({ key: this.#deps.key }, "no last good config, waiting for one");
+      log.warn({ key: host.keys.list }, "no last good config, waiting for one");
       return;
     }
     try {
-      const config = this.#deps.parse(Buffer.from(lastGood.value), true);
-      this.#deps.log.warn({ revision: lastGood.revision }, "last good config used");
-      this.#apply(config, lastGood.revision, "disk");
+      const { revision } = lastGood;
+      const lists = hostLists(host, withKept(NO_KEYS, keptSources(lastGood)));
+      const config = parse(lists, true);
+      log.warn({ revision }, "last good config used");
+      this.#apply(config, { lists, revision, origin: "disk" });
     } catch (error) {
-      this.#deps.log.error({ reason: errorMessage(error) }, "last good config refused");
+      log.error({ reason: errorMessage(error) }, "last good config refused");
     }
   }
 
-  async #readLastGood(): Promise<LastGood | undefined> {
-    const { lastGood, key, log } = this.#deps;
-    try {
-      const found = await lastGood.read();
-      if (found === undefined || found.key === key) return found;
-      log.warn({ savedKey: found.key, key }, "last good config is of another key, not used");
-    } catch (error) {
-      log.error({ reason: errorMessage(error) }, "last good config not readable");
-    }
-    return undefined;
+  async #kept(): Promise<readonly KeptSource[]> {
+    const lastGood = await this.#readLastGood();
+    return lastGood === undefined ? [] : keptSources(lastGood);
   }
+
+  #readLastGood(): Promise<LastGood | undefined> {
+    const { lastGood: file, host, log } = this.#deps;
+    this.#lastGood ??= readLastGood(file, { key: host.keys.list, log });
+    return this.#lastGood;
+  }
+}
+
+/** The same values under new revisions are applied again, because scripts wait for the revision of their put. */
+function placesOf({ revision, lists }: HostLists): readonly number[] {
+  return [revision, ...lists.map((list) => list.revision)];
 }

@@ -4,14 +4,16 @@ import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import type { AgentConfig } from "../../conf/agent-config.ts";
 import type { AgentStatus } from "../../conf/agent-status.ts";
+import { hostKeys, prefixOfTemplate } from "../../conf/fleet/keys.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import type { CheckpointStore } from "../checkpoint/checkpoint-store.ts";
+import type { FollowedHost } from "../config/host-follower.ts";
 import type { Supervisor } from "../task/supervisor.ts";
 import type { Machine } from "./machine.ts";
 
 /** The world of an agent as a member of its fleet. All of it is ports, so that a fleet can be simulated. */
 export interface MemberDeps {
-  readonly config: Pick<AgentConfig, "ip" | "dataDir" | "allow" | "variables"> & {
+  readonly config: Pick<AgentConfig, "ip" | "groups" | "dataDir" | "allow" | "variables"> & {
     readonly store: Pick<AgentConfig["store"], "endpoints" | "key" | "statusKey">;
   };
   readonly store: Pick<
@@ -29,10 +31,9 @@ export interface MemberDeps {
   readonly log: Logger;
 }
 
-/** The keys of an identity in the store. */
-export function keysOf(
-  ip: string,
-  { config: { store } }: MemberDeps,
-): { readonly config: string; readonly status: string } {
-  return { config: store.key.replace("%s", ip), status: store.statusKey.replace("%s", ip) };
+/** The agent as it would follow its config under this identity. */
+export function hostOf(ip: string, { config: { store, groups } }: MemberDeps): FollowedHost {
+  const prefix = prefixOfTemplate(store.key);
+  const keys = hostKeys(prefix ?? "", ip, store.key.replace("%s", ip));
+  return { ip, keys, groups, hasFleet: prefix !== undefined };
 }

@@ -1,13 +1,14 @@
 import { errorMessage } from "../../base/errors.ts";
-import type { KeyValue } from "../../store/client/types.ts";
-import { readCollectConfig } from "../config/entry-checks.ts";
-import { KeyFollower } from "../config/key-follower.ts";
+import { type HostLists, hostLists } from "../../conf/fleet/host-lists.ts";
+import { readLists } from "../config/entry-checks.ts";
+import { type FollowedHost, HostFollower, type HostRead } from "../config/host-follower.ts";
+import { lastGoodOf } from "../config/last-good.ts";
 import type { Offer } from "./choose-identity.ts";
 import type { MemberDeps } from "./member-deps.ts";
-import { keysOf } from "./member-deps.ts";
+import { hostOf } from "./member-deps.ts";
 
 interface Followed {
-  readonly follower: KeyFollower;
+  readonly follower: HostFollower;
   readonly stop: AbortController;
   readonly running: Promise<void>;
 }
@@ -51,25 +52,29 @@ export class Offers {
 
   #start(ip: string): Followed {
     const { store, clock, random, log } = this.#deps;
-    const key = keysOf(ip, this.#deps).config;
-    const read = async (signal: AbortSignal) => {
-      const { header, kv } = await store.get(key, { signal });
-      this.#known.set(ip, kv === undefined ? { kind: "none" } : this.#judge(kv, ip));
+    const host = hostOf(ip, this.#deps);
+    const onRead = async ({ keys }: HostRead) => {
+      const lists = hostLists(host, keys);
+      if (!follower.follows(lists.groups)) return;
+      this.#known.set(ip, this.#judge(lists, host));
       this.#onChange();
-      return header.revision;
     };
-    const onFailure = (reason: string) => log.debug({ key, reason }, "key not read, trying again");
-    const follower = new KeyFollower({ store, range: { key }, read, onFailure, clock, random });
+    const onFailure = (error: unknown) =>
+      log.debug({ key: host.keys.list, reason: errorMessage(error) }, "key not read, trying again");
+    const follower = new HostFollower({ store, host, onRead, onFailure, clock, random });
     const stop = new AbortController();
     return { follower, stop, running: follower.run(stop.signal) };
   }
 
-  #judge({ key, value, modRevision }: KeyValue, ip: string): Offer {
+  /** Only a key of its own makes an identity an offer: the groups of the agent's file are there under any identity. */
+  #judge(lists: HostLists, { ip, keys }: FollowedHost): Offer {
+    const hasOwnKey = lists.membership !== undefined || lists.lists.some(({ group }) => group === undefined);
+    if (!hasOwnKey) return { kind: "none" };
     try {
-      readCollectConfig(value, this.#deps.config, { ip });
+      const { merged } = readLists(lists, this.#deps.config, { ip });
       return {
         kind: "valid",
-        config: { key: key.toString("utf8"), revision: modRevision, value: value.toString("utf8") },
+        config: lastGoodOf({ key: keys.list, revision: lists.revision }, lists, merged),
       };
     } catch (error) {
       return { kind: "refused", reason: errorMessage(error) };

@@ -1,7 +1,8 @@
 import { sleepUnlessAborted } from "../../base/clock.ts";
+import { errorMessage } from "../../base/errors.ts";
 import { LeaseKeeper } from "../../store/client/lease-keeper.ts";
 import type { ConnectionState } from "../../store/client/types.ts";
-import { readCollectConfig } from "../config/entry-checks.ts";
+import { readLists } from "../config/entry-checks.ts";
 import { KeyFollower } from "../config/key-follower.ts";
 import { lastGoodFile } from "../config/last-good.ts";
 import { RemoteConfig } from "../config/remote-config.ts";
@@ -11,7 +12,7 @@ import { PreviousLease } from "../status/previous-lease.ts";
 import { StatusWriter } from "../status/status-writer.ts";
 import type { Sender } from "../task/types.ts";
 import type { MemberDeps } from "./member-deps.ts";
-import { keysOf } from "./member-deps.ts";
+import { hostOf } from "./member-deps.ts";
 
 /** A status key outlives a crashed agent by this long. The lease is renewed every third of it. */
 const LEASE_TTL_SECONDS = 30;
@@ -42,7 +43,7 @@ export class Session {
 
   constructor(sender: Sender, deps: MemberDeps, events: SessionEvents) {
     const { store, config, disk, clock, random, log } = deps;
-    const keys = keysOf(sender.ip, deps);
+    const statusKey = config.store.statusKey.replace("%s", sender.ip);
     this.ip = sender.ip;
     this.#deps = deps;
     this.#events = events;
@@ -52,19 +53,22 @@ export class Session {
       client: store,
       lease: this.#lease,
       previousLease: new PreviousLease({ disk, path: dataPath(config.dataDir, "lease"), log }),
-      key: keys.status,
+      key: statusKey,
       build: deps.buildStatus,
       clock,
       random,
       log,
     });
-    this.#rivals = this.#newRivals(`${keys.status}/`);
+    this.#rivals = this.#newRivals(`${statusKey}/`);
   }
 
   get conditions(): readonly Condition[] {
-    return this.#hasRivals && !this.status.hasConflict
-      ? [{ flag: "identity-contested", detail: `Another agent also goes by ${this.ip}` }]
-      : [];
+    const conditions: Condition[] = [];
+    if (this.#hasRivals && !this.status.hasConflict)
+      conditions.push({ flag: "identity-contested", detail: `Another agent also goes by ${this.ip}` });
+    if (this.config.state.groupsDenial !== undefined)
+      conditions.push({ flag: "groups-not-readable", detail: "Its login may not read the keys of groups" });
+    return conditions;
   }
 
   /** Resolves after `close()`. Rejects only for a bug. */
@@ -113,8 +117,8 @@ export class Session {
     const { ip } = sender;
     return new RemoteConfig({
       source: store,
-      key: keysOf(ip, this.#deps).config,
-      parse: (value, isLastGood) => readCollectConfig(value, config, { ip, isLastGood }),
+      host: hostOf(ip, this.#deps),
+      parse: (lists, isLastGood) => readLists(lists, config, { ip, isLastGood }),
       lastGood: lastGoodFile(disk, dataPath(config.dataDir, "lastGood")),
       apply: (entries, revision) => {
         supervisor.apply(entries, sender);
@@ -155,7 +159,8 @@ export class Session {
       this.#hasRivals = kvs.some(({ lease }) => lease !== 0n && lease !== this.#lease.id);
       return header.revision;
     };
-    const onFailure = (reason: string) => log.debug({ key, reason }, "key not read, trying again");
-    return new KeyFollower({ store, range: { key, prefix: true }, read, onFailure, clock, random });
+    const onFailure = (error: unknown) =>
+      log.debug({ key, reason: errorMessage(error) }, "key not read, trying again");
+    return new KeyFollower({ store, ranges: () => [{ key, prefix: true }], read, onFailure, clock, random });
   }
 }

@@ -23,6 +23,7 @@ export interface Condition {
     | "address-shared"
     | "another-machine"
     | "folder-lock-weak"
+    | "groups-not-readable"
     | "http-not-served"
     | "identity-not-written"
     | "identity-contested"
@@ -48,6 +49,8 @@ export interface AgentView {
   listRules(): ListRules;
   tasks(): readonly TaskStatus[];
   topic(name: string): TopicStatus;
+  /** Failed tries to deliver, since the start. */
+  sinkErrors(): number;
   /** What the last write of the checkpoints failed with; undefined when it did not. */
   checkpointFailure(): string | undefined;
   /** The checkpoints on disk were damaged when the agent started, and every file is read again. */

@@ -1,13 +1,15 @@
 import {
   type AgentStatus,
   STATUS_BYTES_MAX,
+  STATUS_CONFLICTS_MAX,
   STATUS_LOSSES_MAX,
   STATUS_WARNINGS_MAX,
   STATUS_WORST_TASKS_MAX,
   type StatusLoss,
   type StatusTask,
 } from "../../conf/agent-status.ts";
-import { ENTRY_FIELDS } from "../../conf/parse-collect-config.ts";
+import type { Conflict } from "../../conf/fleet/merge-lists.ts";
+import { LIST_FIELDS } from "../../conf/parse-collect-config.ts";
 import type { LossRecord } from "../checkpoint/loss.ts";
 import type { MemoryState } from "../memory/memory-limit.ts";
 import type { TopicStatus } from "../sink/port.ts";
@@ -24,7 +26,7 @@ const TOPIC_FLAGS_MAX = 20;
 
 /** The small status of the agent as of now; see {@link encodeStatus} for its size. */
 export function buildStatus(view: AgentView): AgentStatus {
-  const { applied, failed } = view.config();
+  const { applied, failed, groups } = view.config();
   const tasks = view.tasks();
   return {
     version: view.version,
@@ -33,15 +35,21 @@ export function buildStatus(view: AgentView): AgentStatus {
     instance: view.instance,
     startedAt: new Date(view.startedAtMs).toISOString(),
     asOf: new Date(view.nowMs()).toISOString(),
+    ...(groups && { groups: [...groups] }),
     config: {
       applied: applied?.revision ?? 0,
-      ...(failed && { failed: { revision: failed.revision, reason: clipped(failed.reason) } }),
+      ...(applied?.digest && { digest: applied.digest }),
+      ...(applied?.sources && { sources: [...applied.sources] }),
+      ...(applied?.conflicts && {
+        conflicts: applied.conflicts.slice(0, STATUS_CONFLICTS_MAX).map(shownConflict),
+      }),
+      ...(failed && { failed: { ...failed, reason: clipped(failed.reason) } }),
       ...(applied?.warnings && { warnings: shownWarnings(applied.warnings) }),
     },
-    totals: totalsOf(tasks),
+    totals: { ...totalsOf(tasks), sinkErrors: view.sinkErrors() },
     worst: worstOf(tasks, view),
     losses: view.newestLosses().slice(0, STATUS_LOSSES_MAX).map(statusLoss),
-    knownFields: [...ENTRY_FIELDS],
+    knownFields: [...LIST_FIELDS],
     accepts: shownRules(view.listRules()),
     flags: [...flagsOf(view, tasks)],
     ...detailsOf(view),
@@ -75,9 +83,11 @@ export function encodeStatus(status: AgentStatus): Buffer {
     flags: [...status.flags, "worst-truncated"],
   };
   const bytes = encoded(least);
-  if (bytes.byteLength <= STATUS_BYTES_MAX || status.config.warnings === undefined) return bytes;
-  const warnings = ["The config has slips that are too long to be shown: logagent check names them"];
-  return encoded({ ...least, config: { ...status.config, warnings } });
+  if (bytes.byteLength <= STATUS_BYTES_MAX) return bytes;
+  const warnings = status.config.warnings && [
+    "The config has slips that are too long to be shown: logagent check names them",
+  ];
+  return encoded({ ...least, config: { ...status.config, warnings, conflicts: undefined } });
 }
 
 function encoded(status: AgentStatus): Buffer {
@@ -88,6 +98,10 @@ function shownWarnings(warnings: readonly string[]): string[] {
   if (warnings.length <= STATUS_WARNINGS_MAX) return warnings.map(clipped);
   const shown = warnings.slice(0, STATUS_WARNINGS_MAX - 1).map(clipped);
   return [...shown, `And ${warnings.length - shown.length} slips more in the config`];
+}
+
+function shownConflict({ path, groups }: Conflict): { path: string; groups: [string, string] } {
+  return { path: clipped(path), groups: [...groups] };
 }
 
 function statusLoss({ path, from, to, reason, noticedAtMs }: LossRecord): StatusLoss {

@@ -9,6 +9,8 @@ export interface AgentMetrics {
   readonly contentType: string;
   /** Prometheus text, as of now. */
   text(): Promise<string>;
+  /** Of all topics and codes. */
+  readonly sinkErrors: number;
   /** A failed attempt to deliver. */
   countSinkError(event: { readonly topic: string; readonly code: string }): void;
 }
@@ -23,6 +25,9 @@ export function createMetrics(view: AgentView): AgentMetrics {
       const { createRegistry } = await import("./metrics-registry.ts");
       registry ??= createRegistry(view, () => sinkErrors.values());
       return `${await registry.metrics()}\n${taskMetricsText(view.tasks())}`;
+    },
+    get sinkErrors() {
+      return sinkErrors.values().reduce((sum, { count }) => sum + count, 0);
     },
     countSinkError: ({ topic, code }) => {
       const key = `${topic} ${code}`;

@@ -27,6 +27,11 @@ export function ignoreRefusal(error: unknown): undefined {
   if (!(error instanceof ClientError) || !REFUSALS.includes(error.code)) throw error;
 }
 
+/** The login has no right to these keys. */
+export function isDenied(error: unknown): boolean {
+  return error instanceof ClientError && error.detail.endsWith("etcdserver: permission denied");
+}
+
 const REFUSALS: readonly ClientErrorCode[] = [
   "Compacted",
   "FutureRev",

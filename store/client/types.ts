@@ -45,10 +45,18 @@ export type WatchItem =
   | { readonly kind: "progress"; readonly revision: number; readonly header: Header }
   | { readonly kind: "compacted"; readonly compactRevision: number; readonly header: Header };
 
-export interface WatchOptions {
+export interface WatchedRange {
   readonly key: string | Uint8Array;
   readonly prefix?: boolean;
   readonly rangeEnd?: Uint8Array;
+}
+
+export interface WatchOptions extends WatchedRange {
+  /**
+   * More ranges on the same stream; only from now on, and with `resumes: false`. `created` comes when all are watched. The order of
+   * the events holds for each range alone.
+   */
+  readonly besides?: readonly WatchedRange[];
   /** Absent: from now. */
   readonly startRevision?: number;
   readonly prevKv?: boolean;

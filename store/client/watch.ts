@@ -1,5 +1,6 @@
 import type { ClientDuplexStream } from "@grpc/grpc-js";
 import { backoffMs } from "../../base/backoff.ts";
+import { invariant } from "../../base/invariant.ts";
 import { WatchCreateRequest_FilterType, type WatchRequest, type WatchResponse } from "../proto/gen/rpc.ts";
 import { callMetadata, type Token } from "./auth-token.ts";
 import { backoffLimits, type CallContext, callUnary, isLearnerAmongOthers } from "./call.ts";
@@ -10,6 +11,7 @@ import { rangeRequest } from "./encode-operations.ts";
 import { type Failure, failureOf, isNotAuthenticated, storeErrorCode, TransportTrouble } from "./failure.ts";
 import { keyRange } from "./key-range.ts";
 import { METHODS } from "./method.ts";
+import { StreamRanges } from "./stream-ranges.ts";
 import type { Header, WatchItem, WatchOptions } from "./types.ts";
 import { WatchCursor } from "./watch-cursor.ts";
 
@@ -24,6 +26,11 @@ const STATUS_PREFIX = /^rpc error: code = \w+ desc = /;
 export async function* watch(context: CallContext, wanted: WatchOptions): AsyncGenerator<WatchItem, void> {
   const { connections, clock, limits, random } = context;
   const options = { ...wanted, signal: AbortSignal.any([wanted.signal, connections.closing]) };
+  const hasMore = options.besides !== undefined;
+  invariant(
+    !hasMore || (options.resumes === false && !options.startRevision),
+    "several ranges do not resume",
+  );
   const cursor = new WatchCursor(options.startRevision);
   let mayGoOn = true;
   for (let failures = 0; mayGoOn; failures++) {
@@ -35,7 +42,8 @@ export async function* watch(context: CallContext, wanted: WatchOptions): AsyncG
       const { signal } = options;
       connection = await connections.settled(connection, { timeoutMs: limits.dialTimeoutMs, signal });
       token = await context.auth?.get({ connection, signal, timeoutMs: limits.tryTimeoutMs });
-      for await (const item of watchStream(context, { connection, token, cursor, options })) {
+      const stream = { connection, token, options, cursor: hasMore ? new WatchCursor(undefined) : cursor };
+      for await (const item of watchStream(context, stream)) {
         mayGoOn = options.resumes !== false;
         yield item;
         if (item.kind === "compacted") return;
@@ -83,9 +91,12 @@ async function* watchStream(context: CallContext, stream: StreamOptions): AsyncG
   );
   try {
     call.write(createRequest(options, cursor.nextRevision));
+    for (const range of options.besides ?? []) call.write(createRequest(range, 0));
+    const ranges = new StreamRanges(cursor, options.besides?.length ?? 0);
     for await (const response of responses(call)) {
-      if (response.created && !response.canceled) clearTimeout(createTimer);
-      yield* itemsOf(context, stream, response);
+      const items = itemsOf(context, { ...stream, cursor: ranges.cursorOf(response) }, response);
+      if (ranges.areAllCreated) clearTimeout(createTimer);
+      for await (const item of items) if (ranges.areAllCreated || item.kind === "compacted") yield item;
     }
     throw trouble("the store ended the stream");
   } finally {
@@ -137,7 +148,7 @@ function lostHistory(header: Header): WatchItem {
   return { kind: "compacted", compactRevision: header.revision, header };
 }
 
-function createRequest(options: WatchOptions, startRevision: number): WatchRequest {
+function createRequest(options: Omit<WatchOptions, "signal">, startRevision: number): WatchRequest {
   const range = {
     prefix: options.prefix ?? false,
     ...(options.rangeEnd === undefined ? {} : { rangeEnd: options.rangeEnd }),

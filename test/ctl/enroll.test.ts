@@ -123,6 +123,7 @@ for (const { name, start } of STORES) {
         "logagent-mended",
         "readwrite",
         "/logagent/mended/collect_config",
+        "--prefix",
       );
       await asRoot("user", "revoke-role", "logagent-mended", "logagent-mended");
       await enroll("--ip=mended");

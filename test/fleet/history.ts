@@ -80,7 +80,9 @@ export class History {
       if (operation.kind === "put") this.put(String(operation.key), operation.value, operation.lease);
       if (operation.kind === "delete") this.delete(String(operation.key));
       if (operation.kind !== "range") return [];
-      const kvs = [this.get(String(operation.key)) ?? []].flat();
+      const kvs = operation.prefix
+        ? this.below(String(operation.key))
+        : [this.get(String(operation.key)) ?? []].flat();
       return { kind: "range" as const, header: this.header, kvs, more: false, count: kvs.length };
     });
     return { header: this.header, succeeded, responses };

@@ -82,7 +82,7 @@ export class SimAgent {
       statusKey: "/logagent/%s/status",
     };
     const member: FleetMember = await FleetMember.open({
-      config: { ip: server.ip, dataDir: DATA_DIR, allow: ["/**"], variables: {}, store },
+      config: { ip: server.ip, groups: [], dataDir: DATA_DIR, allow: ["/**"], variables: {}, store },
       store: link,
       machine: server,
       supervisor,

@@ -78,7 +78,7 @@ export class StoreLink implements Store {
       return {};
     });
 
-  async *watch({ key, prefix, signal }: WatchOptions): AsyncIterable<WatchItem> {
+  async *watch({ besides = [], signal, ...first }: WatchOptions): AsyncIterable<WatchItem> {
     const connection = this.#connection;
     const { history } = connection;
     if (history === undefined) throw UNREACHABLE;
@@ -88,7 +88,12 @@ export class StoreLink implements Store {
     const stream = new Wakeable(this.#parts.clock);
     const watcher = (event: WatchEvent) => {
       const changed = event.kv.key.toString();
-      if (prefix ? !changed.startsWith(String(key)) : changed !== key) return;
+      if (
+        ![first, ...besides].some(({ key, prefix }) =>
+          prefix ? changed.startsWith(String(key)) : changed === key,
+        )
+      )
+        return;
       items.push({ kind: "events", revision: event.kv.modRevision, events: [event], header: history.header });
       stream.wake();
     };

@@ -3,7 +3,9 @@ import { suite, test } from "node:test";
 import { CodedError } from "../../../base/errors.ts";
 import { seededRandom } from "../../../base/random.ts";
 import type { Entry } from "../../../conf/collect-config.ts";
-import { parseCollectConfig } from "../../../conf/parse-collect-config.ts";
+import { digestOfLists } from "../../../conf/fleet/host-lists.ts";
+import { hostKeys } from "../../../conf/fleet/keys.ts";
+import { parseLists } from "../../../conf/parse-collect-config.ts";
 import type { LastGood } from "../../../logagent/config/last-good.ts";
 import { LAST_GOOD_RETRY_MS } from "../../../logagent/config/last-good-writer.ts";
 import { RemoteConfig } from "../../../logagent/config/remote-config.ts";
@@ -56,6 +58,13 @@ function deleted(revision: number): WatchItem {
   };
 }
 
+const digestOfOwn = (value: string) => digestOfLists([{ group: undefined, value: Buffer.from(value) }]);
+
+function applies(value: string, revision: number, origin: string) {
+  const paths = [JSON.parse(value)[0].path];
+  return { revision, entries: 1, origin, paths, digest: digestOfOwn(value), groups: ["all"] };
+}
+
 /** A store that gives the answers of a script, then hangs. */
 class ScriptedStore {
   readonly gets: (GetResult | Error)[] = [];
@@ -66,20 +75,31 @@ class ScriptedStore {
   /** What the key held at earlier revisions, and other keys. */
   readonly past = new Map<number | string, GetResult>();
 
-  async txn({ success = [] }: Transaction): Promise<TxnResult> {
-    for (const operation of success)
-      if (operation.kind === "put") this.past.set(String(operation.key), found("", 1));
-    return { header: header(1), succeeded: true, responses: [] };
+  /** What the newest event has left, until it is read. */
+  #changed: GetResult | undefined;
+
+  async txn({ success = [] }: Transaction, { signal }: CallOptions): Promise<TxnResult> {
+    const [operation] = success;
+    if (operation?.kind === "put") {
+      this.past.set(String(operation.key), found("", 1));
+      return { header: header(1), succeeded: true, responses: [] };
+    }
+    const next = this.#changed ?? this.gets.shift() ?? (await hang(signal));
+    this.#changed = undefined;
+    if (next instanceof Error) throw next;
+    const kvs = [next.kv ?? []].flat();
+    const answer = { kind: "range" as const, header: next.header, kvs, more: false, count: kvs.length };
+    return { header: next.header, succeeded: true, responses: [answer] };
   }
 
-  async get(key: string, { signal, revision }: CallOptions & RangeOptions): Promise<GetResult> {
-    if (key !== KEY || revision !== undefined) return this.past.get(revision ?? key) ?? absent(1);
-    const next = this.gets.shift();
-    if (next instanceof Error) throw next;
-    return next ?? hang(signal);
+  async get(key: string, { revision }: CallOptions & RangeOptions): Promise<GetResult> {
+    return this.past.get(revision ?? key) ?? absent(1);
   }
 
   push(item: WatchItem): void {
+    const [event] = item.kind === "events" ? item.events : [];
+    if (event !== undefined)
+      this.#changed = { header: item.header, kv: event.type === "put" ? event.kv : undefined };
     this.#items.push(item);
     this.#more.resolve();
   }
@@ -142,8 +162,8 @@ async function withConfig(
   const { log, lines } = recordedLog();
   const remote = new RemoteConfig({
     source: store,
-    key: KEY,
-    parse: (value) => parseCollectConfig(value),
+    host: { ip: "a", keys: hostKeys("/logagent", "a"), groups: [], hasFleet: false },
+    parse: ({ lists }) => parseLists(lists),
     lastGood: file,
     apply: (entries: readonly Entry[]) => void applied.push(entries.map((entry) => entry.path)),
     onChange: () => undefined,
@@ -175,7 +195,7 @@ suite("RemoteConfig", () => {
       assert.deepEqual(applied, [["/a"]]);
       assert.deepEqual(store.watchedFrom, [undefined]);
       assert.deepEqual(remote.state, {
-        applied: { revision: 5, entries: 1, origin: "store", paths: ["/a"] },
+        applied: applies(GOOD, 5, "store"),
         failed: undefined,
         storeIsOlder: false,
         saveFailure: undefined,
@@ -202,6 +222,7 @@ suite("RemoteConfig", () => {
       assert.deepEqual(remote.state.failed, {
         revision: 6,
         reason: "Cannot use collect config: not JSON at line 1, column 1: found nonsense, expected a value",
+        digest: digestOfOwn("nonsense"),
       });
       assert.equal((file.content as LastGood).revision, 5);
       store.push(put(OTHER, 7));
@@ -242,21 +263,11 @@ suite("RemoteConfig", () => {
         assert.deepEqual(applied, []);
         await clock.advance(200);
         assert.deepEqual(applied, [["/a"]]);
-        assert.deepEqual(remote.state.applied, {
-          revision: 7,
-          entries: 1,
-          origin: "disk",
-          paths: ["/a"],
-        });
+        assert.deepEqual(remote.state.applied, applies(GOOD, 7, "disk"));
         assert.ok(messages().includes("warn last good config used"));
         await clock.advance(3_600_000);
         assert.deepEqual(applied, [["/a"], ["/b"]]);
-        assert.deepEqual(remote.state.applied, {
-          revision: 9,
-          entries: 1,
-          origin: "store",
-          paths: ["/b"],
-        });
+        assert.deepEqual(remote.state.applied, applies(OTHER, 9, "store"));
         assert.deepEqual(
           messages().filter((line) => /store (not )?reached/.test(line)),
           ["warn store not reached, trying again", "info store reached again"],
@@ -269,12 +280,7 @@ suite("RemoteConfig", () => {
       { gets: [found("[1]", 9)], lastGood: { key: KEY, revision: 7, value: GOOD } },
       async ({ applied, remote }) => {
         assert.deepEqual(applied, [["/a"]]);
-        assert.deepEqual(remote.state.applied, {
-          revision: 7,
-          entries: 1,
-          origin: "disk",
-          paths: ["/a"],
-        });
+        assert.deepEqual(remote.state.applied, applies(GOOD, 7, "disk"));
         assert.equal(remote.state.failed?.revision, 9);
       },
     ));
@@ -312,7 +318,7 @@ suite("RemoteConfig", () => {
         await clock.advance(0);
         assert.deepEqual(applied, [["/a"], ["/b"]]);
         assert.deepEqual(remote.state, {
-          applied: { revision: 2, entries: 1, origin: "store", paths: ["/b"] },
+          applied: applies(OTHER, 2, "store"),
           failed: undefined,
           storeIsOlder: false,
           saveFailure: undefined,

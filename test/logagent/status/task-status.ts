@@ -51,6 +51,7 @@ export function agentView(fields: Partial<AgentView> = {}): AgentView {
     listRules: () => ({ allow: ["/var/log/**"], variables: new Map([["hostname", "web-1"]]) }),
     tasks: () => [],
     topic: () => ({ kind: "ready", warnings: [] }),
+    sinkErrors: () => 0,
     checkpointFailure: () => undefined,
     hasLostCheckpoints: false,
     newestLosses: () => [],

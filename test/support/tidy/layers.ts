@@ -65,6 +65,7 @@ const PACKAGE_OWNERS: readonly { readonly packages: RegExp; readonly folders: re
 const PURE = [
   "base/glob.ts",
   "base/generation-name.ts",
+  "conf/fleet/",
   "conf/list-checks.ts",
   "store/http2/connection.ts",
   "store/http2/frame-reader.ts",
@@ -103,6 +104,8 @@ const PURE_MODULES = ["node:buffer", "node:assert", "node:assert/strict"];
 /** These files use only a pure part of a module: a hash, and the late loading of a pure library. */
 const PURE_USES: Readonly<Record<string, string>> = {
   "store/membership/member-id.ts": "node:crypto",
+  "conf/fleet/staging.ts": "node:crypto",
+  "conf/fleet/merge-lists.ts": "node:util",
   "base/re2.ts": "node:module",
 };
 const IMPURE_PACKAGES =

@@ -1,0 +1,40 @@
+import { z } from "zod";
+import { CodedError } from "../../base/errors.ts";
+import { decodeText } from "../decode-text.ts";
+import { shownValue } from "../field-issues.ts";
+import { findJsonError } from "../json-syntax.ts";
+
+/** Groups in an agent's file, and as many again in the store. The agent reads all of them in one transaction of at most 128 operations. */
+export const GROUPS_MAX = 32;
+
+const EXPECTED_NAME = "a name of up to 63 of a-z A-Z 0-9 . _ - that begins with a letter or a digit";
+
+export const groupNameField = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, EXPECTED_NAME);
+
+/**
+ * The value of an agent's key `groups`: a JSON list of names, or the names with commas or blanks between them.
+ * Throws CodedError "EBADCONFIG".
+ */
+export function parseGroupNames(value: Uint8Array): readonly string[] {
+  const names = writtenNames(value);
+  if (names.length > GROUPS_MAX) throw badGroups(`there are ${names.length}, expected at most ${GROUPS_MAX}`);
+  return names.map((name) => {
+    const parsed = groupNameField.safeParse(name);
+    if (!parsed.success) throw badGroups(`one is ${shownValue(name)}, expected ${EXPECTED_NAME}`);
+    return parsed.data;
+  });
+}
+
+function writtenNames(value: Uint8Array): readonly unknown[] {
+  const decoded = decodeText(value);
+  if ("problem" in decoded) throw badGroups(decoded.problem);
+  const text = decoded.text.trim();
+  if (!text.startsWith("[")) return text.split(/[\s,;]+/).filter((name) => name !== "");
+  const error = findJsonError(text);
+  if (error === undefined) return JSON.parse(text);
+  throw badGroups(`not JSON at line ${error.line}, column ${error.column}: ${error.reason}`);
+}
+
+function badGroups(problem: string): CodedError<"EBADCONFIG"> {
+  return new CodedError("EBADCONFIG", `Cannot use the names of groups: ${problem}`);
+}

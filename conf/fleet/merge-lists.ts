@@ -1,0 +1,88 @@
+import { isDeepStrictEqual } from "node:util";
+import { escapeGlob } from "../../base/glob.ts";
+import { fillIn, type Variables } from "../variables-in-text.ts";
+
+/** A list as JSON has it. Nobody has checked its entries yet. */
+export interface WrittenList {
+  /** Undefined: the host's own list. */
+  readonly group: string | undefined;
+  readonly entries: readonly unknown[];
+}
+
+/** An entry, and where it stands. */
+export interface PlacedEntry {
+  readonly group: string | undefined;
+  /** In its list, from 1. */
+  readonly number: number;
+  /** Without `off`, if that is true or false. */
+  readonly written: unknown;
+  /** As it is written. Undefined: it has none. */
+  readonly path: string | undefined;
+  readonly isOff: boolean;
+}
+
+/** Two groups that say different things of a path. */
+export interface Conflict {
+  readonly path: string;
+  /** The first one counts. */
+  readonly groups: readonly [string, string];
+}
+
+export interface MergedList {
+  /** What runs, in the order in which it counts. */
+  readonly entries: readonly PlacedEntry[];
+  /** Those that are off, and count. */
+  readonly off: readonly PlacedEntry[];
+  /** Those that do not count, because an earlier list has their path. */
+  readonly hidden: readonly { readonly entry: PlacedEntry; readonly by: PlacedEntry }[];
+  readonly conflicts: readonly Conflict[];
+}
+
+/**
+ * One list out of several: for each path, the first list that has it counts. Paths are compared with the values of `variables`.
+ * A path that stands twice in one list stays twice, so that the check of the entries names it.
+ */
+export function mergeLists(lists: readonly WrittenList[], variables: Variables = new Map()): MergedList {
+  const values = new Map([...variables].map(([name, value]) => [name, escapeGlob(value)]));
+  const owners = new Map<string, PlacedEntry>();
+  const counting: PlacedEntry[] = [];
+  const hidden: { entry: PlacedEntry; by: PlacedEntry }[] = [];
+  for (const entry of lists.flatMap(placedEntries)) {
+    const path = entry.path === undefined ? undefined : fillIn(entry.path, values);
+    const by = path === undefined ? undefined : owners.get(path);
+    if (by !== undefined && by.group !== entry.group) hidden.push({ entry, by });
+    else counting.push(entry);
+    if (path !== undefined && by === undefined) owners.set(path, entry);
+  }
+  return {
+    entries: counting.filter(({ isOff }) => !isOff),
+    off: counting.filter(({ isOff }) => isOff),
+    hidden,
+    conflicts: hidden.flatMap(conflictOf),
+  };
+}
+
+/** Who turns an entry off, or writes one for a single host, means to differ. */
+function conflictOf({ entry, by }: MergedList["hidden"][number]): readonly Conflict[] {
+  if (by.group === undefined || entry.group === undefined || by.path === undefined || by.isOff) return [];
+  const isSame = !entry.isOff && isDeepStrictEqual(entry.written, by.written);
+  return isSame ? [] : [{ path: by.path, groups: [by.group, entry.group] }];
+}
+
+function placedEntries({ group, entries }: WrittenList): readonly PlacedEntry[] {
+  return entries.map((written, index) => {
+    const place = { group, number: index + 1 };
+    if (
+      typeof written !== "object" ||
+      written === null ||
+      !("path" in written) ||
+      typeof written.path !== "string"
+    )
+      return { ...place, written, path: undefined, isOff: false };
+    const { path } = written;
+    if (!("off" in written) || typeof written.off !== "boolean")
+      return { ...place, written, path, isOff: false };
+    const { off, ...rest } = written;
+    return { ...place, written: rest, path, isOff: off };
+  });
+}

@@ -1,0 +1,48 @@
+import type { StoreClient } from "../../store/client/client.ts";
+import { prefixEnd } from "../../store/client/key-range.ts";
+import type { KeyValue } from "../../store/client/types.ts";
+
+/** Keys asked for at a time: a fleet of thousands is more than one message should hold. */
+const PAGE_KEYS = 1_000;
+
+/** All keys of a fleet, or of a part of it, as of one revision. */
+export interface FleetKeys {
+  /** Without a slash at its end. */
+  readonly prefix: string;
+  readonly revision: number;
+  readonly keys: ReadonlyMap<string, KeyValue>;
+}
+
+export interface FleetStore {
+  readonly client: Pick<StoreClient, "range">;
+  /** Without a slash at its end. */
+  readonly prefix: string;
+  readonly signal: AbortSignal;
+}
+
+export async function readFleetKeys(store: FleetStore): Promise<FleetKeys> {
+  const { revision, kvs } = await readFolder(store, `${store.prefix}/`);
+  return { prefix: store.prefix, revision, keys: byKey(kvs) };
+}
+
+export function byKey(kvs: readonly KeyValue[]): Map<string, KeyValue> {
+  return new Map(kvs.map((kv) => [kv.key.toString("utf8"), kv]));
+}
+
+/** All keys of a folder ("/a/") at one revision, a page at a time. */
+export async function readFolder(
+  { client, signal }: Omit<FleetStore, "prefix">,
+  folder: string,
+): Promise<{ readonly revision: number; readonly kvs: readonly KeyValue[] }> {
+  const first = await client.range(folder, { prefix: true, limit: PAGE_KEYS, signal });
+  const { revision } = first.header;
+  const kvs = [...first.kvs];
+  const rangeEnd = prefixEnd(Buffer.from(folder));
+  for (let page = first; page.more; ) {
+    const last = kvs.at(-1)?.key ?? Buffer.alloc(0);
+    const next = Buffer.concat([last, Buffer.from([0])]);
+    page = await client.range(next, { rangeEnd, limit: PAGE_KEYS, revision, signal });
+    kvs.push(...page.kvs);
+  }
+  return { revision, kvs };
+}

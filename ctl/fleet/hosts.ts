@@ -1,0 +1,86 @@
+/** The hosts of a fleet, and whether each runs what the keys say. */
+
+import { errorMessage } from "../../base/errors.ts";
+import { type AgentStatus, agentStatusSchema } from "../../conf/agent-status.ts";
+import { type HostLists, hostLists, type Snapshot } from "../../conf/fleet/host-lists.ts";
+import { hostKeys, settingOfKey } from "../../conf/fleet/keys.ts";
+import type { KeyValue } from "../../store/client/types.ts";
+import { STATUS_KEY } from "./agent-key.ts";
+import type { FleetKeys } from "./fleet-keys.ts";
+
+/** An identity that has a key of its own in the store. */
+export interface FleetHost {
+  readonly ip: string;
+  /** Undefined: it is away, or its status cannot be read. */
+  readonly status: AgentStatus | undefined;
+}
+
+/** What became of the keys of a host, as the agent tells. */
+export type ConfigOutcome =
+  | "applied"
+  /** The agent has not got to it yet. */
+  | "waiting"
+  | "refused"
+  /** There is no config for this agent. */
+  | "none"
+  /** Nobody tells: the agent is absent, or its status can't be read. */
+  | "unknown";
+
+export function fleetHosts({ prefix, keys }: Omit<FleetKeys, "revision">): readonly FleetHost[] {
+  const hosts = new Map<string, FleetHost>();
+  for (const [key, kv] of keys) {
+    const setting = settingOfKey(prefix, key);
+    if (setting !== undefined && "ip" in setting && !hosts.has(setting.ip))
+      hosts.set(setting.ip, { ip: setting.ip, status: undefined });
+    const [ip = "", name, ...rest] = key.slice(prefix.length + 1).split("/");
+    if (name !== STATUS_KEY || rest.length > 0 || ip === "") continue;
+    const status = readStatus(kv);
+    hosts.set(ip, { ip, status: "unreadable" in status ? undefined : status });
+  }
+  return [...hosts.values()];
+}
+
+/** An agent that follows no groups reads its own plain key, and nothing else. One that is away is taken for a new one. */
+export function listsOf(
+  { ip, status }: FleetHost,
+  fleet: { readonly prefix: string; readonly keys: Snapshot },
+): HostLists {
+  const keys = hostKeys(fleet.prefix, ip);
+  const ownOnly = { get: (key: string) => (key === keys.list ? fleet.keys.get(key) : undefined) };
+  const followsGroups = status === undefined || status.groups !== undefined;
+  const lists = hostLists({ ip, keys, groups: status?.groups ?? [] }, followsGroups ? fleet.keys : ownOnly);
+  return followsGroups ? lists : { ...lists, groups: [] };
+}
+
+/** `wanted`: what {@link listsOf} says of that host. */
+export function outcomeOf({ status }: FleetHost, wanted: HostLists): ConfigOutcome {
+  if (status === undefined) return "unknown";
+  if (wanted.revision === 0) return "none";
+  const { applied, digest, failed } = status.config;
+  if (failed?.digest === undefined ? failed?.revision === wanted.revision : failed.digest === wanted.digest)
+    return "refused";
+  // A higher revision is one of another history.
+  const runs = digest === undefined ? applied === wanted.revision : digest === wanted.digest;
+  return runs ? "applied" : "waiting";
+}
+
+/** Who follows a fleet asks for the same values again and again. */
+const statuses = new WeakMap<KeyValue, ReturnType<typeof readStatus>>();
+
+/** The status in a key, or why there is none in it. */
+export function readStatus(kv: KeyValue): AgentStatus | { readonly unreadable: string } {
+  const status = statuses.get(kv) ?? parseStatus(kv.value);
+  statuses.set(kv, status);
+  return status;
+}
+
+function parseStatus(value: Buffer): ReturnType<typeof readStatus> {
+  try {
+    const parsed = agentStatusSchema.safeParse(JSON.parse(value.toString("utf8")));
+    if (parsed.success) return parsed.data;
+    const issue = parsed.error.issues[0];
+    return { unreadable: `${issue?.path.join(".")}: ${issue?.message}` };
+  } catch (error) {
+    return { unreadable: errorMessage(error) };
+  }
+}

@@ -1,0 +1,135 @@
+import { errorMessage } from "../../base/errors.ts";
+import type { Host } from "../../conf/fleet/host-lists.ts";
+import { ALL, groupListKey, settingOfKey, stagedKey, switchKey } from "../../conf/fleet/keys.ts";
+import type { StoreClient } from "../../store/client/client.ts";
+import { isDenied } from "../../store/client/client-error.ts";
+import type { KeyValue, WatchEvent, WatchedRange } from "../../store/client/types.ts";
+import { KeyFollower, type KeyFollowerDeps } from "./key-follower.ts";
+
+/** An agent under one identity. */
+export interface FollowedHost extends Host {
+  /** False: its `store.key` has no place for groups, and it follows its own list alone. */
+  readonly hasFleet: boolean;
+}
+
+/** The keys of a host, as of one revision. */
+export interface HostRead {
+  readonly revision: number;
+  readonly keys: ReadonlyMap<string, KeyValue>;
+  /** Keys whose deletion the stream has just told of. */
+  readonly deleted: ReadonlySet<string>;
+  /** The first read of its stream: the store may be another one than before. */
+  readonly isFirst: boolean;
+  /** Whether a key was asked for, so that its absence means something. */
+  covers(key: string): boolean;
+}
+
+export interface HostFollowerDeps extends Pick<KeyFollowerDeps, "onFailure" | "clock" | "random"> {
+  readonly store: Pick<StoreClient, "txn" | "watch">;
+  readonly host: FollowedHost;
+  readonly onRead: (read: HostRead, signal: AbortSignal) => Promise<void>;
+}
+
+/**
+ * Follows a host's own keys and those of its groups, on one stream. An event only says that something has changed. All keys are then
+ * read in one transaction, because the events of one revision come range by range: a path that moves from one group to another would
+ * be in neither for a moment.
+ */
+export class HostFollower {
+  readonly #deps: HostFollowerDeps;
+  readonly #follower: KeyFollower;
+  #groups: readonly string[];
+  #denial: string | undefined;
+  /** The next stream asks for the own list alone. The one after it tries all keys again. */
+  #isOwnNext = false;
+  #isOwnOnly = false;
+  #hasStaged = false;
+
+  constructor(deps: HostFollowerDeps) {
+    this.#deps = deps;
+    this.#groups = [...new Set([...deps.host.groups, ALL])];
+    this.#follower = new KeyFollower({
+      store: deps.store,
+      ranges: () => this.#nextRanges(),
+      read: (signal, stream) => this.#read(signal, stream),
+      // A step of a rollout is nothing to a host that has no staged key.
+      matters: ({ kv }) => this.#hasStaged || kv.key.toString("utf8") !== switchKey(deps.host.keys.prefix),
+      onFailure: (error) => this.#failed(error),
+      clock: deps.clock,
+      random: deps.random,
+    });
+  }
+
+  get isFailing(): boolean {
+    return this.#follower.isFailing;
+  }
+
+  /** Why the agent follows its own list alone, though its fleet may have groups. */
+  get denial(): string | undefined {
+    return this.#denial;
+  }
+
+  startOver(): void {
+    this.#follower.startOver();
+  }
+
+  /** False: these are other groups than were read. Another read follows, with their keys. */
+  follows(groups: readonly string[]): boolean {
+    if (this.#isOwnOnly) return true;
+    if (groups.length === this.#groups.length && groups.every((name) => this.#groups.includes(name)))
+      return true;
+    this.#groups = groups;
+    this.startOver();
+    return false;
+  }
+
+  /** Resolves when the signal is aborted. */
+  run(signal: AbortSignal): Promise<void> {
+    return this.#follower.run(signal);
+  }
+
+  /** Each range of a setting takes in its staged key. */
+  #nextRanges(): readonly [WatchedRange, ...WatchedRange[]] {
+    const { keys, hasFleet } = this.#deps.host;
+    this.#isOwnOnly = !hasFleet || this.#isOwnNext;
+    this.#isOwnNext = false;
+    if (this.#isOwnOnly) return [{ key: keys.list }];
+    const groups = this.#groups.map((group) => groupListKey(keys.prefix, group));
+    const others = [keys.groups, keys.questions, ...groups].map((key) => ({ key, prefix: true }));
+    return [{ key: keys.list, prefix: true }, ...others, { key: switchKey(keys.prefix) }];
+  }
+
+  async #read(signal: AbortSignal, stream: Parameters<KeyFollowerDeps["read"]>[1]): Promise<number> {
+    const { store, host, onRead } = this.#deps;
+    const { ranges, events } = stream;
+    const success = ranges.map((range) => ({ kind: "range" as const, ...range }));
+    const { header, responses } = await store.txn({ success }, { signal });
+    const kvs = responses.flatMap((response) => (response.kind === "range" ? response.kvs : []));
+    const keys = new Map(kvs.map((kv) => [kv.key.toString("utf8"), kv]));
+    this.#hasStaged = [...keys.keys()].some((key) => isStagedKey(key, host));
+    if (!this.#isOwnOnly) this.#denial = undefined;
+    const covers = (key: string) => ranges.some((range) => range.key === key);
+    const read = { revision: header.revision, keys, deleted: deletedKeys(events), covers };
+    await onRead({ ...read, isFirst: events.length === 0 }, signal);
+    return header.revision;
+  }
+
+  /** An agent whose login is older than groups may read its own key and nothing else. It goes on with that. */
+  #failed(error: unknown): void {
+    if (!isDenied(error) || this.#isOwnOnly) {
+      this.#deps.onFailure(error);
+      return;
+    }
+    this.#denial = errorMessage(error);
+    this.#isOwnNext = true;
+    this.startOver();
+  }
+}
+
+function isStagedKey(key: string, { keys }: Host): boolean {
+  return key === stagedKey(keys.list) || settingOfKey(keys.prefix, key)?.isStaged === true;
+}
+
+function deletedKeys(events: readonly WatchEvent[]): ReadonlySet<string> {
+  return new Set(events.flatMap(({ type, kv }) => (type === "delete" ? kv.key.toString("utf8") : [])));
+}
