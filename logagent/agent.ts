@@ -42,12 +42,22 @@ export interface AgentSignals {
   readonly hurry: AbortSignal;
 }
 
+export interface AgentPlace {
+  /** Other agents run in this process. Its memory is then not this agent's to limit or to shrink. */
+  readonly sharesProcess?: boolean;
+}
+
 /**
  * Runs an agent until `stop` is aborted, and resolves when everything is written and closed. Throws, before anything is
  * read, CodedError: "EDATADIR", "ELOCKED", "EVERSION" or "EUNREADABLE" for the data folder, "EBADCONFIG",
  * "ENOSTDOUT", "EMEMORY"; and DeliveryError as soon as standard output, where it is the sink, has no reader any more.
  */
-export async function runAgent(config: AgentConfig, log: Logger, signals: AgentSignals): Promise<void> {
+export async function runAgent(
+  config: AgentConfig,
+  log: Logger,
+  signals: AgentSignals,
+  { sharesProcess = false }: AgentPlace = {},
+): Promise<void> {
   await using resources = new AsyncDisposableStack();
   const folder = resources.use(await DataFolder.take(config.dataDir));
   await refuseNewer(lastGoodFile(disk, dataPath(config.dataDir, "lastGood")));
@@ -75,7 +85,7 @@ export async function runAgent(config: AgentConfig, log: Logger, signals: AgentS
     }),
   );
   const chunks = new ChunkPool(Math.min(CHUNK_POOL_BYTES, config.memory.maxInFlightBytes));
-  const memory = resources.use(limitMemory(config, { chunks, sink, log }));
+  const memory = sharesProcess ? undefined : resources.use(limitMemory(config, { chunks, sink, log }));
   const supervisor = openSupervisor(config, { sink, checkpoints, chunks, scans, own, log });
   const member: FleetMember = await FleetMember.open({
     config,
@@ -111,7 +121,8 @@ export async function runAgent(config: AgentConfig, log: Logger, signals: AgentS
     member.run(signal),
     folder.guard(signal),
     http?.retry(signal),
-    keepHeap({ ...ownHeap, clock, ...(memory !== undefined && { setRoomy: undefined }) }, signal),
+    sharesProcess ||
+      keepHeap({ ...ownHeap, clock, ...(memory !== undefined && { setRoomy: undefined }) }, signal),
   ];
   try {
     await Promise.all(loops);
