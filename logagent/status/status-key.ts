@@ -22,15 +22,19 @@ export async function claimStatusKey(
     readonly key: string;
     readonly value: Uint8Array;
     readonly lease: bigint;
+    /** Most likely the key is under this lease already. One transaction is enough then. */
+    readonly isHeld: boolean;
     readonly wasOurs: (lease: bigint) => boolean;
     readonly signal: AbortSignal;
   },
 ): Promise<ClaimResult> {
-  const { key, value, lease, wasOurs, signal } = claim;
+  const { key, value, lease, isHeld, wasOurs, signal } = claim;
   const put: Operation = { kind: "put", key, value, lease };
   const read: Operation = { kind: "range", key };
   let transaction: Transaction = {
-    compare: [{ key, target: "create", result: "=", operand: 0 }],
+    compare: isHeld
+      ? [{ key, target: "lease", result: "=", operand: lease }]
+      : [{ key, target: "create", result: "=", operand: 0 }],
     success: [put],
     failure: [read],
   };

@@ -74,6 +74,7 @@ export class StatusWriter {
   /** What the next life of the agent reads as its previous lease. */
   #noted: bigint | undefined;
   readonly #loop: Wakeable;
+  #heldUntilMs = 0;
   #troubled = false;
   /** When the last change will have settled; undefined: its figures are written. */
   #settledAtMs: number | undefined;
@@ -91,8 +92,11 @@ export class StatusWriter {
     return this.#conflict;
   }
 
-  /** The config or the lease changed: looks at once. */
-  changed(): void {
+  /** The config or the lease changed: looks after `delayMs`. A further change may bring that time forward, and never puts it off. */
+  changed(delayMs = 0): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const isHeld = this.#heldUntilMs > nowMs;
+    this.#heldUntilMs = isHeld ? Math.min(this.#heldUntilMs, nowMs + delayMs) : nowMs + delayMs;
     this.#loop.wake();
   }
 
@@ -105,9 +109,9 @@ export class StatusWriter {
   async run(signal: AbortSignal): Promise<void> {
     this.#previous = await this.#deps.previousLease.read(this.#deps.key);
     while (!signal.aborted) {
-      let waitMs = LOOK_MS;
+      let waitMs = Math.ceil(this.#heldUntilMs - this.#deps.clock.monotonicMs());
       try {
-        waitMs = (await this.#writeIfDue(signal)) ? this.#untilNextLookMs() : RETRY_MS;
+        if (waitMs <= 0) waitMs = (await this.#writeIfDue(signal)) ? this.#untilNextLookMs() : RETRY_MS;
       } catch (error) {
         if (signal.aborted) return;
         if (error instanceof InvariantError) throw error;
@@ -172,7 +176,8 @@ export class StatusWriter {
     if (lease !== this.#noted) await previousLease.write(lease, key);
     this.#noted = lease;
     const wasOurs = (other: bigint) => previousLease.wasOurs(other);
-    const result = await claimStatusKey(client, { key, value, lease, wasOurs, signal });
+    const isHeld = this.#written?.lease === lease && !this.#conflict;
+    const result = await claimStatusKey(client, { key, value, lease, isHeld, wasOurs, signal });
     this.#noteConflict(result);
     this.#troubled = false;
     if (result.kind === "written") await this.#rival.remove({ signal });

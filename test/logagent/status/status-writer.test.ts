@@ -26,6 +26,7 @@ class OneKeyStore {
   kv: KeyValue | undefined;
   readonly below = new Map<string, { readonly value: string; readonly lease: bigint }>();
   puts = 0;
+  transactions = 0;
   failure: Error | undefined;
   /** Others write the key between any two transactions. */
   isContended = false;
@@ -33,6 +34,7 @@ class OneKeyStore {
 
   async txn({ compare = [], success = [], failure = [] }: Transaction): Promise<TxnResult> {
     if (this.failure !== undefined) throw this.failure;
+    this.transactions += 1;
     if (this.isContended) this.put("{}", this.kv?.lease ?? 0n);
     const succeeded = compare.every((one) => this.#holds(one));
     const [operation] = succeeded ? success : failure;
@@ -83,6 +85,7 @@ class OneKeyStore {
   #holds(compare: Compare): boolean {
     assert.equal(compare.result, "=");
     if (compare.target === "create") return (this.kv?.createRevision ?? 0) === compare.operand;
+    if (compare.target === "lease") return (this.kv?.lease ?? 0n) === compare.operand;
     assert.equal(compare.target, "mod");
     return (this.kv?.modRevision ?? 0) === compare.operand;
   }
@@ -173,7 +176,8 @@ suite("StatusWriter", () => {
     ));
 
   test("takes a key that changes under each try for no other agent", () =>
-    withWriter(async ({ store, clock, writer, view, messages }) => {
+    withWriter(async ({ store, clock, writer, view, lease, messages }) => {
+      lease.id = 0xbn;
       store.isContended = true;
       view.config = { ...APPLIED, applied: { revision: 8, entries: 1, origin: "store" } };
       writer.changed();
@@ -192,6 +196,39 @@ suite("StatusWriter", () => {
       await clock.advance(0);
       assert.equal(store.puts, 2);
       assert.deepEqual(store.status().config.failed, { revision: 9, reason: "no" });
+    }));
+
+  test("needs one transaction for a key that it holds, and leaves it alone when another agent has taken it", () =>
+    withWriter(async ({ store, clock, writer, view }) => {
+      view.config = { ...APPLIED, failed: { revision: 9, reason: "no" } };
+      writer.changed();
+      await clock.advance(0);
+      assert.deepEqual([store.puts, store.transactions], [2, 2]);
+      store.put("{}", 0xcn);
+      view.config = APPLIED;
+      writer.changed();
+      await clock.advance(0);
+      assert.deepEqual([store.kv?.lease, writer.hasConflict], [0xcn, true]);
+    }));
+
+  test("holds a change back for its delay, no longer for further ones, and not when an urgent one follows", () =>
+    withWriter(async ({ store, clock, writer, view }) => {
+      const change = (revision: number, delayMs: number) => {
+        view.config = { ...APPLIED, applied: { revision, entries: 1, origin: "store" } };
+        writer.changed(delayMs);
+      };
+      change(80, 2_000);
+      await clock.advance(1_000);
+      change(8, 2_000);
+      await clock.advance(999);
+      assert.equal(store.status().config.applied, 7);
+      await clock.advance(1);
+      assert.equal(store.status().config.applied, 8);
+      change(9, 2_000);
+      await clock.advance(1);
+      change(10, 0);
+      await clock.advance(0);
+      assert.equal(store.status().config.applied, 10);
     }));
 
   test("writes the figures again when a change has settled, not beside the old ones for a minute", () =>
