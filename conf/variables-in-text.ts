@@ -9,6 +9,8 @@ export type Variables = ReadonlyMap<string, string>;
 
 /** The names of the variables in a text, as they are written there. */
 export function variablesIn(text: string): readonly string[] {
+  // `matchAll` copies its pattern at each call, and most texts have no variable.
+  if (!text.includes("${")) return [];
   return [...text.matchAll(MARK)].flatMap(([, name]) => name ?? []);
 }
 

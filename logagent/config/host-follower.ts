@@ -1,10 +1,24 @@
 import { errorMessage } from "../../base/errors.ts";
 import type { Host } from "../../conf/fleet/host-lists.ts";
-import { ALL, groupListKey, settingOfKey, stagedKey, switchKey } from "../../conf/fleet/keys.ts";
+import {
+  ALL,
+  groupListKey,
+  groupsFolder,
+  settingOfKey,
+  stagedKey,
+  switchKey,
+} from "../../conf/fleet/keys.ts";
+import { isReached, readSwitch } from "../../conf/fleet/staging.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { isDenied } from "../../store/client/client-error.ts";
 import type { KeyValue, WatchEvent, WatchedRange } from "../../store/client/types.ts";
 import { KeyFollower, type KeyFollowerDeps } from "./key-follower.ts";
+
+/**
+ * A key of a group makes all its hosts read at once, and the time of that read shows how many they are. What can wait then waits for
+ * `least` to `most` times as long, so that the store serves the last host's read before the first host's status.
+ */
+const YIELD = { least: 2, most: 4, readMsMax: 750 } as const;
 
 /** An agent under one identity. */
 export interface FollowedHost extends Host {
@@ -20,6 +34,8 @@ export interface HostRead {
   readonly deleted: ReadonlySet<string>;
   /** The first read of its stream: the store may be another one than before. */
   readonly isFirst: boolean;
+  /** How long to put off what follows from this read and is not urgent. 0: no other host reads for the same reason. */
+  readonly yieldMs: number;
   /** Whether a key was asked for, so that its absence means something. */
   covers(key: string): boolean;
 }
@@ -43,7 +59,9 @@ export class HostFollower {
   /** The next stream asks for the own list alone. The one after it tries all keys again. */
   #isOwnNext = false;
   #isOwnOnly = false;
+  /** A read sets these two, and an event may raise them. Events of different ranges come in any order. */
   #hasStaged = false;
+  #isReached = false;
 
   constructor(deps: HostFollowerDeps) {
     this.#deps = deps;
@@ -52,8 +70,7 @@ export class HostFollower {
       store: deps.store,
       ranges: () => this.#nextRanges(),
       read: (signal, stream) => this.#read(signal, stream),
-      // A step of a rollout is nothing to a host that has no staged key.
-      matters: ({ kv }) => this.#hasStaged || kv.key.toString("utf8") !== switchKey(deps.host.keys.prefix),
+      matters: (event) => this.#matters(event),
       onFailure: (error) => this.#failed(error),
       clock: deps.clock,
       random: deps.random,
@@ -99,19 +116,39 @@ export class HostFollower {
     return [{ key: keys.list, prefix: true }, ...others, { key: switchKey(keys.prefix) }];
   }
 
+  /** A rollout is nothing to a host until it has a staged key and the switch reaches it. So a step of 1 % makes 1 % of the hosts read. */
+  #matters({ type, kv }: WatchEvent): boolean {
+    const { host } = this.#deps;
+    const key = kv.key.toString("utf8");
+    if (key === switchKey(host.keys.prefix)) this.#isReached ||= type === "put" && reaches(kv, host);
+    else if (type === "put" && isStagedKey(key, host)) this.#hasStaged = true;
+    else return true;
+    return this.#hasStaged && this.#isReached;
+  }
+
   async #read(signal: AbortSignal, stream: Parameters<KeyFollowerDeps["read"]>[1]): Promise<number> {
-    const { store, host, onRead } = this.#deps;
+    const { store, host, onRead, clock } = this.#deps;
     const { ranges, events } = stream;
     const success = ranges.map((range) => ({ kind: "range" as const, ...range }));
+    const askedAtMs = clock.monotonicMs();
     const { header, responses } = await store.txn({ success }, { signal });
+    const yieldMs = this.#yieldMs(events, clock.monotonicMs() - askedAtMs);
     const kvs = responses.flatMap((response) => (response.kind === "range" ? response.kvs : []));
     const keys = new Map(kvs.map((kv) => [kv.key.toString("utf8"), kv]));
     this.#hasStaged = [...keys.keys()].some((key) => isStagedKey(key, host));
+    this.#isReached = reaches(keys.get(switchKey(host.keys.prefix)), host);
     if (!this.#isOwnOnly) this.#denial = undefined;
     const covers = (key: string) => ranges.some((range) => range.key === key);
-    const read = { revision: header.revision, keys, deleted: deletedKeys(events), covers };
+    const read = { revision: header.revision, keys, deleted: deletedKeys(events), yieldMs, covers };
     await onRead({ ...read, isFirst: events.length === 0 }, signal);
     return header.revision;
+  }
+
+  #yieldMs(events: readonly WatchEvent[], readMs: number): number {
+    const { host, random } = this.#deps;
+    const shared = groupsFolder(host.keys.prefix);
+    if (!events.some(({ kv }) => kv.key.toString("utf8").startsWith(shared))) return 0;
+    return Math.min(readMs, YIELD.readMsMax) * (YIELD.least + (YIELD.most - YIELD.least) * random.next());
   }
 
   /** An agent whose login is older than groups may read its own key and nothing else. It goes on with that. */
@@ -124,6 +161,11 @@ export class HostFollower {
     this.#isOwnNext = true;
     this.startOver();
   }
+}
+
+function reaches(switchKv: KeyValue | undefined, host: Host): boolean {
+  const rollout = switchKv && readSwitch(switchKv.value);
+  return rollout !== undefined && isReached(host, rollout);
 }
 
 function isStagedKey(key: string, { keys }: Host): boolean {

@@ -32,10 +32,10 @@ export class LastGoodWriter {
     return this.#failure;
   }
 
-  /** It is written from now on, until that works or a newer one is saved. */
-  save(content: LastGood): void {
+  /** It is written after `delayMs`, until that works or a newer one is saved. A close cuts the delay short. */
+  save(content: LastGood, delayMs = 0): void {
     this.#newest = content;
-    this.#writing ??= this.#writeAll();
+    this.#writing ??= this.#writeAll(delayMs);
   }
 
   /** Resolves when the newest is on disk, or could not be written when it was tried once more. Idempotent; never rejects. */
@@ -44,8 +44,9 @@ export class LastGoodWriter {
     await this.#writing;
   }
 
-  async #writeAll(): Promise<void> {
+  async #writeAll(delayMs: number): Promise<void> {
     const { clock } = this.#options;
+    if (delayMs > 0) await sleepUnlessAborted(clock, delayMs, this.#closing);
     while (this.#newest !== undefined) {
       const content = this.#newest;
       const isLast = this.#closing.signal.aborted;

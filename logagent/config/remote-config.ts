@@ -34,8 +34,8 @@ export interface RemoteConfigDeps {
   readonly lastGood: Pick<VersionedFile<LastGood>, "read" | "write">;
   /** Takes a whole list that validated; must not throw. */
   readonly apply: (entries: readonly Entry[], revision: number) => void;
-  /** Told after every change of {@link RemoteConfig.state}. */
-  readonly onChange: () => void;
+  /** Told after every change of {@link RemoteConfig.state}, with {@link HostRead.yieldMs} if a read has brought it. */
+  readonly onChange: (yieldMs?: number) => void;
   /** Told of each read, for who wants other keys of the host than its lists. */
   readonly onRead?: (read: HostRead) => void;
   readonly clock: Clock;
@@ -142,7 +142,7 @@ export class RemoteConfig {
     this.#keyState = stored.some(isOwn) ? "present" : missed.some(isOwn) ? "lost" : "none";
     this.#noteMissed(missed, read.revision);
     if (missed.length > 0 && missed.length === kept.length && stored.length === 0) await this.#keepLastGood();
-    else await this.#take(lists, lists.revision || read.revision);
+    else await this.#take(lists, { revision: lists.revision || read.revision, yieldMs: read.yieldMs });
     onRead?.(read);
 
     if (read.isFirst) this.#marked.clear();
@@ -152,7 +152,10 @@ export class RemoteConfig {
     }
   }
 
-  async #take(lists: HostLists, revision: number): Promise<void> {
+  async #take(
+    lists: HostLists,
+    { revision, yieldMs }: Pick<HostRead, "revision" | "yieldMs">,
+  ): Promise<void> {
     // A read after a broken watch mostly finds what is known.
     if (lists.digest === this.#seen?.digest && isDeepStrictEqual(placesOf(lists), placesOf(this.#seen)))
       return;
@@ -167,10 +170,10 @@ export class RemoteConfig {
       await this.#applyLastGood();
       return;
     }
-    this.#apply(config, { lists, revision, origin: "store" });
+    this.#apply(config, { lists, revision, origin: "store" }, yieldMs);
     const lastGood = lastGoodOf({ key: this.#deps.host.keys.list, revision }, lists, config.merged);
     this.#lastGood = Promise.resolve(lastGood);
-    this.#lastGoodWriter.save(lastGood);
+    this.#lastGoodWriter.save(lastGood, yieldMs);
   }
 
   #noteMissed(missed: readonly { readonly key: string }[], storeRevision: number): void {
@@ -193,20 +196,20 @@ export class RemoteConfig {
     await this.#applyLastGood();
   }
 
-  #apply(config: MergedConfig, from: Parameters<typeof appliedConfig>[1]): void {
+  #apply(config: MergedConfig, from: Parameters<typeof appliedConfig>[1], yieldMs = 0): void {
     const { entries, warnings } = config;
     const { revision, origin } = from;
     const { apply, log } = this.#deps;
     apply(entries, revision);
     const isTrusted = origin === "store" && { failed: undefined };
-    this.#change({ ...this.#state, ...isTrusted, applied: appliedConfig(config, from) });
+    this.#change({ ...this.#state, ...isTrusted, applied: appliedConfig(config, from) }, yieldMs);
     log.info({ revision, entries: entries.length, origin }, "config applied");
     if (warnings.length > 0) log.warn({ revision, warnings }, "config applied, with slips in it");
   }
 
-  #change(state: ConfigState): void {
+  #change(state: ConfigState, yieldMs = 0): void {
     this.#state = state;
-    this.#deps.onChange();
+    this.#deps.onChange(yieldMs);
   }
 
   async #fallBackWhenStoreIsAway(signal: AbortSignal): Promise<void> {

@@ -8,6 +8,7 @@ import { lastGoodFile } from "../config/last-good.ts";
 import { RemoteConfig } from "../config/remote-config.ts";
 import { dataPath } from "../own/data-files.ts";
 import type { Condition } from "../status/agent-view.ts";
+import type { KeyState } from "../status/config-state.ts";
 import { PreviousLease } from "../status/previous-lease.ts";
 import { StatusWriter } from "../status/status-writer.ts";
 import type { Sender } from "../task/types.ts";
@@ -22,7 +23,7 @@ const REVOKE_MS = 2_000;
 const READ_AGAIN_MS = 300_000;
 
 interface SessionEvents {
-  /** The state of the config has changed. */
+  /** The state of its own keys has changed. */
   readonly onChange: () => void;
   /** The store may be another one, although no stream has broken. */
   readonly onDoubt: () => void;
@@ -115,6 +116,7 @@ export class Session {
   #newConfig(sender: Sender, { onChange }: SessionEvents): RemoteConfig {
     const { store, config, supervisor, disk, clock, random, log } = this.#deps;
     const { ip } = sender;
+    let toldState: KeyState | undefined;
     return new RemoteConfig({
       source: store,
       host: hostOf(ip, this.#deps),
@@ -125,9 +127,10 @@ export class Session {
         if (this.config.state.applied === undefined)
           log.info({ ip, revision, entries: entries.length }, "agent is ready");
       },
-      onChange: () => {
-        this.status.changed();
-        onChange();
+      onChange: (yieldMs) => {
+        this.status.changed(yieldMs);
+        if (this.config.keyState !== toldState) onChange();
+        toldState = this.config.keyState;
       },
       clock,
       random,
