@@ -54,6 +54,7 @@ export class Connection {
   #opening: Promise<Client> | undefined;
   #client: Client | undefined;
   #closed = false;
+  readonly #silent = new AbortController();
   #hasConnected = false;
   /** Those that were opened before it first connected. */
   readonly #dialSockets = new Set<Socket>();
@@ -66,6 +67,11 @@ export class Connection {
   /** Closed by {@link close}, or never usable again. */
   get closed(): boolean {
     return this.#closed;
+  }
+
+  /** Aborted by {@link giveUp}. A stream that would wait for ever has to end then. */
+  get silent(): AbortSignal {
+    return this.#silent.signal;
   }
 
   /** The other side has greeted, and the connection still stands. */
@@ -168,6 +174,12 @@ export class Connection {
     this.#closed = true;
     if (!this.hasConnected) for (const socket of this.#dialSockets) socket.destroy();
     this.#client?.close();
+  }
+
+  /** Closes it, because a call on it has got no answer. */
+  giveUp(reason: string): void {
+    this.close();
+    this.#silent.abort(new TransportTrouble(reason, { left: true }));
   }
 
   /** Starts to connect if it is idle. */

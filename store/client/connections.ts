@@ -114,7 +114,8 @@ export class Connections {
     if (!failure.answered || this.endpointCount > 1) {
       this.#current = undefined;
       this.#at = (this.#at + 1) % this.endpointCount;
-      connection.close();
+      if (failure.answered) connection.close();
+      else connection.giveUp(failure.reason);
     }
     if (connection === this.#broken) return;
     const { reason, retryInMs } = failure;

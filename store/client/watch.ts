@@ -83,6 +83,8 @@ async function* watchStream(context: CallContext, stream: StreamOptions): AsyncG
   const call = connection.stream(METHODS.watch, metadata);
   const onAbort = () => call.cancel();
   signal.addEventListener("abort", onAbort, { once: true });
+  const onSilence = () => call.destroy(connection.silent.reason);
+  connection.silent.addEventListener("abort", onSilence, { once: true });
   const askProgress = () => call.write({ requestUnion: { $case: "progressRequest", value: {} } });
   options.progressRequests?.addEventListener("request", askProgress);
   const createTimer = setTimeout(
@@ -102,6 +104,7 @@ async function* watchStream(context: CallContext, stream: StreamOptions): AsyncG
   } finally {
     clearTimeout(createTimer);
     signal.removeEventListener("abort", onAbort);
+    connection.silent.removeEventListener("abort", onSilence);
     options.progressRequests?.removeEventListener("request", askProgress);
     call.cancel();
   }

@@ -151,6 +151,23 @@ for (const { name, start } of STORES) {
       await watch.end();
     });
 
+    test("leaves a silent connection without a ping, when another call has got no answer on it", async () => {
+      await using silent = await TcpProxy.start(store.endpoint);
+      using client = StoreClient.create({
+        endpoints: [silent.endpoint, store.endpoint],
+        random: { next: () => 0, uint64: () => 0n },
+        limits: { ...LIMITS, dialAloneMs: 60_000, keepAliveTimeMs: 600_000 },
+      });
+      const watch = follow(client, { key: "unanswered" });
+      assert.equal((await watch.next()).kind, "created");
+      silent.hang();
+      const waiting = watch.events(1);
+      await direct.put("unanswered", "one", { signal });
+      await client.leaseKeepAlive(1n, { signal });
+      assert.deepEqual(await waiting, ["put unanswered one"]);
+      await watch.end();
+    });
+
     test("reports a compaction that happened while it was away, and ends", async () => {
       await using proxy = await TcpProxy.start(store.endpoint);
       using client = StoreClient.create({ endpoints: [proxy.endpoint], limits: LIMITS });
