@@ -4,6 +4,9 @@ import type { AgentConfig } from "../conf/agent-config.ts";
 import { StoreClient } from "../store/client/client.ts";
 import type { ConnectionState } from "../store/client/types.ts";
 
+/** The renewals of its lease find a dead connection within 20 s. Pings beside them would cost the store half as much again. */
+const PING_MS = 600_000;
+
 /**
  * The store's client as the agent's config wants it; connects to nothing yet. Its PEM files are read for each connection: one that
  * cannot be used counts as a store that cannot be reached, until it is mended.
@@ -16,6 +19,7 @@ export function openStoreClient(
     endpoints: store.endpoints,
     tls: () => readTlsFiles(withGrpcAuthorities(store.tls), unusable),
     ...(store.username !== "" && { credentials: { user: store.username, password: store.password } }),
+    limits: { keepAliveTimeMs: PING_MS },
     onConnectionState,
   });
 }

@@ -1,5 +1,6 @@
 import { sleepUnlessAborted } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
+import { untilBeatMs } from "../../store/client/beat.ts";
 import { LeaseKeeper } from "../../store/client/lease-keeper.ts";
 import type { ConnectionState } from "../../store/client/types.ts";
 import { readLists } from "../config/entry-checks.ts";
@@ -15,7 +16,7 @@ import type { Sender } from "../task/types.ts";
 import type { MemberDeps } from "./member-deps.ts";
 import { hostOf } from "./member-deps.ts";
 
-/** A status key outlives a crashed agent by this long. The lease is renewed every third of it. */
+/** A status key outlives a crashed agent by this long. The lease is renewed after half of it. */
 const LEASE_TTL_SECONDS = 30;
 /** The store has this long to take back the lease. Otherwise it runs out by itself. */
 const REVOKE_MS = 2_000;
@@ -102,7 +103,9 @@ export class Session {
   async #readNowAndThen(signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#deps;
     while (!signal.aborted) {
-      await sleepUnlessAborted(clock, READ_AGAIN_MS * (1 - random.next() / 2), { signal });
+      await sleepUnlessAborted(clock, untilBeatMs(clock, READ_AGAIN_MS * (1 - random.next() / 2)), {
+        signal,
+      });
       this.#readAgain();
     }
   }
@@ -143,6 +146,7 @@ export class Session {
     return LeaseKeeper.start({
       client: store,
       ttlSeconds: LEASE_TTL_SECONDS,
+      isOfFleet: true,
       onState: ({ kind }) => {
         this.status.changed();
         // The keys have to come from the store that knows the lease. Then the loss of the lease shows a new store.

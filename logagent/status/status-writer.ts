@@ -5,6 +5,7 @@ import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { Wakeable } from "../../base/wakeable.ts";
 import type { AgentStatus } from "../../conf/agent-status.ts";
+import { untilBeatMs } from "../../store/client/beat.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ignoreRefusal } from "../../store/client/client-error.ts";
 import type { LeaseKeeper } from "../../store/client/lease-keeper.ts";
@@ -78,6 +79,8 @@ export class StatusWriter {
   #troubled = false;
   /** When the last change will have settled; undefined: its figures are written. */
   #settledAtMs: number | undefined;
+  /** When figures that are due will be written, together with those of other agents. */
+  #beatAtMs: number | undefined;
   readonly #rival: RivalKey;
   readonly #budget = new WriteBudget({ burst: BUDGET_BURST, refillMs: BUDGET_REFILL_MS });
 
@@ -142,23 +145,31 @@ export class StatusWriter {
     if (!(await this.#write(encodeStatus(status), lease, signal))) return false;
     if (isNews) this.#settledAtMs = atMs + SETTLE_MS;
     const figuresAtMs = atMs + FIGURES_MS * (1 + JITTER * random.next());
-
+    this.#beatAtMs = undefined;
     this.#written = { ...next, atMs, figuresAtMs };
     return true;
   }
 
   #areFiguresDue(figures: string, atMs: number): boolean {
     const written = this.#written;
-    if (written === undefined || atMs >= written.atMs + CONFIRM_MS) return true;
+    if (written === undefined) return true;
     const hasSettled = this.#untilSettledMs() <= 0;
     if (hasSettled) this.#settledAtMs = undefined;
-    if (figures === written.figures) return false;
-    return hasSettled || (atMs >= written.figuresAtMs && this.#budget.tryTake(atMs));
+    const haveChanged = figures !== written.figures;
+    if (hasSettled && haveChanged) return true;
+    if (this.#beatAtMs === undefined) {
+      const isOld = atMs >= written.atMs + CONFIRM_MS;
+      if (!isOld && !(haveChanged && atMs >= written.figuresAtMs && this.#budget.tryTake(atMs))) return false;
+      this.#beatAtMs = atMs + untilBeatMs(this.#deps.clock);
+    }
+    return atMs >= this.#beatAtMs;
   }
 
   /** A write that took long may end when what it told of has settled already. */
   #untilNextLookMs(): number {
-    return Math.max(0, Math.min(untilGridMs(this.#deps.clock, LOOK_MS), this.#untilSettledMs()));
+    const { clock } = this.#deps;
+    const beatMs = Math.ceil((this.#beatAtMs ?? Number.POSITIVE_INFINITY) - clock.monotonicMs());
+    return Math.max(0, Math.min(untilGridMs(clock, LOOK_MS), this.#untilSettledMs(), beatMs));
   }
 
   #untilSettledMs(): number {

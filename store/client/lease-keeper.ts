@@ -2,6 +2,7 @@ import { backoffMs } from "../../base/backoff.ts";
 import { type Clock, systemClock } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { type Random, systemRandom } from "../../base/random.ts";
+import { untilBeatMs } from "./beat.ts";
 import type { StoreClient } from "./client.ts";
 import { ClientError } from "./client-error.ts";
 
@@ -14,6 +15,8 @@ export type LeaseState =
 export interface LeaseKeeperOptions {
   readonly client: Pick<StoreClient, "leaseGrant" | "leaseKeepAlive" | "leaseRevoke">;
   readonly ttlSeconds: number;
+  /** For one of thousands, with a TTL of many seconds: it renews after about half of it, on the beat of beat.ts. */
+  readonly isOfFleet?: boolean;
   readonly clock?: Clock;
   readonly random?: Random;
   /** Nobody waits on it, and it must not throw. */
@@ -22,13 +25,13 @@ export interface LeaseKeeperOptions {
   readonly onTrouble?: (message: string) => void;
 }
 
-/** Renewals are spread over this part of TTL/3, so that a fleet that started as one does not renew as one. */
+/** Renewals are spread over this part of their interval, so that a fleet that started as one does not renew as one. */
 const JITTER = 0.2;
 /** Between tries while the store does not answer; a renewal also waits no longer than TTL/3. */
 const RETRY = { baseMs: 200, maxMs: 10_000 };
 
 /**
- * Holds a lease for as long as it runs: grants one, renews it every TTL/3 at the latest, and when the store says that it is
+ * Holds a lease for as long as it runs: grants one, renews it every TTL/3 or TTL/2, and when the store says that it is
  * gone, grants another. Only the store decides that: after a long silence the first renewal that gets through tells.
  */
 export class LeaseKeeper implements AsyncDisposable {
@@ -136,7 +139,7 @@ export class LeaseKeeper implements AsyncDisposable {
     try {
       for (;;) {
         const thirdMs = (lease.ttlSeconds * 1000) / 3;
-        await this.#clock.sleep(thirdMs * (1 - JITTER * this.#random.next()), { signal: either });
+        await this.#clock.sleep(this.#untilRenewalMs(lease.ttlSeconds * 1000), { signal: either });
         const answer = await this.#persist(
           either,
           () => this.#options.client.leaseKeepAlive(lease.id, { signal: either }),
@@ -148,6 +151,11 @@ export class LeaseKeeper implements AsyncDisposable {
       if (this.#gone.signal.aborted && !lease.signal.aborted) return "the store has no such lease";
       throw error;
     }
+  }
+
+  #untilRenewalMs(ttlMs: number): number {
+    const share = 1 - JITTER * this.#random.next();
+    return this.#options.isOfFleet ? untilBeatMs(this.#clock, (ttlMs / 2) * share) : (ttlMs / 3) * share;
   }
 
   /** Runs `act` until it succeeds, with waits in between, whatever the store's reason is: a person may mend it meanwhile. */

@@ -293,6 +293,16 @@ suite("StatusWriter", () => {
       assert.ok(puts >= 20 && puts <= 20 + 6, `${puts} writes in twenty minutes`);
     }));
 
+  test("writes figures at whole seconds of the wall clock, where a fleet's writes share a sync", () =>
+    withWriter(async ({ store, clock, view }) => {
+      await clock.advance(MINUTE_MS);
+      const wallMs = clock.wallMs.bind(clock);
+      clock.wallMs = () => wallMs() + 300;
+      view.bytes += 1;
+      await clock.advance(6_000);
+      assert.equal(store.status().asOf, "2030-01-01T00:01:06.000Z");
+    }));
+
   test("writes a flag soon, also one that comes and goes, but not at each change", () =>
     withWriter(async ({ store, clock, view }) => {
       for (let second = 0; second < 60; second += 1) {
