@@ -3,6 +3,7 @@ import { createInterface, type Interface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { CodedError, errorMessage } from "../../base/errors.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
+import { stopRequest } from "../stop-request.ts";
 import { type ClusterFolder, openClusterFolder } from "./cluster-folder.ts";
 import { type ClusterOptions, readClusterOptions, USAGE } from "./cluster-options.ts";
 import { CommandProblem, runCommand } from "./commands.ts";
@@ -19,8 +20,6 @@ import { Screen } from "./screen.ts";
  */
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const DEFAULT_FOLDER = ".cluster";
-const PARENT_POLL_MS = 500;
-const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 process.exitCode = await main(process.argv.slice(2));
 
@@ -129,22 +128,6 @@ function follow(cluster: LocalCluster, screen: Screen): LogFollower {
     };
   }
   return follower;
-}
-
-/**
- * Aborts at the first of the signals, when there is nobody left to read what is printed, or when the npm that started this
- * is gone (it hands on SIGTERM, but cannot hand on SIGKILL).
- */
-function stopRequest(): AbortController {
-  const stopping = new AbortController();
-  const parent = process.ppid;
-  if (process.env.npm_lifecycle_event !== undefined) {
-    const orphaned = () => process.ppid !== parent && stopping.abort();
-    setInterval(orphaned, PARENT_POLL_MS).unref();
-  }
-  for (const name of STOP_SIGNALS) process.on(name, () => stopping.abort());
-  process.stdout.on("error", () => stopping.abort());
-  return stopping;
 }
 
 function openInput(screen: Screen, stopping: AbortController): Interface {

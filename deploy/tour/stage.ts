@@ -4,6 +4,7 @@ import { createWriteStream } from "node:fs";
 import { createServer } from "node:net";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { leash, unleash } from "../leash.ts";
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const READY_LIMIT_MS = 30_000;
@@ -36,6 +37,11 @@ export async function start(cue: Cue): Promise<Actor> {
     stdio: ["ignore", "pipe", "pipe"],
   });
   const ended = once(child, "exit");
+  const { pid } = child;
+  if (pid !== undefined) {
+    leash(pid);
+    child.once("exit", () => unleash(pid));
+  }
   let stdout = "";
   let log = "";
   const logFile = createWriteStream(cue.log, { flags: "a" });
