@@ -2,6 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { basename, join } from "node:path";
 import { builtPackage } from "../test/installed/built-package.ts";
+import type { BinName } from "../test/support/process.ts";
 import { cleanUpOnSignals } from "./runner/clean-up.ts";
 import { readOptions } from "./runner/options.ts";
 import type { Benchmark, Setting } from "./runner/row.ts";
@@ -9,6 +10,7 @@ import { tableOf } from "./runner/table.ts";
 
 const PAGE = join(import.meta.dirname, "../docs/performance.md");
 const ENDING = ".bench.ts";
+const FOLDERS = { logagent: "logagent", logstore: "store", logctl: "ctl" } as const;
 
 let built: Promise<string> | undefined;
 
@@ -32,9 +34,9 @@ for (const name of names) {
 }
 
 /** A clone strips types at each start, which costs time and memory that no user pays. So the benchmarks run the package's build. */
-async function builtCommand(program: "logagent" | "logstore"): Promise<readonly [string, ...string[]]> {
+async function builtCommand(program: BinName): Promise<readonly [string, ...string[]]> {
   built ??= builtPackage();
-  return [process.execPath, join(await built, program === "logstore" ? "store" : program, "bin.js")];
+  return [process.execPath, join(await built, FOLDERS[program], "bin.js")];
 }
 
 /** Replaces what stands between the benchmark's two marks in the page. */

@@ -1,3 +1,5 @@
+import type { BinName } from "../../test/support/process.ts";
+
 /** One line of the table in docs/performance.md. */
 export interface Row {
   readonly work: string;
@@ -18,7 +20,7 @@ export interface Setting {
   /** A short run that shows whether the benchmark works. Its figures are not written down. */
   readonly isQuick: boolean;
   /** The command line of one of our programs, as it is built for the package. */
-  command(program: "logagent" | "logstore"): Promise<readonly [string, ...string[]]>;
+  command(program: BinName): Promise<readonly [string, ...string[]]>;
 }
 
 /** Each file `bench/*.bench.ts` exports one, as `benchmark`. It starts what it needs, and stops it. */

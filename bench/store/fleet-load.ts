@@ -3,10 +3,9 @@ import { median } from "../runner/turns.ts";
 import type { Cluster } from "./cluster.ts";
 import { LeanClient } from "./lean-client.ts";
 import { putOf } from "./lean-load.ts";
-import { SimulatedAgent } from "./simulated-agent.ts";
+import { SHARED_KEY, SimulatedAgent } from "./simulated-agent.ts";
 
 const CONFIG = Buffer.alloc(300, "c");
-const SHARED_KEY = "/logagent/shared";
 const JOINING_MAX = 50;
 const OWN_PUTS = 500;
 const SHARED_PUTS = 5;
@@ -26,7 +25,6 @@ export async function runFleet(cluster: Cluster, size: number) {
     own.push(await deliveryMs(operator, agent.configKey, [agent]));
   const kilobytes = ((member.usage.residentMb - beforeMb) * 1000) / size;
 
-  await fewAtATime(agents, (agent) => agent.follow({ key: Buffer.from(SHARED_KEY) }));
   const shared: number[] = [];
   while (shared.length < SHARED_PUTS) shared.push(await deliveryMs(operator, SHARED_KEY, agents));
 

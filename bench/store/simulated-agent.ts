@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import { ALL, groupListKey, hostKeys, switchKey } from "../../conf/fleet/keys.ts";
+import { keyRange } from "../../store/client/key-range.ts";
 import {
   Compare_CompareTarget,
   LeaseGrantRequest,
@@ -13,16 +15,22 @@ import {
 import { LeanClient, type Target } from "./lean-client.ts";
 import { rangeOf } from "./lean-load.ts";
 
+const PREFIX = "/logagent";
+/** Every agent follows it. */
+export const SHARED_KEY = groupListKey(PREFIX, ALL);
 const LEASE_TTL_SECONDS = 30;
-const RENEW_MS = 10_000;
+const RENEW_MS = 15_000;
 const JITTER = 0.2;
 const RETRY_MS = 250;
 const TRIES_MAX = 10;
-const STATUS = Buffer.alloc(600, "s");
+const STATUS = Buffer.alloc(1_200, "s");
+
+type Range = ReturnType<typeof keyRange>;
 
 /**
- * What logagent/identity/session.ts asks of the store, without the rest of an agent: one connection, a stream and a read for the
- * config, the same for rivals, a lease that is renewed on a new stream each time, and a status under that lease.
+ * What logagent/identity/session.ts asks of the store, without the rest of an agent: one connection, a stream and a read for its own
+ * keys and those of the group `all`, the same for rivals, a lease that is renewed on a new stream each time, and a status under that
+ * lease. It does not read again after an event: `fleet-apply` measures that, with the agent's own code.
  */
 export class SimulatedAgent implements Disposable {
   readonly configKey: string;
@@ -30,24 +38,24 @@ export class SimulatedAgent implements Disposable {
   onEvent: () => void = () => undefined;
   hasLostLease = false;
   readonly #statusKey: string;
+  readonly #ranges: readonly Range[];
   #client: LeanClient | undefined;
   #lease = 0n;
   #renewing: NodeJS.Timeout | undefined;
 
   constructor(number: number) {
     const ip = `10.0.${number >> 8}.${number & 0xff}`;
-    this.configKey = `/logagent/${ip}/collect_config`;
-    this.#statusKey = `/logagent/${ip}/status`;
+    const { list, groups, questions } = hostKeys(PREFIX, ip);
+    this.configKey = list;
+    this.#statusKey = `${PREFIX}/${ip}/status`;
+    const folders = [list, groups, questions, SHARED_KEY].map((key) => keyRange(key, { prefix: true }));
+    this.#ranges = [...folders, keyRange(switchKey(PREFIX), {})];
   }
 
   /** Resolves when it is served in full. An agent that comes back keeps its lease. */
   async join(target: Target): Promise<void> {
     this.#client = await LeanClient.connect(target);
-    await Promise.all([
-      this.follow({ key: Buffer.from(this.configKey) }),
-      this.follow({ key: Buffer.from(`${this.#statusKey}/`), rangeEnd: Buffer.from(`${this.#statusKey}0`) }),
-      this.#showStatus(),
-    ]);
+    await Promise.all([this.#followConfig(), this.#followRivals(), this.#showStatus()]);
     this.#renewing = setInterval(() => void this.#renew(), RENEW_MS * (1 - JITTER * Math.random())).unref();
   }
 
@@ -64,22 +72,6 @@ export class SimulatedAgent implements Disposable {
     }
   }
 
-  /** Opens a stream, and then reads the keys. */
-  async follow(range: { readonly key: Buffer; readonly rangeEnd?: Buffer }): Promise<void> {
-    const { promise, resolve, reject } = Promise.withResolvers<unknown>();
-    let messages = 0;
-    const stream = this.#store.open("Watch/Watch", {
-      onMessage: (message) => (messages++ === 0 ? resolve(message) : this.onEvent()),
-      onEnd: () => messages === 0 && reject(new Error("the store has ended a watch")),
-    });
-    const request = WatchRequest.fromPartial({
-      requestUnion: { $case: "createRequest", value: { ...range, fragment: true } },
-    });
-    this.#store.send(stream, WatchRequest.encode(request).finish());
-    await promise;
-    await this.#store.call("KV/Range", rangeOf(range));
-  }
-
   /** It may join again. */
   [Symbol.dispose](): void {
     clearInterval(this.#renewing);
@@ -88,6 +80,35 @@ export class SimulatedAgent implements Disposable {
 
   get #store(): LeanClient {
     return this.#client ?? assert.fail("the agent has not joined");
+  }
+
+  async #followConfig(): Promise<void> {
+    await this.#watch(this.#ranges);
+    const success = this.#ranges.map((value) => ({ request: { $case: "requestRange" as const, value } }));
+    await this.#store.call("KV/Txn", TxnRequest.encode(TxnRequest.fromPartial({ success })).finish());
+  }
+
+  async #followRivals(): Promise<void> {
+    const range = keyRange(`${this.#statusKey}/`, { prefix: true });
+    await this.#watch([range]);
+    await this.#store.call("KV/Range", rangeOf(range));
+  }
+
+  /** Resolves when all of them are watched, on one stream. */
+  #watch(ranges: readonly Range[]): Promise<unknown> {
+    const { promise, resolve, reject } = Promise.withResolvers<unknown>();
+    let uncreated = ranges.length;
+    const stream = this.#store.open("Watch/Watch", {
+      onMessage: (message) => (uncreated === 0 ? this.onEvent() : --uncreated === 0 && resolve(message)),
+      onEnd: () => uncreated > 0 && reject(new Error("the store has ended a watch")),
+    });
+    for (const range of ranges) {
+      const request = WatchRequest.fromPartial({
+        requestUnion: { $case: "createRequest", value: { ...range, fragment: true } },
+      });
+      this.#store.send(stream, WatchRequest.encode(request).finish());
+    }
+    return promise;
   }
 
   async #showStatus(): Promise<void> {

@@ -1,0 +1,36 @@
+import { runApplies } from "./fleet/apply-load.ts";
+import type { Fleet } from "./fleet/crowds.ts";
+import type { Benchmark, Row } from "./runner/row.ts";
+import { inTurns } from "./runner/turns.ts";
+import { beside, bothStores } from "./store/cluster.ts";
+
+const GOAL = { goal: { figure: 1_000 } };
+
+/** One `logctl apply --wait` to connected agents. They share the cores with each other, with the store, and with `logctl`. */
+export const benchmark: Benchmark = async (setting) => {
+  const fleets: readonly Fleet[] = [
+    { kind: "light", size: setting.isQuick ? 200 : 2_000 },
+    { kind: "whole", size: setting.isQuick ? 20 : 200 },
+  ];
+  const rows: Row[] = [];
+  for (const fleet of fleets) {
+    const stores = await bothStores(setting, { members: 1 }, (cluster) =>
+      runApplies(cluster, fleet, setting),
+    );
+    const figures = await inTurns(stores, setting);
+    const isLight = fleet.kind === "light";
+    const agents = `${fleet.size.toLocaleString("en-US")} ${isLight ? "agents without files" : "whole agents"}`;
+    const row = (work: string, figure: keyof typeof figures.ours, cells: Pick<Row, "goal"> = {}) =>
+      rows.push({ work, unit: "ms", better: "less", ...beside(figures, figure), ...cells });
+    row(
+      `${agents}: from the commit of a group's list until the last has applied it`,
+      "sinceCommitMs",
+      isLight ? GOAL : {},
+    );
+    row("the slowest of these changes", "slowestMs");
+    row("from the start of `logctl apply` until the last has applied it", "sinceStartMs");
+    row("from its start until `--wait` ends", "knownMs");
+    row("all join a new group: from the commit until the last has applied it", "joinedMs");
+  }
+  return rows;
+};

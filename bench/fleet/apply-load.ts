@@ -1,0 +1,103 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { stringify } from "yaml";
+import { ALL, groupListKey, groupsFolder, settingOfKey } from "../../conf/fleet/keys.ts";
+import { hostsOf } from "../../deploy/fleet/hosts.ts";
+import { StoreClient } from "../../store/client/client.ts";
+import type { WatchEvent } from "../../store/client/types.ts";
+import { run } from "../../test/support/process.ts";
+import type { Setting } from "../runner/row.ts";
+import { median } from "../runner/turns.ts";
+import type { Cluster } from "../store/cluster.ts";
+import { Crowds, endpointOf, entryOf, type Fleet, LOG_NAMES, PREFIX } from "./crowds.ts";
+
+const CHANGES = 5;
+/** The statuses and files of one change are written by then. */
+const REST_MS = 5_000;
+const APPLY_TIMEOUT_MS = 300_000;
+
+/** All hosts join a new group by one `logctl apply`. Then its list of three entries changes, a few times: one gets another topic. */
+export async function runApplies(cluster: Cluster, fleet: Fleet, setting: Setting) {
+  const endpoint = endpointOf(cluster);
+  const [node, ...logctl] = await setting.command("logctl");
+  const file = join(cluster.folder, "fleet.yaml");
+  const members = hostsOf(cluster.folder, fleet.size).map(({ ip }) => ip);
+  const [ofAll, changing, ...others] = LOG_NAMES.map((name) => entryOf(cluster, name));
+  using client = StoreClient.create({ endpoints: [endpoint] });
+  await using commits = await Commits.follow(client);
+  await client.put(groupListKey(PREFIX, ALL), JSON.stringify([ofAll]), { signal: commits.signal });
+  await using crowds = await Crowds.start(cluster, fleet);
+  await crowds.ready(fleet.size);
+
+  const apply = async (number: number) => {
+    const collect = [{ ...changing, topic: `topic_${number}` }, ...others];
+    writeFileSync(file, stringify({ groups: { web: { members, collect } } }));
+    await sleep(REST_MS);
+    const startMs = Date.now();
+    const args = [...logctl, "--endpoints", endpoint, "apply", "-f", file, "--wait"];
+    const { code, stdout, stderr } = await run(node, args, { timeoutMs: APPLY_TIMEOUT_MS });
+    const knownMs = Date.now() - startMs;
+    assert.equal(code, 0, stdout + stderr);
+    const appliedAtMs = firstApplied(crowds, startMs);
+    assert.equal(appliedAtMs.length, fleet.size);
+    // This process too may have to wait for a core.
+    const commitMs = Math.min(commits.firstSince(startMs), ...appliedAtMs);
+    const lastMs = Math.max(...appliedAtMs);
+    return { sinceCommitMs: lastMs - commitMs, sinceStartMs: lastMs - startMs, knownMs };
+  };
+  const joined = await apply(0);
+  const changes: (typeof joined)[] = [];
+  while (changes.length < (setting.isQuick ? 1 : CHANGES)) changes.push(await apply(changes.length + 1));
+  const figures = (name: keyof typeof joined) => changes.map((change) => change[name]);
+  return {
+    sinceCommitMs: median(figures("sinceCommitMs")),
+    slowestMs: Math.max(...figures("sinceCommitMs")),
+    sinceStartMs: median(figures("sinceStartMs")),
+    knownMs: median(figures("knownMs")),
+    joinedMs: joined.sinceCommitMs,
+  };
+}
+
+/** For each host, by its own log. */
+function firstApplied(crowds: Crowds, sinceMs: number): readonly number[] {
+  const lines = crowds.logged("config applied").filter(({ time }) => Date.parse(time) >= sinceMs);
+  return [...new Map(lines.toReversed().map(({ host, time }) => [host, Date.parse(time)])).values()];
+}
+
+/** When a group's list or the switch was written. Its watch is older than those of the agents, so the store serves it first. */
+class Commits implements AsyncDisposable {
+  readonly #closing = new AbortController();
+  readonly #timesMs: number[] = [];
+  #following: Promise<void> | undefined;
+
+  static async follow(client: StoreClient): Promise<Commits> {
+    const commits = new Commits();
+    const created = Promise.withResolvers<void>();
+    commits.#following = commits.#follow(client, created.resolve).catch(created.reject);
+    await created.promise;
+    return commits;
+  }
+
+  get signal(): AbortSignal {
+    return this.#closing.signal;
+  }
+
+  firstSince(sinceMs: number): number {
+    return this.#timesMs.find((atMs) => atMs >= sinceMs) ?? assert.fail("no change was seen in the store");
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#closing.abort(new Error("the turn is over"));
+    await this.#following;
+  }
+
+  async #follow(client: StoreClient, onCreated: () => void): Promise<void> {
+    const isCommit = ({ kv }: WatchEvent) => settingOfKey(PREFIX, kv.key.toString())?.isStaged !== true;
+    for await (const item of client.watch({ key: groupsFolder(PREFIX), prefix: true, signal: this.signal })) {
+      if (item.kind === "created") onCreated();
+      if (item.kind === "events" && item.events.some(isCommit)) this.#timesMs.push(Date.now());
+    }
+  }
+}

@@ -1,0 +1,75 @@
+import assert from "node:assert/strict";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
+import { join } from "node:path";
+import { hostsOf, logOnEachHost } from "../../deploy/fleet/hosts.ts";
+import { eventually, type RunningProcess, startProcess } from "../../test/support/process.ts";
+import { usageOf } from "../runner/usage.ts";
+import type { Cluster } from "../store/cluster.ts";
+
+export const PREFIX = "/logagent";
+/** The files of each host. */
+export const LOG_NAMES = ["access", "error", "app", "audit"] as const;
+const SCRIPTS = {
+  light: join(import.meta.dirname, "light-crowd.ts"),
+  whole: join(import.meta.dirname, "../../deploy/fleet/crowd.ts"),
+};
+/** Each agent has a socket, and a whole one has a dozen files open too. */
+const AGENTS_PER_PROCESS_MAX = 2_500;
+
+export interface Fleet {
+  readonly kind: keyof typeof SCRIPTS;
+  readonly size: number;
+}
+
+/** The agents of a benchmark, in a process for each core or more. Their folders lie in that of the cluster. */
+export class Crowds implements AsyncDisposable {
+  readonly #processes: readonly RunningProcess[];
+
+  private constructor(processes: readonly RunningProcess[]) {
+    this.#processes = processes;
+  }
+
+  static async start(cluster: Cluster, { kind, size }: Fleet): Promise<Crowds> {
+    const { folder } = cluster;
+    for (const { logs } of kind === "whole" ? hostsOf(folder, size) : []) {
+      mkdirSync(logs, { recursive: true });
+      for (const name of LOG_NAMES) writeFileSync(join(logs, `${name}.log`), "a first line\n");
+    }
+    const count = Math.max(availableParallelism(), Math.ceil(size / AGENTS_PER_PROCESS_MAX));
+    const edge = (i: number) => String(Math.floor((size * i) / count));
+    const start = (_: unknown, i: number) =>
+      startProcess(process.execPath, [SCRIPTS[kind], folder, endpointOf(cluster), edge(i), edge(i + 1)]);
+    return new Crowds(await Promise.all(Array.from({ length: count }, start)));
+  }
+
+  get cpuSeconds(): number {
+    return this.#processes.reduce((sum, { pid }) => sum + usageOf(pid).cpuSeconds, 0);
+  }
+
+  /** What the agents have logged with this message. */
+  logged(
+    message: string,
+  ): readonly { readonly host: string; readonly time: string; readonly revision?: number }[] {
+    const lines = this.#processes.flatMap((one) => one.output().split("\n"));
+    return lines.filter((line) => line.endsWith(`"msg":"${message}"}`)).map((line) => JSON.parse(line));
+  }
+
+  /** Resolves when so many agents run their first config. */
+  async ready(count: number): Promise<void> {
+    const limits = { timeoutMs: 600_000, intervalMs: 1_000 };
+    await eventually(() => assert.equal(this.logged("agent is ready").length, count), limits);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#processes.map((one) => one.kill()));
+  }
+}
+
+export function endpointOf(cluster: Cluster): string {
+  return `http://127.0.0.1:${cluster.members[0]?.port}`;
+}
+
+export function entryOf(cluster: Cluster, name: string): { readonly path: string; readonly topic: string } {
+  return { path: logOnEachHost(cluster.folder, `${name}.log`), topic: `${name}_log` };
+}

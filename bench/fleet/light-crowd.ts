@@ -1,0 +1,95 @@
+import { mkdirSync } from "node:fs";
+import { hostname } from "node:os";
+import { type Clock, systemClock } from "../../base/clock.ts";
+import { createLogger, type Logger } from "../../base/log.ts";
+import { nodeDisk as disk } from "../../base/node-disk.ts";
+import { systemRandom as random } from "../../base/random.ts";
+import { agentConfigSchema } from "../../conf/agent-config.ts";
+import type { Entry } from "../../conf/collect-config.ts";
+import { agentConfigOf, type Host, hostsOf } from "../../deploy/fleet/hosts.ts";
+import { listRules } from "../../logagent/config/entry-checks.ts";
+import { linuxMachine as machine } from "../../logagent/identity/linux-machine.ts";
+import type { MemberDeps } from "../../logagent/identity/member-deps.ts";
+import { Session } from "../../logagent/identity/session.ts";
+import { buildStatus } from "../../logagent/status/build-status.ts";
+import { openStoreClient } from "../../logagent/store-client.ts";
+import { Supervisor } from "../../logagent/task/supervisor.ts";
+import type { TailTask } from "../../logagent/task/types.ts";
+import { agentView, taskStatus } from "../../test/logagent/status/task-status.ts";
+
+/**
+ * As deploy/fleet/crowd.ts, with agents that read no files: two cores can't look at the files of thousands. Each has the real client,
+ * session, config, supervisor, status and log, and writes its lease and its last good config to disk. It has no sink, no checkpoints
+ * and no lock on its folder, and does not look whether its machine has changed. Its tasks only count. The process runs until it is killed.
+ *   node bench/fleet/light-crowd.ts FOLDER ENDPOINT FROM TO
+ */
+const STARTING_MAX = 20;
+const UPTIME_MS_MAX = 3_600_000;
+const LINE_BYTES = 120;
+const NO_CHECKPOINTS = { renewIds: () => undefined, persisted: async () => undefined, failure: undefined };
+
+const [folder = "", endpoint = "", from, to] = process.argv.slice(2);
+const root = createLogger({ name: "logagent", level: "info" });
+const hosts = hostsOf(folder, Number(to));
+for (let at = Number(from); at < hosts.length; at += STARTING_MAX)
+  await Promise.all(
+    hosts.slice(at, at + STARTING_MAX).map((host) => start(host, root.child({ host: host.ip }))),
+  );
+
+/** Resolves when it runs its first list. */
+async function start(host: Host, log: Logger): Promise<void> {
+  const config = agentConfigSchema.parse(agentConfigOf(host, endpoint));
+  mkdirSync(config.dataDir, { recursive: true });
+  const clock = ownClock();
+  const nothing = () => undefined;
+  const ready = Promise.withResolvers<unknown>();
+  const hooks = { onConfig: ready.resolve, onClose: nothing, onClosed: nothing };
+  const supervisor = new Supervisor({ startTask: busyTask, ...hooks, ...config.shutdown, clock, log });
+  const view = agentView({
+    ip: host.ip,
+    instance: { id: random.uint64().toString(16).padStart(16, "0"), host: hostname(), pid: process.pid },
+    startedAtMs: clock.wallMs(),
+    nowMs: clock.wallMs,
+    config: () => session.config.state,
+    listRules: () => listRules(config, host),
+    tasks: () => supervisor.tasks.map((task) => task.status),
+    conditions: () => session.conditions,
+  });
+  const deps: MemberDeps = {
+    config,
+    store: openStoreClient(config.store, (state) => session.connectionChanged(state)),
+    machine,
+    supervisor,
+    checkpoints: NO_CHECKPOINTS,
+    buildStatus: () => buildStatus(view),
+    disk,
+    clock,
+    random,
+    log,
+  };
+  const sender = { ip: host.ip, partitionBy: host.ip };
+  const session: Session = new Session(sender, deps, { onChange: nothing, onDoubt: nothing });
+  void session.run();
+  await ready.promise;
+}
+
+/** Agents on servers have started at different times. With one clock they would all wake together, which a store likes. */
+function ownClock(): Clock {
+  const uptimeMs = random.next() * UPTIME_MS_MAX;
+  return { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + uptimeMs };
+}
+
+/** It ships a line each millisecond, and is always a line behind. So the status names it. */
+function busyTask(entry: Entry): TailTask {
+  const startMs = Date.now();
+  return {
+    entry,
+    get status() {
+      const linesAcked = Date.now() - startMs;
+      const bytesAcked = linesAcked * LINE_BYTES;
+      const figures = { linesAcked, bytesAcked, bytesRead: bytesAcked, bytesBehind: LINE_BYTES };
+      return taskStatus({ path: entry.path, topic: entry.topic, ...figures });
+    },
+    stop: async () => undefined,
+  };
+}
