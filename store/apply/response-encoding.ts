@@ -20,6 +20,7 @@ export function encodeRangeResponseBehind(
 }
 
 function rangeTail({ more, count }: RangeAnswer): Buffer {
+  if (count === 1 && !more) return TAIL_OF_ONE_KEY;
   const tail = new BinaryWriter();
   if (more) tail.uint32(MORE_TAG).bool(true);
   if (count !== 0) tail.uint32(COUNT_TAG).int64(count);
@@ -76,6 +77,8 @@ const DELETED_TAG = 0x10;
 const PREV_KVS_TAG = 0x1a;
 const SUCCEEDED_TAG = 0x10;
 const RESPONSES_TAG = 0x1a;
+/** Of the most common answer. */
+const TAIL_OF_ONE_KEY = Buffer.from([COUNT_TAG, 1]);
 const RESPONSE_OP_TAGS = { range: 0x0a, put: 0x12, deleteRange: 0x1a, txn: 0x22 } as const;
 
 function beginResponse(headerRevision: number | undefined): BinaryWriter {

@@ -76,6 +76,12 @@ export class KeyIndex {
 
   /** The key's state at a revision; undefined when it did not exist. */
   at(revision: number): KeyState | undefined {
+    // Most reads want the newest state, and each list on the way to an older one is a wait for memory.
+    if (revision >= this.#modifiedMain) {
+      if (this.#living === undefined) return undefined;
+      const { createRevision, version } = this.#living;
+      return { main: this.#modifiedMain, sub: this.#modifiedSub, createRevision, version };
+    }
     const generation = this.#generationAt(revision);
     if (generation === undefined) return undefined;
     const position = lastAtOrBelow(generation.revisions, revision);

@@ -76,8 +76,7 @@ export class RaftNode {
 
   get isLearner(): boolean {
     const { learners } = this.tracker.config;
-    // Each request asks for the status, and a bigint is slow to hash.
-    return learners.size > 0 && learners.has(this.id);
+    return learners.has(this.id);
   }
 
   /** May lead: a voter, whose state is whole. */

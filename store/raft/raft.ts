@@ -149,6 +149,18 @@ export class Raft implements RaftCore {
     return { role, leader, term, id, vote, commit, applied, lastIndex, isLearner, transferee };
   }
 
+  get term(): number {
+    return this.#node.term;
+  }
+
+  get leader(): bigint {
+    return this.#node.leader;
+  }
+
+  get unappliedEntries(): number {
+    return this.#node.log.committed - this.#node.log.applied;
+  }
+
   get confState(): ConfState {
     return this.#node.tracker.confState();
   }

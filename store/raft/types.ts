@@ -169,6 +169,10 @@ export interface RaftCore {
    */
   compact(index: number, keep: KeptEntries): number;
   readonly status: RaftStatus;
+  /** These three are in `status` too. Each request asks for them, and a status is a new object. */
+  readonly term: number;
+  readonly leader: bigint;
+  readonly unappliedEntries: number;
   readonly confState: ConfState;
   /** How far each member is, as the leader knows; empty at others. In ascending order of ids. */
   progress(): ReadonlyMap<bigint, ProgressView>;

@@ -143,6 +143,10 @@ export class ReadyLoop<State extends DrivenState>
     return this.#core.status;
   }
 
+  get term(): number {
+    return this.#core.term;
+  }
+
   progress(): ReadonlyMap<bigint, ProgressView> {
     return this.#core.progress();
   }

@@ -20,6 +20,8 @@ export interface Replica {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly status: RaftStatus;
+  /** That of `status`, for each answer. */
+  readonly term: number;
   readonly state: StateMachine;
   /**
    * Proposes a marshalled InternalRaftRequest whose header carries `requestId` and resolves with its outcome once it is

@@ -130,10 +130,10 @@ export class WaitingCalls {
 
   #send(proposal: Uint8Array | ConfChange, { leaderTerm }: ProposeOptions): ProposeOutcome | "notLeader" {
     const { core, isReachable } = this.#options;
-    const { role, term, leader } = core.status;
-    if (leaderTerm !== undefined && (role !== "leader" || term !== leaderTerm)) return "notLeader";
+    if (leaderTerm !== undefined && (core.status.role !== "leader" || core.term !== leaderTerm))
+      return "notLeader";
     // What would be sent to a leader that is known to be away would be lost: it waits for the next one.
-    if (!isReachable(leader)) return "noLeader";
+    if (!isReachable(core.leader)) return "noLeader";
     return proposal instanceof Uint8Array ? core.propose(proposal) : core.proposeConfChange(proposal);
   }
 
@@ -145,7 +145,6 @@ export class WaitingCalls {
   /** More proposals would only make the queue longer (etcd maxGapBetweenApplyAndCommitIndex). */
   #isOverloaded(): boolean {
     const { core, limits, isFlushBehind } = this.#options;
-    const { commit, applied } = core.status;
-    return commit - applied > limits.unappliedEntries || isFlushBehind();
+    return core.unappliedEntries > limits.unappliedEntries || isFlushBehind();
   }
 }

@@ -32,24 +32,41 @@ export interface AskLeaderOptions {
   readonly replica: Pick<Replica, "status" | "memberId" | "onLeadership"> & {
     readonly state: Pick<Replica["state"], "members">;
   };
-  /** Answers while this member leads itself. */
-  readonly answer: CallHandler;
   readonly callMember: CallMember;
   /** Over all tries. */
   readonly timeoutMs: number;
   readonly clock: Clock;
 }
 
+/** A question that needs no bytes while this member leads itself. */
+export interface Question<Answer> {
+  here(options: { readonly signal: AbortSignal }): Promise<Answer>;
+  there(send: (call: PeerCall) => Promise<Uint8Array>): Promise<Answer>;
+}
+
+/** `answer` answers while this member leads itself. */
+export function leaderAsker(options: AskLeaderOptions & { readonly answer: CallHandler }): AskLeader {
+  const ask = questionAsker(options);
+  return (call, waits) =>
+    ask({ here: (own) => options.answer(call, own), there: (send) => send(call) }, waits);
+}
+
+/** As {@link AskLeader}. */
+export type AskQuestion = <Answer>(
+  question: Question<Answer>,
+  options: { readonly signal: AbortSignal },
+) => Promise<Answer>;
+
 /** The one way to the leader beside the log; goes on while leaders change (etcd v3_server.go LeaseRenew, waitLeader). */
-export function leaderAsker(options: AskLeaderOptions): AskLeader {
+export function questionAsker(options: AskLeaderOptions): AskQuestion {
   const { replica, timeoutMs, clock } = options;
-  return async (call, { signal }) => {
+  return async (question, { signal }) => {
     const endsAtMs = clock.monotonicMs() + timeoutMs;
     for (let leftMs = timeoutMs; leftMs > 0; leftMs = endsAtMs - clock.monotonicMs()) {
       signal.throwIfAborted();
       const attempt = new Attempt(replica, signal);
       try {
-        const answer = await tryOnce(options, call, { timeoutMs: leftMs, signal: attempt.signal });
+        const answer = await tryOnce(options, question, { timeoutMs: leftMs, signal: attempt.signal });
         if (answer !== undefined) return answer;
         await clock.sleep(Math.min(RETRY_MS, leftMs), attempt);
       } catch (error) {
@@ -63,17 +80,17 @@ export function leaderAsker(options: AskLeaderOptions): AskLeader {
 }
 
 /** Undefined: to be tried again. */
-async function tryOnce(
-  { replica, answer, callMember }: AskLeaderOptions,
-  call: PeerCall,
+async function tryOnce<Answer>(
+  { replica, callMember }: AskLeaderOptions,
+  question: Question<Answer>,
   options: { readonly timeoutMs: number; readonly signal: AbortSignal },
-): Promise<Uint8Array | undefined> {
+): Promise<Answer | undefined> {
   const { leader } = replica.status;
   if (leader === NONE) return undefined;
   try {
-    if (leader === replica.memberId) return await untilAborted(answer(call, options), options);
+    if (leader === replica.memberId) return await untilAborted(question.here(options), options);
     const member = findMember(replica.state.members, leader);
-    return member && (await callMember(member, call, options));
+    return member && (await question.there((call) => callMember(member, call, options)));
   } catch (error) {
     options.signal.throwIfAborted();
     if (!(error instanceof CodedError)) throw error;

@@ -2,8 +2,13 @@ import type { Clock } from "../../base/clock.ts";
 import { StoreError } from "../proto/errors.ts";
 import { Cancellation, type Waits } from "../replica/cancellation.ts";
 import { PendingCall } from "../replica/pending-call.ts";
-import type { AskLeader } from "./ask-leader.ts";
-import { decodeLeaseSeconds, encodeLeaseSeconds, LEASE_EXPIRING } from "./leases-at-leader.ts";
+import type { AskQuestion } from "./ask-leader.ts";
+import {
+  decodeLeaseSeconds,
+  encodeLeaseSeconds,
+  LEASE_EXPIRING,
+  type LeasesAtLeader,
+} from "./leases-at-leader.ts";
 import { RENEW_CALL } from "./peer-calls.ts";
 
 /** Leases in one question: a question between members has 16 KiB at most. */
@@ -21,7 +26,8 @@ interface Waiting {
  * A fleet whose agents are at a follower costs two members a connection now and then, not one for each renewal.
  */
 export class LeaseRenewals {
-  readonly #askLeader: AskLeader;
+  readonly #askLeader: AskQuestion;
+  readonly #leases: Pick<LeasesAtLeader, "renew">;
   readonly #clock: Clock;
   readonly #timeoutMs: number;
   readonly #stopping = new AbortController();
@@ -30,16 +36,18 @@ export class LeaseRenewals {
 
   /** `timeoutMs`: how long a lease that expires may take to be gone. */
   constructor(options: {
-    readonly askLeader: AskLeader;
+    readonly askLeader: AskQuestion;
+    readonly leases: Pick<LeasesAtLeader, "renew">;
     readonly clock: Clock;
     readonly timeoutMs: number;
   }) {
     this.#askLeader = options.askLeader;
+    this.#leases = options.leases;
     this.#clock = options.clock;
     this.#timeoutMs = options.timeoutMs;
   }
 
-  /** The TTL in seconds from now on; 0: the lease is gone. Rejects like {@link AskLeader}. */
+  /** The TTL in seconds from now on; 0: the lease is gone. Rejects like {@link AskQuestion}. */
   renew(id: bigint, caller: Waits): Promise<number> {
     if (this.#stopping.signal.aborted) return Promise.reject(new StoreError("Stopped"));
     const reason = Cancellation.reasonOf(caller);
@@ -78,9 +86,16 @@ export class LeaseRenewals {
     this.#running = undefined;
   }
 
-  async #ask(batch: readonly Waiting[]): Promise<ReadonlyMap<bigint, number>> {
-    const body = encodeLeaseSeconds(new Map(batch.map(({ id }) => [id, 0])));
-    return decodeLeaseSeconds(await this.#askLeader({ method: RENEW_CALL, body }, this.#stopping));
+  #ask(batch: readonly Waiting[]): Promise<ReadonlyMap<bigint, number>> {
+    const ids = batch.map(({ id }) => id);
+    const call = () => ({ method: RENEW_CALL, body: encodeLeaseSeconds(new Map(ids.map((id) => [id, 0]))) });
+    return this.#askLeader(
+      {
+        here: (options) => this.#leases.renew(ids, options),
+        there: (send) => send(call()).then(decodeLeaseSeconds),
+      },
+      this.#stopping,
+    );
   }
 
   #settle(batch: readonly Waiting[], seconds: ReadonlyMap<bigint, number>): void {

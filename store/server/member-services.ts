@@ -6,7 +6,7 @@ import type { StateMachine } from "../apply/types.ts";
 import type { MemberAttributes } from "../membership/types.ts";
 import { StoreError } from "../proto/errors.ts";
 import { MemberPromoteRequest, RangeRequest } from "../proto/gen/rpc.ts";
-import { leaderAsker } from "./ask-leader.ts";
+import { leaderAsker, questionAsker } from "./ask-leader.ts";
 import { Callers } from "./auth-callers.ts";
 import { requireRights } from "./auth-rules.ts";
 import { authService } from "./auth-service.ts";
@@ -122,7 +122,9 @@ export class MemberServices implements AsyncDisposable {
     this.calls = options.calls ?? new PeerCalls();
     const timeoutMs = options.requestTimeoutMs;
     const askLeader = leaderAsker({ ...options, replica, answer: this.calls.answer, timeoutMs });
-    this.#renewals = new LeaseRenewals({ askLeader, clock, timeoutMs });
+    const leases = new LeasesAtLeader({ replica, lessor, clock });
+    const askQuestion = questionAsker({ ...options, replica, timeoutMs });
+    this.#renewals = new LeaseRenewals({ askLeader: askQuestion, leases, clock, timeoutMs });
     const common = {
       ...options,
       replica,
@@ -135,7 +137,7 @@ export class MemberServices implements AsyncDisposable {
     };
     const changes = new MemberChanges(common);
     const hashes = new KvHashes(state, turns);
-    this.calls.serve({ replica, changes, leases: new LeasesAtLeader(common), hashes });
+    this.calls.serve({ replica, changes, leases, hashes });
     const services: ServiceTable = new Map([
       ...kvService(common),
       ...watchService({

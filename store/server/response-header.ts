@@ -13,11 +13,11 @@ const RAFT_TERM_KEY = 4 << 3;
 
 /** Puts the response header in front of answers whose other fields are marshalled already (rpc.proto ResponseHeader). */
 export class ResponseHeaders {
-  readonly #replica: Pick<Replica, "status">;
+  readonly #replica: Pick<Replica, "term">;
   /** Cluster and member id, which never change. */
   readonly #ids: Buffer;
 
-  constructor(replica: Pick<Replica, "clusterId" | "memberId" | "status">) {
+  constructor(replica: Pick<Replica, "clusterId" | "memberId" | "term">) {
     this.#replica = replica;
     const { clusterId, memberId } = replica;
     this.#ids = ResponseHeader.encode({ clusterId, memberId, revision: 0, raftTerm: 0 }).finish();
@@ -25,7 +25,7 @@ export class ResponseHeaders {
 
   /** The header field with `revision` and today's term, and `body` behind it, in a buffer of the caller's. */
   before(revision: number, body: Uint8Array = EMPTY): Buffer {
-    const { term } = this.#replica.status;
+    const { term } = this.#replica;
     const length =
       this.#ids.length + (revision === 0 ? 0 : 1 + varintBytes(revision)) + 1 + varintBytes(term);
     const answer = Buffer.allocUnsafe(2 + length + body.length);

@@ -79,6 +79,18 @@ export class DelegatingCore implements RaftCore {
     return this.inner.status;
   }
 
+  get term(): number {
+    return this.inner.term;
+  }
+
+  get leader(): bigint {
+    return this.inner.leader;
+  }
+
+  get unappliedEntries(): number {
+    return this.inner.unappliedEntries;
+  }
+
   get confState(): ConfState {
     return this.inner.confState;
   }

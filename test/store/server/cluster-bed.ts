@@ -47,6 +47,9 @@ export class ClusterBed {
       clusterId: CLUSTER,
       memberId: 1n,
       state: this.bed.state,
+      get term() {
+        return this.status.term;
+      },
       get status(): RaftStatus {
         return statusOf(self.leader, self.bed.state.appliedIndex);
       },

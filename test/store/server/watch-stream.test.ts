@@ -62,6 +62,7 @@ class Bed {
       clusterId: 5n,
       memberId: 6n,
       status,
+      term: status.term,
       state: { revision: STORE_REVISION },
     } as unknown as Replica;
     const stream = new WatchStream(
