@@ -2,6 +2,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from "node:net";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import { hostPortText, splitHostPort } from "../../base/host-port.ts";
+import { listenOn } from "../../base/listen.ts";
 import type { Logger } from "../../base/log.ts";
 import type { AgentView } from "./agent-view.ts";
 import { detailsOf, entryNumbers, flagsOf, problemsOf } from "./build-status.ts";
@@ -43,7 +44,9 @@ export async function startStatusServer(options: {
       .then((result) => send(request, response, result));
   });
   server.maxConnections = CONNECTIONS_MAX;
-  await listen(server, address);
+  await listenOn(server, splitHostPort(address)).catch((error) =>
+    Promise.reject(listenError(address, error)),
+  );
   // Without a listener a connection that cannot be taken would end the agent.
   server.on("error", (error) => log.warn({ reason: errorMessage(error) }, "http connection not taken"));
   let closed: Promise<void> | undefined;
@@ -55,17 +58,6 @@ export async function startStatusServer(options: {
     return closed;
   };
   return { address: shownAddress(server), close, [Symbol.asyncDispose]: close };
-}
-
-function listen(server: Server, address: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const onError = (error: Error) => reject(listenError(address, error));
-    server.once("error", onError);
-    server.listen(splitHostPort(address), () => {
-      server.off("error", onError);
-      resolve();
-    });
-  });
 }
 
 function listenError(address: string, error: unknown): CodedError<"ELISTEN"> {

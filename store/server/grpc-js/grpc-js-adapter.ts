@@ -14,14 +14,10 @@ import { asBuffer } from "../../../base/as-buffer.ts";
 import { GRPC_CODE, type GrpcCode, StoreError } from "../../proto/errors.ts";
 import type { TlsAcceptor } from "../../tls/port.ts";
 import { ClientPorts } from "../client-ports.ts";
-import {
-  type GrpcAdapter,
-  type GrpcAdapterOptions,
-  RECEIVE_OVERHEAD_BYTES,
-  STOP_LIMIT_MS,
-} from "../grpc-adapter.ts";
+import { type GrpcAdapter, type GrpcAdapterOptions, RECEIVE_OVERHEAD_BYTES } from "../grpc-adapter.ts";
 import { type GrpcStatus, statusOf } from "../grpc-status.ts";
 import type { CallContext, StreamHandler, UnaryHandler } from "../service.ts";
+import { stopServers } from "../stop-servers.ts";
 import { incomingMessages, writeMessage } from "./incoming-messages.ts";
 import { slicedAnswers } from "./sliced-answers.ts";
 
@@ -80,12 +76,12 @@ export class GrpcJsAdapter implements GrpcAdapter {
   }
 
   async #stop(): Promise<void> {
-    const closed = this.#ports.close();
+    await stopServers([{ drain: () => this.#drain(), destroy: () => this.#force() }], this.#ports.close());
+  }
+
+  #drain(): void {
     this.#server.tryShutdown(() => undefined);
     for (const call of this.#calls) call.abort(new StoreError("Stopped"));
-    const force = setTimeout(() => this.#force(), STOP_LIMIT_MS);
-    await closed;
-    clearTimeout(force);
   }
 
   #force(): void {
