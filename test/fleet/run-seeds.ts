@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { runFleet } from "./run-fleet.ts";
+import { runFleet } from "./identities/run-fleet.ts";
 
 /** `npm run fleet -- --seeds 20000`, or `-- --from 17 --seeds 1` for one of them. */
 const { values } = parseArgs({

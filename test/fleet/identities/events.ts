@@ -1,5 +1,5 @@
+import { History } from "../store/history.ts";
 import type { Fleet } from "./fleet.ts";
-import { History } from "./history.ts";
 import type { Server } from "./server.ts";
 
 const SERVERS_MAX = 4;

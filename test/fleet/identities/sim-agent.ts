@@ -1,21 +1,23 @@
 import { pino } from "pino";
-import type { Clock } from "../../base/clock.ts";
-import type { Random } from "../../base/random.ts";
-import type { Entry } from "../../conf/collect-config.ts";
-import { CheckpointStore } from "../../logagent/checkpoint/checkpoint-store.ts";
-import { NO_BYTES } from "../../logagent/checkpoint/record.ts";
-import { FleetMember } from "../../logagent/identity/fleet-member.ts";
-import { buildStatus } from "../../logagent/status/build-status.ts";
-import { NO_CONFIG } from "../../logagent/status/config-state.ts";
-import { Supervisor } from "../../logagent/task/supervisor.ts";
-import type { Sender } from "../../logagent/task/types.ts";
-import { agentView, taskStatus } from "../logagent/status/task-status.ts";
-import { hold } from "../support/violation.ts";
-import type { History } from "./history.ts";
+import type { Clock } from "../../../base/clock.ts";
+import type { Random } from "../../../base/random.ts";
+import type { Entry } from "../../../conf/collect-config.ts";
+import { CheckpointStore } from "../../../logagent/checkpoint/checkpoint-store.ts";
+import { NO_BYTES } from "../../../logagent/checkpoint/record.ts";
+import { FleetMember } from "../../../logagent/identity/fleet-member.ts";
+import { buildStatus } from "../../../logagent/status/build-status.ts";
+import { NO_CONFIG } from "../../../logagent/status/config-state.ts";
+import { Supervisor } from "../../../logagent/task/supervisor.ts";
+import type { Sender } from "../../../logagent/task/types.ts";
+import { agentView, taskStatus } from "../../logagent/status/task-status.ts";
+import { hold } from "../../support/violation.ts";
+import type { History } from "../store/history.ts";
+import { StoreLink } from "../store/store-link.ts";
 import { DATA_DIR, type Server } from "./server.ts";
-import { StoreLink } from "./store-link.ts";
 
 const log = pino({ level: "silent" });
+/** The share of requests, answers and events that take a second. */
+const SLOW_SHARE = 0.1;
 
 /** What an agent needs of the fleet around it. */
 export interface Surroundings {
@@ -69,6 +71,8 @@ export class SimAgent {
       renewIds();
     };
     const link = new StoreLink({
+      name: server.name,
+      delayMs: () => (random.next() < SLOW_SHARE ? 1_000 : 0),
       reach: () => (server.isCutOff || server.address === undefined ? undefined : fleet.store),
       hidesChange: () => server.hasProxy,
       onConnected: () => member.session?.connectionChanged({ kind: "connected", endpoint: "store" }),

@@ -1,8 +1,8 @@
-import { errorMessage } from "../../base/errors.ts";
-import { hold } from "../support/violation.ts";
+import { errorMessage } from "../../../base/errors.ts";
+import { hold } from "../../support/violation.ts";
+import { History } from "../store/history.ts";
 import { configKey, EVENTS, fillStore, freeAddress } from "./events.ts";
 import { Fleet } from "./fleet.ts";
-import { History } from "./history.ts";
 import { checkSettled, runningOf } from "./laws.ts";
 import { Server } from "./server.ts";
 

@@ -1,6 +1,6 @@
-import { writeFileAtomically } from "../../base/atomic-file.ts";
-import type { Machine, MachineMarks } from "../../logagent/identity/machine.ts";
-import { MemoryDisk } from "../support/memory-disk.ts";
+import { writeFileAtomically } from "../../../base/atomic-file.ts";
+import type { Machine, MachineMarks } from "../../../logagent/identity/machine.ts";
+import { MemoryDisk } from "../../support/memory-disk.ts";
 
 export const DATA_DIR = "/data";
 

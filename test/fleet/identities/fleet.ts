@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Random } from "../../base/random.ts";
-import { seededRandom } from "../../base/random.ts";
-import { ManualClock } from "../support/manual-clock.ts";
-import { hold } from "../support/violation.ts";
-import { History } from "./history.ts";
+import type { Random } from "../../../base/random.ts";
+import { seededRandom } from "../../../base/random.ts";
+import { ManualClock } from "../../support/manual-clock.ts";
+import { hold } from "../../support/violation.ts";
+import { History } from "../store/history.ts";
 import type { Server } from "./server.ts";
 import type { Surroundings } from "./sim-agent.ts";
 import { SimAgent } from "./sim-agent.ts";
