@@ -79,6 +79,11 @@ export class History {
     return this.#versions.read({ from: key, to: undefined })[0];
   }
 
+  /** For who judges: it sees what a compaction has hidden from the clients. */
+  lastChange(key: string, revision: number): WatchEvent | undefined {
+    return this.#versions.lastChange(key, revision);
+  }
+
   below(prefix: string): readonly KeyValue[] {
     return this.range(prefix, { prefix: true }).kvs;
   }

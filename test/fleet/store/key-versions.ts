@@ -42,6 +42,11 @@ export class KeyVersions {
     return kvs;
   }
 
+  /** The last change of a key up to that revision. */
+  lastChange(key: string, revision: number): WatchEvent | undefined {
+    return this.#changes.get(key)?.findLast(({ kv }) => kv.modRevision <= revision);
+  }
+
   add(change: WatchEvent): void {
     const changes = this.#changes.get(keyOf(change.kv));
     if (changes === undefined) this.#changes.set(keyOf(change.kv), [change]);

@@ -1,0 +1,38 @@
+/** The values that operators write. */
+import type { Dice } from "./dice.ts";
+import type { WrittenEntry } from "./oracle.ts";
+
+export const GROUPS = ["web", "db", "eu", "canary"];
+/** Few, so that lists hide each other's entries, and paths move between lists. */
+const PATHS = ["a", "b", "c", "d", "e"].map((name) => `/var/log/${name}.log`);
+const TOPICS = ["t1", "t2", "t3"];
+
+/** What a task does whose topic has that name: one for each gate of a rollout. */
+export const HARMS = ["failing", "losing", "lagging", "deadly"] as const;
+export type Harm = (typeof HARMS)[number];
+
+export function harmOf(topic: string): Harm | undefined {
+  return HARMS.find((harm) => harm === topic);
+}
+
+/** An agent of the release does not know `off`. */
+export function goodList(dice: Dice, { mayTurnOff }: { readonly mayTurnOff: boolean }): string {
+  const entries = dice
+    .some(PATHS, 0.4)
+    .map((path) =>
+      mayTurnOff && dice.chance(0.15) ? { path, off: true } : { path, topic: dice.pick(TOPICS) },
+    );
+  return JSON.stringify(entries);
+}
+
+/** A good list, and one more entry, which no other list hides. */
+export function badList(dice: Dice, fault: Harm | "refused"): string {
+  const entry: WrittenEntry =
+    fault === "refused" ? { path: "/etc/shadow", topic: "t1" } : { path: "/var/log/bad.log", topic: fault };
+  return JSON.stringify([...JSON.parse(goodList(dice, { mayTurnOff: false })), entry]);
+}
+
+export function memberList(dice: Dice): string {
+  const names = dice.some(GROUPS, 0.4);
+  return dice.chance(0.5) ? JSON.stringify(names) : names.join();
+}
