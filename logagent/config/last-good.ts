@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import type { Disk } from "../../base/disk.ts";
 import { errorMessage } from "../../base/errors.ts";
@@ -5,6 +6,7 @@ import type { Logger } from "../../base/log.ts";
 import { type VersionedFile, versionedFile } from "../../base/versioned-file.ts";
 import type { HostLists, Snapshot, Source } from "../../conf/fleet/host-lists.ts";
 import type { MergedList } from "../../conf/fleet/merge-lists.ts";
+import { readEntries } from "../../conf/parse-collect-config.ts";
 
 const sourceSchema = z.object({
   key: z.string(),
@@ -57,9 +59,12 @@ export function lastGoodOf(
   const sources = [membership ?? [], lists].flat().map(keptSource);
   const [first] = sources;
   if (first === undefined) return { key, revision, value: "[]" };
-  const isPlain = sources.length === 1 && first.key === key && !first.isStaged && merged.off.length === 0;
-  if (isPlain) return { key, revision, value: first.value };
-  return { key, revision, value: JSON.stringify(merged.entries.map(({ written }) => written)), sources };
+  const entries = merged.entries.map(({ written }) => written);
+  const isOwnAlone = sources.length === 1 && first.key === key && !first.isStaged;
+  // An older agent refuses the field `off`, also where it is false.
+  if (isOwnAlone && isDeepStrictEqual(readEntries(Buffer.from(first.value)), entries))
+    return { key, revision, value: first.value };
+  return { key, revision, value: JSON.stringify(entries), sources };
 }
 
 export function keptSources({ key, revision, value, sources }: LastGood): readonly KeptSource[] {

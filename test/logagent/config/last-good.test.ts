@@ -3,7 +3,10 @@ import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { nodeDisk } from "../../../base/node-disk.ts";
-import { lastGoodFile } from "../../../logagent/config/last-good.ts";
+import { hostLists } from "../../../conf/fleet/host-lists.ts";
+import { hostKeys } from "../../../conf/fleet/keys.ts";
+import { parseLists } from "../../../conf/parse-collect-config.ts";
+import { lastGoodFile, lastGoodOf } from "../../../logagent/config/last-good.ts";
 import { temporaryFolder } from "../../support/process.ts";
 
 suite("lastGoodFile()", () => {
@@ -34,4 +37,28 @@ suite("lastGoodFile()", () => {
       });
     });
   }
+});
+
+suite("lastGoodOf()", () => {
+  const keys = hostKeys("/p", "a");
+  const keptOf = (value: string) => {
+    const stored = new Map([[keys.list, { value: Buffer.from(value), modRevision: 3 }]]);
+    const lists = hostLists({ ip: "a", keys, groups: [] }, stored);
+    return lastGoodOf({ key: keys.list, revision: 3 }, lists, parseLists(lists.lists).merged);
+  };
+
+  test("keeps an own list alone as the store gave it", () => {
+    const value = '[ {"path": "/a", "topic": "t"} ]';
+    assert.deepEqual(keptOf(value), { key: keys.list, revision: 3, value });
+  });
+
+  test("has no `off` in the list that an older agent reads", () => {
+    for (const value of [
+      '[{"path":"/a","topic":"t","off":false}]',
+      '[{"path":"/a","topic":"t"},{"path":"/b","off":true}]',
+    ]) {
+      assert.equal(keptOf(value).value, '[{"path":"/a","topic":"t"}]');
+      assert.deepEqual(keptOf(value).sources, [{ key: keys.list, revision: 3, value, isStaged: false }]);
+    }
+  });
 });
