@@ -43,7 +43,7 @@ export interface MergedList {
  * A path that stands twice in one list stays twice, so that the check of the entries names it.
  */
 export function mergeLists(lists: readonly WrittenList[], variables: Variables = new Map()): MergedList {
-  const values = new Map([...variables].map(([name, value]) => [name, escapeGlob(value)]));
+  const values = pathValues(variables);
   const owners = new Map<string, PlacedEntry>();
   const counting: PlacedEntry[] = [];
   const hidden: { entry: PlacedEntry; by: PlacedEntry }[] = [];
@@ -60,6 +60,11 @@ export function mergeLists(lists: readonly WrittenList[], variables: Variables =
     hidden,
     conflicts: hidden.flatMap(conflictOf),
   };
+}
+
+/** In a path, the value of a variable is text and no pattern. */
+export function pathValues(variables: Variables): Variables {
+  return new Map([...variables].map(([name, value]) => [name, escapeGlob(value)]));
 }
 
 /** Who turns an entry off, or writes one for a single host, means to differ. */

@@ -4,10 +4,10 @@ import { Command } from "commander";
 import { CodedError, errorMessage } from "../../base/errors.ts";
 import { readNamedTlsFiles, type TlsFileProblem } from "../../base/tls-files.ts";
 import type { AgentConfig } from "../../conf/agent-config.ts";
-import type { Entry } from "../../conf/collect-config.ts";
 import { shownValue } from "../../conf/field-issues.ts";
 import { fileProblem } from "../../conf/file-problem.ts";
-import { type CollectConfig, parseCollectConfig } from "../../conf/parse-collect-config.ts";
+import { mergeLists } from "../../conf/fleet/merge-lists.ts";
+import { type MergedConfig, parseCollectConfig, readEntries } from "../../conf/parse-collect-config.ts";
 import { entryChecks } from "../config/entry-checks.ts";
 import { readTokenFile } from "../sink/kafka/connection/oauth-tokens.ts";
 import { literalNameProblem } from "../source/disk/literal-name.ts";
@@ -36,10 +36,10 @@ async function check(options: CheckOptions): Promise<void> {
   for (const warning of warnings) process.stderr.write(`${warning}\n`);
   process.stdout.write(`${options.config}: valid\n`);
   if (options.collect === undefined) return;
-  const { entries, warnings: slips } = await readCollect(options.collect, config);
-  for (const slip of [...slips, ...literalNames(entries, config)])
+  const list = await readCollect(options.collect, config);
+  for (const slip of [...list.warnings, ...literalNames(list, config)])
     process.stderr.write(`${options.collect}: warning: ${slip}\n`);
-  process.stdout.write(`${options.collect}: valid, ${summary(entries, config)}\n`);
+  process.stdout.write(`${options.collect}: valid, ${summary(list, config)}\n`);
 }
 
 /** Those that `run` would read. */
@@ -65,22 +65,24 @@ async function readPemFiles({ store, sink }: AgentConfig, file: string): Promise
   }
 }
 
-async function readCollect(path: string, config: AgentConfig): Promise<CollectConfig> {
+async function readCollect(path: string, config: AgentConfig): Promise<MergedConfig> {
   const value = await readInput(path);
   try {
-    return parseCollectConfig(value, { checks: entryChecks(config) });
+    // Only the store knows the groups that an `off` is meant for, so the list is checked alone.
+    const checked = parseCollectConfig(value, { checks: entryChecks(config) });
+    return { ...checked, merged: mergeLists([{ group: undefined, entries: readEntries(value) }]) };
   } catch (error) {
     throw new CodedError("EBADCONFIG", `${path}: ${errorMessage(error)}`, { cause: error });
   }
 }
 
 /** What only a look at this machine's files tells. */
-function literalNames(entries: readonly Entry[], { networkMounts }: AgentConfig): readonly string[] {
+function literalNames({ merged }: MergedConfig, { networkMounts }: AgentConfig): readonly string[] {
   const mounts = new MountTable({ allowsNetwork: networkMounts });
   const slips: string[] = [];
-  for (const [index, { path }] of entries.entries()) {
+  for (const { path = "", number } of merged.entries) {
     const problem = literalNameProblem(path, mounts);
-    if (problem !== undefined) slips.push(`entry ${index + 1} (${shownValue(path)}): ${problem}`);
+    if (problem !== undefined) slips.push(`entry ${number} (${shownValue(path)}): ${problem}`);
   }
   return slips;
 }
@@ -95,8 +97,9 @@ async function readInput(path: string): Promise<Buffer> {
   }
 }
 
-function summary(entries: readonly Entry[], config: AgentConfig): string {
+function summary({ entries, merged: { off } }: MergedConfig, config: AgentConfig): string {
   const topics = new Set(entries.map((entry) => entry.topic));
   const plural = (count: number, one: string, many: string) => `${count} ${count === 1 ? one : many}`;
-  return `${plural(entries.length, "entry", "entries")}, ${plural(topics.size, "topic", "topics")} of sink ${config.sink.type}`;
+  const rest = off.length === 0 ? "" : `; ${plural(off.length, "more is", "more are")} off`;
+  return `${plural(entries.length, "entry", "entries")}, ${plural(topics.size, "topic", "topics")} of sink ${config.sink.type}${rest}`;
 }

@@ -3,11 +3,14 @@ import { systemClock } from "../../base/clock.ts";
 import { systemRandom } from "../../base/random.ts";
 import type { AgentConfig } from "../../conf/agent-config.ts";
 import type { Entry } from "../../conf/collect-config.ts";
+import { prefixOfTemplate } from "../../conf/fleet/keys.ts";
+import type { MergedList } from "../../conf/fleet/merge-lists.ts";
+import type { Variables } from "../../conf/variables-in-text.ts";
 import type { CheckpointStoreOptions } from "../checkpoint/checkpoint-store.ts";
 import { CheckpointStore } from "../checkpoint/checkpoint-store.ts";
 import { readOnlyDisk } from "../checkpoint/forgetful-disk.ts";
-import { readCollectConfig } from "../config/entry-checks.ts";
-import { lastGoodFile } from "../config/last-good.ts";
+import { readLists, variablesOf } from "../config/entry-checks.ts";
+import { keptLists, lastGoodFile } from "../config/last-good.ts";
 import { identityFile } from "../identity/kept-identity.ts";
 import { openFilesLimit } from "../open-files-limit.ts";
 import { dataPath } from "../own/data-files.ts";
@@ -57,6 +60,9 @@ export async function dryDeps(
 export interface AgentOnDisk extends AsyncDisposable {
   /** Of its last good config. */
   readonly entries: readonly Entry[];
+  /** Where each of them is written, and which are off. */
+  readonly merged: MergedList;
+  readonly variables: Variables;
   readonly deps: TailDeps;
 }
 
@@ -68,7 +74,8 @@ export async function readAgent(config: AgentConfig): Promise<AgentOnDisk | unde
   if (lastGood === undefined) return undefined;
   const ip =
     (config.ip === "auto" ? (await identityFile({ disk, dataDir }).read())?.ip : undefined) ?? config.ip;
-  const { entries } = readCollectConfig(Buffer.from(lastGood.value), config, { ip, isLastGood: true });
+  const lists = keptLists(lastGood, prefixOfTemplate(config.store.key) ?? "");
+  const { entries, merged } = readLists({ lists, refusal: undefined }, config, { ip, isLastGood: true });
   const folder = dataPath(dataDir, "checkpoints");
   const deps = await dryDeps({
     ip,
@@ -82,6 +89,8 @@ export async function readAgent(config: AgentConfig): Promise<AgentOnDisk | unde
   await followPaths(entries, deps);
   return {
     entries,
+    merged,
+    variables: variablesOf(config, ip),
     deps: { ...deps, own: WrittenFiles.open(config, { isAgent: false }) },
     [Symbol.asyncDispose]: () => deps.checkpoints.close(),
   };

@@ -13,6 +13,7 @@ import { LEFT_OUT } from "../source/shared/file-claims.ts";
 import { withConfig } from "./config-option.ts";
 import type { AgentOnDisk } from "./dry-run.ts";
 import { readAgent } from "./dry-run.ts";
+import { originNotes, whyOff } from "./entry-origins.ts";
 import { laneText, rowsOf } from "./explain-text.ts";
 import { loadConfig } from "./load-config.ts";
 
@@ -45,9 +46,10 @@ async function explain(typed: string, flags: { readonly config: string }): Promi
     const isOwner = agent.deps.claims.ownerOf(path) === entry.path;
     if (isOwner && lanes.size === 0)
       blocks.push(`${path} belongs to the entry ${entry.path}, which finds no file there.`);
-    if (isOwner || lanes.size > 0) blocks.push(...inspection.problems);
+    if (isOwner || lanes.size > 0) blocks.push(...originNotes(entry, agent), ...inspection.problems);
   }
-  process.stdout.write(`${(blocks.length > 0 ? blocks : [whyUnclaimed(path, agent.deps)]).join("\n\n")}\n`);
+  if (blocks.length === 0) blocks.push(whyOff(path, agent) ?? whyUnclaimed(path, agent.deps));
+  process.stdout.write(`${blocks.join("\n\n")}\n`);
 }
 
 /** The entry that matches a path, and those whose logs may have been rotated to there. */

@@ -143,8 +143,10 @@ function report(source: TailSource, context: SourceContext, sink: PreviewSink): 
 }
 
 function parseEntry(path: string, flags: PreviewFlags, variables: Variables): Entry {
+  const { off, ...further } = furtherFields(path, flags.entry);
+  if (off === true) process.stderr.write("The entry is off. This is what it would ship if it were on.\n");
   const fields = {
-    ...furtherFields(path, flags.entry),
+    ...further,
     path: resolve(path),
     topic: "preview",
     from: flags.from,
@@ -157,7 +159,7 @@ function parseEntry(path: string, flags: PreviewFlags, variables: Variables): En
   throw new CodedError("EBADCONFIG", `Cannot preview ${path}: ${problem}`);
 }
 
-function furtherFields(path: string, text = "{}"): object {
+function furtherFields(path: string, text = "{}"): { readonly off?: unknown } {
   const error = findJsonError(text);
   if (error !== undefined) {
     const problem = `--entry is not JSON at line ${error.line}, column ${error.column}: ${error.reason}`;

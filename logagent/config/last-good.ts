@@ -4,7 +4,8 @@ import type { Disk } from "../../base/disk.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { type VersionedFile, versionedFile } from "../../base/versioned-file.ts";
-import type { HostLists, Snapshot, Source } from "../../conf/fleet/host-lists.ts";
+import type { HostLists, ListSource, Snapshot, Source } from "../../conf/fleet/host-lists.ts";
+import { settingOfKey } from "../../conf/fleet/keys.ts";
 import type { MergedList } from "../../conf/fleet/merge-lists.ts";
 import { readEntries } from "../../conf/parse-collect-config.ts";
 
@@ -69,6 +70,18 @@ export function lastGoodOf(
 
 export function keptSources({ key, revision, value, sources }: LastGood): readonly KeptSource[] {
   return sources ?? [{ key, revision, value, isStaged: false }];
+}
+
+/** The lists that ran, in the order in which they count. */
+export function keptLists(
+  lastGood: LastGood,
+  prefix: string,
+): readonly Pick<ListSource, "group" | "value">[] {
+  return keptSources(lastGood).flatMap(({ key, value }) => {
+    const setting = key === lastGood.key ? undefined : settingOfKey(prefix, key);
+    if (setting?.kind === "host groups") return [];
+    return { group: setting?.kind === "group list" ? setting.group : undefined, value: Buffer.from(value) };
+  });
 }
 
 /** The keys of the store, with what the agent has kept in place of some that it lacks. */
