@@ -17,10 +17,10 @@ export const HAND_EVENTS: Readonly<Record<string, WorldEvent>> = {
   transaction: (world) => write(world, [anySetting(world), anySetting(world), anySetting(world)]),
   "lists change places": (world) => {
     const [one = "", other = ""] = world.dice.some([...GROUPS, "all"], 1).map(groupKey);
-    const valueOf = (key: string) => world.store.get(key)?.value.toString();
+    const valueAt = (key: string) => world.store.get(key)?.value.toString();
     return write(world, [
-      [one, valueOf(other)],
-      [other, valueOf(one)],
+      [one, valueAt(other)],
+      [other, valueAt(one)],
     ]);
   },
   "put nonsense": (world) => {
@@ -49,6 +49,7 @@ export const STORE_EVENTS: Readonly<Record<string, WorldEvent>> = {
   "store away": (world) => {
     const ms = world.dice.pick(OUTAGES_MS.slice(0, -1));
     world.takeStoreAway(true);
+    world.storeTroubleAtMs = Math.max(world.storeTroubleAtMs, world.now.atMs + ms);
     world.after(ms, () => world.takeStoreAway(false));
     return `for ${ms} ms`;
   },
@@ -64,11 +65,11 @@ export const STORE_EVENTS: Readonly<Record<string, WorldEvent>> = {
 
 export const STORE_LOSSES: Readonly<Record<string, WorldEvent>> = {
   restore: (world) => {
-    world.replaceStore(world.backup.backup());
+    world.loseStore(world.backup.backup());
     return "";
   },
   wipe: (world) => {
-    world.replaceStore(new History());
+    world.loseStore(new History());
     return "";
   },
 };
@@ -102,6 +103,9 @@ function strike(world: World, begin: (host: Host) => () => void): string {
   const { dice, hosts } = world;
   const struck = dice.chance(0.7) ? [dice.pick(hosts)] : dice.some(hosts, 0.3);
   const ms = dice.pick(OUTAGES_MS);
-  for (const host of struck) world.after(ms, begin(host));
+  for (const host of struck) {
+    host.troubleAtMs = Math.max(host.troubleAtMs, world.now.atMs + ms);
+    world.after(ms, begin(host));
+  }
   return `${struck.length > 5 ? `${struck.length} hosts` : struck.map(({ ip }) => ip).join()} for ${ms} ms`;
 }

@@ -5,7 +5,6 @@ import type { AgentStatus } from "../../../conf/agent-status.ts";
 import type { Entry } from "../../../conf/collect-config.ts";
 import type { MemberDeps } from "../../../logagent/identity/member-deps.ts";
 import { Session } from "../../../logagent/identity/session.ts";
-import { dataPath } from "../../../logagent/own/data-files.ts";
 import { buildStatus } from "../../../logagent/status/build-status.ts";
 import { Supervisor } from "../../../logagent/task/supervisor.ts";
 import type { TailTask } from "../../../logagent/task/types.ts";
@@ -17,7 +16,7 @@ import { StoreLink } from "../store/store-link.ts";
 import { harmOf } from "./lists.ts";
 import { ownKey, PREFIX, type Reader } from "./oracle.ts";
 import { TaskLaws } from "./task-laws.ts";
-import type { Kept, Moment } from "./timeline.ts";
+import type { Moment } from "./timeline.ts";
 import { ProcessClock } from "./world-clock.ts";
 
 const log = pino({ level: "silent" });
@@ -36,6 +35,7 @@ export interface Surroundings {
   readonly reachable: History | undefined;
   /** Each moment at which a setting has changed, the oldest first. */
   readonly moments: readonly Moment[];
+  readonly now: Moment;
   delayMs(): number;
   losesAnswer(): boolean;
   failed(error: unknown): void;
@@ -56,8 +56,8 @@ export class Host implements Reader {
   readonly laws: TaskLaws;
   /** It counts from the next start on. */
   isOld: boolean;
-  /** Since when it has run, and reached the store, without a break. Undefined: it does not. */
-  inTouchSinceMs: number | undefined;
+  /** When the last outage that an event has brought ends. */
+  troubleAtMs = Number.NEGATIVE_INFINITY;
   readonly #world: Surroundings;
   readonly #disk = new MemoryDisk();
   #agent: Agent | undefined;
@@ -73,25 +73,8 @@ export class Host implements Reader {
     void this.#disk.makeFolder(DATA_DIR);
   }
 
-  get isRunning(): boolean {
-    return this.#agent !== undefined;
-  }
-
-  /** The keys of its last good config. */
-  get kept(): readonly Kept[] {
-    let text: string;
-    try {
-      text = this.#disk.bytes(dataPath(DATA_DIR, "lastGood")).toString();
-    } catch {
-      return []; // it has never applied one
-    }
-    const { key, value, sources } = JSON.parse(text);
-    return sources ?? [{ key, value, isStaged: false }];
-  }
-
   start(): void {
     if (this.#agent !== undefined) return;
-    this.laws.started();
     this.#agent = this.#newAgent();
     this.#agent.session.run().catch((error) => this.#world.failed(error));
     this.checkLink();
@@ -99,9 +82,10 @@ export class Host implements Reader {
 
   /** As SIGKILL. */
   kill(): void {
-    this.#agent?.clock.freeze();
+    if (this.#agent === undefined) return;
+    this.laws.killed();
+    this.#agent.clock.freeze();
     this.#agent = undefined;
-    this.inTouchSinceMs = undefined;
   }
 
   cutOff(isCutOff: boolean): void {
@@ -110,7 +94,6 @@ export class Host implements Reader {
   }
 
   checkLink(): void {
-    if (this.#isCutOff || this.#world.reachable === undefined) this.inTouchSinceMs = undefined;
     this.#agent?.link.check();
   }
 
@@ -124,10 +107,7 @@ export class Host implements Reader {
       reach: () => (this.#isCutOff ? undefined : world.reachable),
       delayMs: () => world.delayMs(),
       losesAnswer: () => world.losesAnswer(),
-      onConnected: () => {
-        this.inTouchSinceMs = clock.monotonicMs();
-        session.connectionChanged({ kind: "connected", endpoint: "store" });
-      },
+      onConnected: () => session.connectionChanged({ kind: "connected", endpoint: "store" }),
       clock,
       random,
     });

@@ -8,8 +8,11 @@ const PATHS = ["a", "b", "c", "d", "e"].map((name) => `/var/log/${name}.log`);
 const TOPICS = ["t1", "t2", "t3"];
 
 /** What a task does whose topic has that name: one for each gate of a rollout. */
-export const HARMS = ["failing", "losing", "lagging", "deadly"] as const;
-export type Harm = (typeof HARMS)[number];
+const HARMS = ["failing", "losing", "lagging", "deadly"] as const;
+type Harm = (typeof HARMS)[number];
+
+export const FAULTS = [...HARMS, "refused"] as const;
+export type Fault = (typeof FAULTS)[number];
 
 export function harmOf(topic: string): Harm | undefined {
   return HARMS.find((harm) => harm === topic);
@@ -26,9 +29,11 @@ export function goodList(dice: Dice, { mayTurnOff }: { readonly mayTurnOff: bool
 }
 
 /** A good list, and one more entry, which no other list hides. */
-export function badList(dice: Dice, fault: Harm | "refused"): string {
+export function badList(dice: Dice, fault: Fault): string {
   const entry: WrittenEntry =
-    fault === "refused" ? { path: "/etc/shadow", topic: "t1" } : { path: "/var/log/bad.log", topic: fault };
+    fault === "refused"
+      ? { path: "/not/allowed.log", topic: "t1" }
+      : { path: "/var/log/bad.log", topic: fault };
   return JSON.stringify([...JSON.parse(goodList(dice, { mayTurnOff: false })), entry]);
 }
 

@@ -31,20 +31,21 @@ export interface Reader {
 
 export const REFUSED = "refused";
 
-/** The list in one line, or REFUSED. `kept` stands in for keys of which the store says nothing. */
-export function listOf(host: Reader, keys: Keys, kept: Keys = () => undefined): string {
-  const counting = keysFor(host, keys);
-  const valueOf = (key: string) => {
-    const value = counting(key);
-    return value === undefined ? kept(key) : (value ?? undefined);
-  };
-  const members = host.isOld ? [] : namesIn(valueOf(memberKey(host.ip)) ?? "");
+/** The list in one line, or REFUSED. */
+export function listOf(host: Reader, keys: Keys): string {
+  const counting = countingFor(host, keys);
+  return mergedList(host, (key) => counting(key)?.value ?? undefined);
+}
+
+/** The same of values that count as they are. */
+export function mergedList(host: Reader, valueAt: Keys): string {
+  const members = host.isOld ? [] : namesIn(valueAt(memberKey(host.ip)) ?? "");
   if (members === undefined) return REFUSED;
   const groups = host.isOld ? [] : [...[...host.groups, ...members].filter((name) => name !== "all"), "all"];
   const byPath = new Map<string, WrittenEntry>();
   // The list that counts first is written last.
   for (const key of [ownKey(host.ip), ...groups.map(groupKey)].reverse()) {
-    const entries = parsed(valueOf(key) ?? "[]");
+    const entries = parsed(valueAt(key) ?? "[]");
     if (!Array.isArray(entries)) return REFUSED;
     for (const entry of entries) byPath.set(entry.path, entry);
   }
@@ -59,15 +60,28 @@ export function lineOf(entries: readonly WrittenEntry[]): string {
     .join(" ");
 }
 
-/** The keys with the staged values that count for this host. Null: a staged value says that the key goes. */
-export function keysFor(host: Reader, keys: Keys): (key: string) => string | null | undefined {
+export interface Counting {
+  /** Null: a staged value says that the key goes. */
+  readonly value: string | null;
+  readonly isStaged: boolean;
+}
+
+/** For each key, the value that counts for this host. */
+export function countingFor(host: Reader, keys: Keys): (key: string) => Counting | undefined {
   const rollout = switchIn(keys);
-  if (host.isOld || rollout === undefined || !isReached(host, rollout)) return keys;
+  return countingIn(keys, !host.isOld && rollout && isReached(host, rollout) ? rollout.id : undefined);
+}
+
+/** The same for any host that the rollout of this id has reached. */
+export function countingIn(keys: Keys, id: string | undefined): (key: string) => Counting | undefined {
   return (key) => {
     const plain = keys(key);
-    const next = parsed(keys(`${key}.next`) ?? "{}") as { rollout: string; replaces: unknown; value: string };
-    const digest = () => (plain === undefined ? null : sha256(plain).slice(0, 16));
-    return next.rollout === rollout.id && next.replaces === digest() ? next.value : plain;
+    const staged = id === undefined ? undefined : keys(`${key}.next`);
+    const next = staged === undefined ? undefined : JSON.parse(staged);
+    const replaces = () => (plain === undefined ? null : sha256(plain).slice(0, 16));
+    if (next && next.rollout === id && next.replaces === replaces())
+      return { value: next.value, isStaged: true };
+    return plain === undefined ? undefined : { value: plain, isStaged: false };
   };
 }
 

@@ -2,7 +2,7 @@ import { listsOf, outcomeOf, readStatus } from "../../../ctl/fleet/hosts.ts";
 import { hold } from "../../support/violation.ts";
 import type { Host } from "./host.ts";
 import { listOf, PREFIX, REFUSED } from "./oracle.ts";
-import { keysAt, listsAllowed } from "./timeline.ts";
+import { keysAt } from "./timeline.ts";
 import type { World } from "./world.ts";
 
 /** Holds once all hosts reach the store, and have had their time. */
@@ -15,7 +15,7 @@ function checkHost(host: Host, { now, store }: World): void {
   const kv = store.get(`${PREFIX}/${ip}/status`);
   const status = kv && readStatus(kv);
   hold("a living host shows its status", status !== undefined && !("unreadable" in status), () => ip);
-  const allowed = listsAllowed(host, now, host.kept);
+  const allowed = laws.allowedAt(now);
   const isRefusing = status.config.failed !== undefined;
   const say = () =>
     `${ip} runs [${laws.running}] and tells ${JSON.stringify([status.config, status.flags])}, the keys say [${allowed.join(" | ")}]`;
@@ -24,7 +24,7 @@ function checkHost(host: Host, { now, store }: World): void {
     allowed.includes(isRefusing ? REFUSED : laws.running),
     say,
   );
-  hold("a refusal leaves the last good list running", laws.running === (laws.last?.line ?? ""), say);
+  hold("a refusal leaves the last good list running", laws.runsLastGood, say);
   if (status.flags.includes("store-older-than-config")) return;
   const said = listOf(host, keysAt(now));
   hold("a host that keeps a lost list says so", said === (isRefusing ? REFUSED : laws.running), say);

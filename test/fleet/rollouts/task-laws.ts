@@ -2,10 +2,23 @@ import type { Entry } from "../../../conf/collect-config.ts";
 import { Violation } from "../../support/violation.ts";
 import type { Host, Surroundings } from "./host.ts";
 import { lineOf } from "./oracle.ts";
-import { listsAllowed } from "./timeline.ts";
+import { type Moment, type Reading, readingsAt } from "./timeline.ts";
 
 /** Between a read and its use lie a few calls, and each may be slow. */
 const READ_AGE_MS_MAX = 10_000;
+
+/** An agent has its last good config on the disk after this time. */
+const SAVE_MS_MAX = 4_000;
+
+/** A list that an agent has applied. */
+interface Applied {
+  readonly line: string;
+  /** Lists hide each other, so the same line can be made of different values. */
+  readonly readings: readonly Reading[];
+  readonly atMs: number;
+}
+
+const NOTHING: Applied = { line: "", readings: [{ line: "", kept: [] }], atMs: Number.NEGATIVE_INFINITY };
 
 interface Task {
   readonly entry: Entry;
@@ -15,14 +28,15 @@ interface Task {
 
 /** The laws of one host that hold at every moment. */
 export class TaskLaws {
-  /** The last list that an agent of this host has applied, and when. */
-  last: { readonly line: string; readonly atMs: number } | undefined;
   readonly #host: Host;
   readonly #world: Surroundings;
   readonly #tasks = new Map<string, Task>();
   /** The oldest moment that its last list can be of. */
   #moment = 0;
-  #isFirstList = true;
+  /** What its disk may hold, the oldest first. */
+  #saved: readonly Applied[] = [NOTHING];
+  /** By the agent that runs now. */
+  #applied: Applied | undefined;
 
   constructor(host: Host, world: Surroundings) {
     this.#host = host;
@@ -34,17 +48,33 @@ export class TaskLaws {
     return lineOf([...this.#tasks.values()].map(({ entry }) => entry));
   }
 
-  started(): void {
+  /** Whether its tasks are those of its last good config. */
+  get runsLastGood(): boolean {
+    return this.#remembered.some(({ line }) => line === this.running);
+  }
+
+  /** The lists that it may run at that moment. */
+  allowedAt(moment: Moment): readonly string[] {
+    return [...new Set(this.#readingsAt(moment).map(({ line }) => line))];
+  }
+
+  killed(): void {
     this.#tasks.clear();
-    this.#isFirstList = true;
+    this.#applied = undefined;
+    this.#forgetOverwritten();
   }
 
   applied(entries: readonly Entry[]): void {
     const line = lineOf(entries);
-    const isFromDisk = this.#isFirstList && line === this.last?.line;
-    if (!isFromDisk) this.#findMoment(line);
-    if (line !== this.last?.line) this.last = { line, atMs: this.#world.clock.monotonicMs() };
-    this.#isFirstList = false;
+    const fromDisk = this.#applied === undefined ? this.#saved.flatMap(({ readings }) => readings) : [];
+    const readings = [...fromDisk.filter((one) => one.line === line), ...this.#readingsOfLate(line)];
+    if (readings.length === 0) {
+      const said = this.allowedAt(this.#world.now).join(" | ");
+      this.#broken("a host runs the keys of one revision", `it applies [${line}], the keys say [${said}]`);
+    }
+    this.#applied = { line, readings: distinct(readings), atMs: this.#world.now.atMs };
+    this.#saved = [...this.#saved, this.#applied];
+    this.#forgetOverwritten();
     for (const [path, task] of this.#tasks)
       task.isOutdated ||= entries.find((entry) => entry.path === path)?.topic !== task.entry.topic;
   }
@@ -62,29 +92,44 @@ export class TaskLaws {
     this.#tasks.delete(path);
   }
 
+  get #remembered(): readonly Applied[] {
+    return this.#applied === undefined ? this.#saved : [this.#applied];
+  }
+
+  #forgetOverwritten(): void {
+    const surelySaved = this.#saved.findLastIndex(({ atMs }) => atMs < this.#world.now.atMs - SAVE_MS_MAX);
+    this.#saved = this.#saved.slice(Math.max(0, surelySaved));
+  }
+
+  #readingsAt(moment: Moment): readonly Reading[] {
+    const readings = distinct(this.#remembered.flatMap((applied) => applied.readings));
+    return readings.flatMap(({ kept }) => readingsAt(moment, this.#host, kept));
+  }
+
   /** A mix of two revisions is the list of no moment. Nor does a host go back in time. */
-  #findMoment(line: string): void {
-    const { moments } = this.#world;
-    const { kept } = this.#host;
-    const oldestMs = this.#world.clock.monotonicMs() - READ_AGE_MS_MAX;
-    const first = Math.max(
-      this.#moment,
-      moments.findLastIndex(({ atMs }) => atMs < oldestMs),
-    );
-    const allowed = (index: number) => {
-      const moment = moments[index];
-      return moment === undefined ? [] : listsAllowed(this.#host, moment, kept);
-    };
-    for (let index = first; index < moments.length; index += 1) {
-      this.#moment = index;
-      if (allowed(index).includes(line)) return;
-    }
-    const said = allowed(moments.length - 1).join(" | ");
-    this.#broken("a host runs the keys of one revision", `it applies [${line}], the keys say [${said}]`);
+  #readingsOfLate(line: string): readonly Reading[] {
+    const { moments, now } = this.#world;
+    const oldest = moments.findLastIndex(({ atMs }) => atMs < now.atMs - READ_AGE_MS_MAX);
+    const first = Math.max(this.#moment, oldest);
+    const fitting = moments
+      .slice(first)
+      .map((moment) => this.#readingsAt(moment).filter((one) => one.line === line));
+    this.#moment =
+      first +
+      Math.max(
+        0,
+        fitting.findIndex((readings) => readings.length > 0),
+      );
+    return fitting.flat();
   }
 
   /** The product's own code calls, and must not get the error. */
   #broken(law: string, detail: string): void {
     this.#world.failed(new Violation(law, `${this.#host.ip}: ${detail}`));
   }
+}
+
+function distinct(readings: readonly Reading[]): readonly Reading[] {
+  if (readings.length < 2) return readings;
+  return [...new Map(readings.map((one) => [JSON.stringify(one.kept), one])).values()];
 }

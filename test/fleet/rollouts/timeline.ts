@@ -1,6 +1,6 @@
 import type { Commit, History } from "../store/history.ts";
 import { keyOf } from "../store/key-versions.ts";
-import { type Keys, keysFor, listOf, type Reader } from "./oracle.ts";
+import { countingFor, type Keys, mergedList, type Reader } from "./oracle.ts";
 
 /** One revision of one store. */
 export interface Moment {
@@ -9,7 +9,7 @@ export interface Moment {
   readonly atMs: number;
 }
 
-/** The value of a key, as an agent has it on its disk. */
+/** The value of a key, as an agent remembers it. */
 export interface Kept {
   readonly key: string;
   readonly value: string;
@@ -32,20 +32,33 @@ export function keysAt({ history, revision }: Omit<Moment, "atMs">): Keys {
   };
 }
 
+/** A list, and the values that it is made of. */
+export interface Reading {
+  readonly line: string;
+  readonly kept: readonly Kept[];
+}
+
 /**
- * The lists that a host may run at a moment. Mostly it is one. But where the store has lost its past, the agent goes on with what it
- * has kept of a key that this store never had. It may also go on where no trace shows that the key was deleted.
+ * What a host may run at a moment. Mostly it is one list. But where the store has lost its past, the agent goes on with what it has
+ * kept of a key that this store never had. It may also go on where no trace shows that the key was deleted.
  */
-export function listsAllowed(host: Reader, moment: Moment, kept: readonly Kept[]): readonly string[] {
-  const keys = keysAt(moment);
-  const counting = keysFor(host, keys);
+export function readingsAt(moment: Moment, host: Reader, kept: readonly Kept[]): readonly Reading[] {
+  const counting = countingFor(host, keysAt(moment));
   let choices: (readonly Kept[])[] = [[]];
   for (const one of kept.filter(({ key }) => counting(key) === undefined)) {
     const proof = proofOf(one, moment);
     const keeping = proof === "deleted" ? [] : choices.map((choice) => [...choice, one]);
     choices = proof === "never there" ? keeping : [...choices, ...keeping];
   }
-  return choices.map((choice) => listOf(host, keys, (key) => choice.find((one) => one.key === key)?.value));
+  return choices.map((choice) => {
+    const used: Kept[] = [];
+    const line = mergedList(host, (key) => {
+      const { value = null, isStaged = false } = counting(key) ?? choice.find((one) => one.key === key) ?? {};
+      if (value !== null && !used.some((one) => one.key === key)) used.push({ key, value, isStaged });
+      return value ?? undefined;
+    });
+    return { line, kept: used };
+  });
 }
 
 function proofOf({ key, isStaged }: Kept, moment: Moment): "deleted" | "never there" | "unclear" {

@@ -2,6 +2,8 @@ import type { Random } from "../../../base/random.ts";
 import { type Commit, History } from "../store/history.ts";
 import { Dice } from "./dice.ts";
 import type { Host, Surroundings } from "./host.ts";
+import type { Intent } from "./rollout-laws.ts";
+import type { Terminal } from "./terminal.ts";
 import { type Moment, settingsIn } from "./timeline.ts";
 import { WorldClock } from "./world-clock.ts";
 
@@ -9,17 +11,14 @@ import { WorldClock } from "./world-clock.ts";
 const DELAY = { usualMsMax: 10, slowShare: 0.03, slowMsMax: 1_500 };
 const LOST_ANSWER_SHARE = 0.03;
 
-/** Who has a client of the store. */
-export interface Client {
-  checkLink(): void;
-}
-
 /** A fleet, its operators and its store, on one simulated clock. */
 export class World implements Surroundings {
   readonly clock = new WorldClock();
   readonly dice: Dice;
   readonly hosts: Host[] = [];
-  readonly operators = new Set<Client>();
+  readonly terminals = new Set<Terminal>();
+  /** By their messages. */
+  readonly intents = new Map<string, Intent>();
   readonly moments: Moment[] = [];
   /** What has happened, for the report of a failure. */
   readonly story: string[] = [];
@@ -30,6 +29,9 @@ export class World implements Surroundings {
   backup = new History();
   /** No message is slow or lost any more. */
   isCalm = false;
+  hasLostStore = false;
+  /** When the store was last lost, or its last outage ends. */
+  storeTroubleAtMs = Number.NEGATIVE_INFINITY;
   #store = new History();
   #isStoreAway = false;
   #failure: unknown;
@@ -61,6 +63,12 @@ export class World implements Surroundings {
     history.onCommit = (commit) => this.#committed(commit);
     this.moments.push(this.now);
     this.#checkLinks();
+  }
+
+  loseStore(successor: History): void {
+    this.hasLostStore = true;
+    this.storeTroubleAtMs = Math.max(this.storeTroubleAtMs, this.now.atMs);
+    this.replaceStore(successor);
   }
 
   takeStoreAway(isAway: boolean): void {
@@ -115,7 +123,7 @@ export class World implements Surroundings {
   }
 
   #checkLinks(): void {
-    for (const client of [...this.hosts, ...this.operators]) client.checkLink();
+    for (const client of [...this.hosts, ...this.terminals]) client.checkLink();
   }
 
   async #ageLeases(): Promise<never> {
