@@ -13,6 +13,8 @@ export interface Io {
   readonly input: AsyncIterable<Uint8Array>;
   /** A person looks at the output: what is too long for a screen may be cut. */
   readonly isTerminal: boolean;
+  /** Of the terminal, as it is now. Absent, or 0: nobody knows. */
+  readonly screenSize?: () => { readonly columns: number; readonly rows: number };
   /** Keeps what a person types off the screen, until the result is disposed of. Absent: nobody types. */
   readonly hideTyping?: () => Disposable | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -41,6 +43,7 @@ export function processIo(): Io & Disposable {
       return process.stdin;
     },
     isTerminal: process.stdout.isTTY === true,
+    screenSize: () => ({ columns: process.stdout.columns ?? 0, rows: process.stdout.rows ?? 0 }),
     hideTyping,
     env: process.env,
     signal: ending.signal,

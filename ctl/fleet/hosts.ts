@@ -40,6 +40,13 @@ export function fleetHosts({ prefix, keys }: Omit<FleetKeys, "revision">): reado
   return [...hosts.values()];
 }
 
+/** One host, without a look at the others. */
+export function fleetHost({ prefix, keys }: Omit<FleetKeys, "revision">, ip: string): FleetHost {
+  const kv = keys.get(`${prefix}/${ip}/${STATUS_KEY}`);
+  const status = kv && readStatus(kv);
+  return { ip, status: status === undefined || "unreadable" in status ? undefined : status };
+}
+
 /** An agent that follows no groups reads its own plain key, and nothing else. One that is away is taken for a new one. */
 export function listsOf(
   { ip, status }: FleetHost,
@@ -50,6 +57,14 @@ export function listsOf(
   const followsGroups = status === undefined || status.groups !== undefined;
   const lists = hostLists({ ip, keys, groups: status?.groups ?? [] }, followsGroups ? fleet.keys : ownOnly);
   return followsGroups ? lists : { ...lists, groups: [] };
+}
+
+/** What the keys give to a host, whether or not its agent follows groups. */
+export function listsMeantFor(
+  { ip, status }: FleetHost,
+  fleet: { readonly prefix: string; readonly keys: Snapshot },
+): HostLists {
+  return hostLists({ ip, keys: hostKeys(fleet.prefix, ip), groups: status?.groups ?? [] }, fleet.keys);
 }
 
 /** `wanted`: what {@link listsOf} says of that host. */

@@ -1,11 +1,16 @@
 import type { StoreClient } from "../../store/client/client.ts";
-import type { KeyValue } from "../../store/client/types.ts";
+import type { KeyValue, WatchEvent } from "../../store/client/types.ts";
 import { byKey, type FleetKeys, type FleetStore, readFolder } from "./fleet-keys.ts";
+
+/** Told which keys have changed. Undefined: any may have, or the watch has ended. */
+export type KeysListener = (keys: readonly string[] | undefined) => void;
 
 /** The keys of a fleet, kept current by one watch. The store sends only what changes. */
 export class LiveKeys implements AsyncDisposable {
   readonly #store: FleetStore & { readonly client: Pick<StoreClient, "watch"> };
   readonly #closing = new AbortController();
+  readonly #listeners = new Set<KeysListener>();
+  readonly #progressRequests = new EventTarget();
   #keys = new Map<string, KeyValue>();
   #revision = 0;
   #following: Promise<void> | undefined;
@@ -21,6 +26,7 @@ export class LiveKeys implements AsyncDisposable {
     await live.#read();
     live.#following = live.#follow().catch((error) => {
       live.#failure = { error };
+      live.#tell(undefined);
     });
     return live;
   }
@@ -29,6 +35,17 @@ export class LiveKeys implements AsyncDisposable {
   get current(): FleetKeys {
     if (this.#failure !== undefined) throw this.#failure.error;
     return { prefix: this.#store.prefix, revision: this.#revision, keys: this.#keys };
+  }
+
+  /** Tells the listener after each change of {@link current}, until the result is disposed of. */
+  listen(listener: KeysListener): Disposable {
+    this.#listeners.add(listener);
+    return { [Symbol.dispose]: () => this.#listeners.delete(listener) };
+  }
+
+  /** Asks the store how far it is, because a write outside the fleet brings no event. A watch that is behind gets no answer. */
+  askRevision(): void {
+    this.#progressRequests.dispatchEvent(new Event("request"));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -47,15 +64,28 @@ export class LiveKeys implements AsyncDisposable {
     const { client, prefix, signal } = this.#store;
     for (;;) {
       const range = { key: `${prefix}/`, prefix: true, startRevision: this.#revision + 1 };
-      for await (const item of client.watch({ ...range, signal })) {
-        if (item.kind !== "events") continue;
-        for (const { type, kv } of item.events) {
-          if (type === "put") this.#keys.set(kv.key.toString("utf8"), kv);
-          else this.#keys.delete(kv.key.toString("utf8"));
-        }
-        this.#revision = item.revision;
+      for await (const item of client.watch({ ...range, progressRequests: this.#progressRequests, signal })) {
+        if (item.kind === "events") this.#take(item.events, item.revision);
+        else if (item.kind === "progress") this.#take([], Math.max(this.#revision, item.revision));
       }
       await this.#read();
+      this.#tell(undefined);
     }
+  }
+
+  #take(events: readonly WatchEvent[], revision: number): void {
+    const changed: string[] = [];
+    for (const { type, kv } of events) {
+      const key = kv.key.toString("utf8");
+      if (type === "put") this.#keys.set(key, kv);
+      else this.#keys.delete(key);
+      changed.push(key);
+    }
+    this.#revision = revision;
+    this.#tell(changed);
+  }
+
+  #tell(keys: readonly string[] | undefined): void {
+    for (const listener of this.#listeners) listener(keys);
   }
 }
