@@ -111,6 +111,7 @@ export class Session implements Disposable {
       ...options,
       onConnectionState: (state) => {
         if (debug) this.io.err(`${JSON.stringify(state)}\n`);
+        options.onConnectionState?.(state);
       },
     });
     this.#clients.push(client);

@@ -1,65 +1,73 @@
 import type { Command } from "commander";
+import { systemClock } from "../../base/clock.ts";
+import { hostKeys } from "../../conf/fleet/keys.ts";
 import { ClientError } from "../../store/client/client-error.ts";
-import { configKeyOf } from "../fleet/agent-key.ts";
+import type { ConnectionState } from "../../store/client/types.ts";
 import { agentPage } from "../fleet/agent-page.ts";
+import { type AgentsOptions, addAgentsOptions, FLEET_OPTIONS } from "../fleet/agents-options.ts";
 import { checkText, failingAgents } from "../fleet/check.ts";
-import { isToActOn } from "../fleet/findings.ts";
+import { countGroups, countsLine, groupsTable } from "../fleet/counts.ts";
+import { groupHint } from "../fleet/group-findings.ts";
+import { LiveKeys } from "../fleet/live-keys.ts";
 import { oneLine } from "../fleet/one-line.ts";
-import { readAgent, readFleet } from "../fleet/read-fleet.ts";
+import { noSuchAgent, readAgent, readFleet } from "../fleet/read-fleet.ts";
 import type { AgentReport } from "../fleet/report.ts";
+import { canRedraw } from "../fleet/screen.ts";
+import { hasProblem, isInGroup, selectAgents } from "../fleet/selection.ts";
+import { watchAgents } from "../fleet/watch-agents.ts";
+import { changesView, type Overview, overviewView, screenView } from "../fleet/watch-views.ts";
 import { agentsWriter } from "../format/agents-format.ts";
+import { goJson } from "../format/go-json.ts";
 import { printedError } from "../printed-error.ts";
 import type { Session } from "../session.ts";
-import { CommandFailed } from "../usage-error.ts";
+import { CommandFailed, UsageError } from "../usage-error.ts";
 
-interface Options {
-  readonly prefix: string;
-  readonly check?: true;
-}
-
-/** Where to look: all agents below a prefix, or one of them. */
-interface Wanted {
-  /** Without a slash at its end. */
-  readonly prefix: string;
+/** Where to look: all agents below a prefix (without a slash at its end), or one of them. */
+interface Wanted extends AgentsOptions {
   readonly ip: string | undefined;
 }
 
-/** `agents [ip] [--check] [--prefix /logagent]`: who is alive, what config each runs, how far behind it is, what to do. */
+/** `agents [ip] [options]`: who is alive, what config each runs, how far behind it is, what to do. */
 export function addAgents(program: Command, session: Session): void {
-  const command = program
-    .command("agents [ip]")
-    .description(
-      "Shows the agents: who is alive, what config each runs, how far behind it is; of one agent, its tasks and what to do",
-    )
-    .option("--prefix <key>", "where the agents' keys are", "/logagent")
-    .option(
-      "--check",
-      "print only agents that are dead or refused their config, and exit with 1 if there are any",
-    );
+  const command = addAgentsOptions(program.command("agents [ip]")).description(
+    "Shows the agents: who is alive, what config each runs, how far behind it is; of one agent, its tasks and what to do",
+  );
   command.action(async (ip: string | undefined) => {
-    const options = command.opts<Options>();
-    const wanted = { prefix: options.prefix.replace(/\/+$/, ""), ip };
+    const options = command.opts<AgentsOptions>();
+    const wanted = { ...options, prefix: options.prefix.replace(/\/+$/, ""), ip };
+    const ofFleet = FLEET_OPTIONS.find((name) => options[name] !== undefined);
+    if (ip !== undefined && ofFleet !== undefined)
+      throw new UsageError(
+        `--${ofFleet} is for all agents, and ${oneLine(ip)} is one: leave one of them out`,
+      );
     if (options.check) await check(session, wanted);
+    else if (options.watch) await watch(session, wanted);
     else if (ip === undefined) await showFleet(session, wanted);
     else await showAgent(session, { ...wanted, ip });
   });
 }
 
 async function showFleet(session: Session, wanted: Wanted): Promise<void> {
-  const write = agentsWriter(session.formatName, session.formatOptions);
-  const agents = await read(session, wanted);
-  write(agents);
   const { io } = session;
+  const write = agentsWriter(session.formatName, session.formatOptions);
+  const overview = overviewOf(session, wanted);
+  const agents = await read(session, wanted);
+  const shown = selectAgents(agents, wanted);
+  if (overview === undefined) write(shown);
+  else io.out(overview(shown));
   if (agents.length === 0) io.err(`No agents under ${wanted.prefix}/\n`);
-  const isTrouble = agents.some(({ findings }) => findings.some(isToActOn));
-  if (isTrouble && io.isTerminal) io.err("What to do about it: logctl agents AGENT\n");
+  else for (const problem of emptyGroups(agents, wanted)) io.err(`Warning: ${problem}\n`);
+  if (!io.isTerminal || overview !== undefined) return;
+  // Nobody needs a sum of one row.
+  if (agents.length > 1) io.err(`${countsLine(shown, agents.length)}\n`);
+  if (shown.some(hasProblem)) io.err("What to do about it: logctl agents AGENT\n");
 }
 
 async function showAgent(session: Session, wanted: Wanted & { readonly ip: string }): Promise<void> {
   const write = agentsWriter(session.formatName, session.formatOptions);
   const agents = await read(session, wanted);
   if (agents.length === 0) throw nothingFound(wanted);
-  const configKey = configKeyOf(wanted.prefix, wanted.ip);
+  const configKey = hostKeys(wanted.prefix, wanted.ip).list;
   const isForPeople = ["simple", "table"].includes(session.formatName);
   if (!isForPeople) write(agents);
   else session.io.out(agents.map((agent) => agentPage(agent, { configKey })).join("\n"));
@@ -70,9 +78,12 @@ async function check(session: Session, wanted: Wanted): Promise<void> {
   const write = agentsWriter(session.formatName, session.formatOptions);
   const isText = session.formatName === "simple";
   try {
-    const agents = await read(session, wanted);
-    // A mistyped prefix must not say that all is well.
-    if (agents.length === 0) throw nothingFound(wanted);
+    const all = await read(session, wanted);
+    // A mistyped prefix or group must not say that all is well.
+    if (all.length === 0) throw nothingFound(wanted);
+    const [problem] = emptyGroups(all, wanted);
+    if (problem !== undefined) throw new CommandFailed(problem);
+    const agents = selectAgents(all, wanted);
     const failing = failingAgents(agents);
     if (isText) session.io.out(checkText(agents));
     else write(failing);
@@ -85,15 +96,57 @@ async function check(session: Session, wanted: Wanted): Promise<void> {
   }
 }
 
+async function watch(session: Session, wanted: Wanted): Promise<void> {
+  const { io, signal } = session;
+  const [isJson, overview] = [isJsonWanted(session), overviewOf(session, wanted)];
+  const isScreen = canRedraw(io) && !isJson;
+  const printed = overview === undefined ? changesView(io, { isJson }) : overviewView(io, overview);
+  const view = isScreen ? screenView(io, overview) : printed;
+  // A screen has room for few agents.
+  const selection = isScreen ? { sort: "problems" as const, ...wanted } : wanted;
+  session.endsWhenStopped = true;
+  let away: string | undefined;
+  const onConnectionState = (state: ConnectionState) => {
+    away = state.kind === "connected" ? undefined : `${state.endpoint}: ${state.reason}`;
+  };
+  const client = await session.clientWith({ ...(await session.clientOptions()), onConnectionState });
+  await using live = await LiveKeys.open({ client, prefix: wanted.prefix, signal });
+  let isFirst = true;
+  for await (const sight of watchAgents({ live, storeAway: () => away, clock: systemClock, signal })) {
+    if (isFirst) for (const problem of emptyGroups(sight.agents, wanted)) io.err(`Warning: ${problem}\n`);
+    isFirst = false;
+    const named = sight.agents.filter(({ id }) => id === (wanted.ip ?? id));
+    view(sight, selectAgents(named, selection));
+  }
+}
+
+/** Of `--count` and `--summary`. */
+function overviewOf(session: Session, { count, summary }: Wanted): Overview | undefined {
+  if (!count && !summary) return undefined;
+  const isJson = isJsonWanted(session);
+  if (count) return (shown) => `${shown.length}\n`;
+  return isJson ? (shown) => `${goJson(countGroups(shown))}\n` : groupsTable;
+}
+
+/** Throws UsageError for a format that is neither JSON nor for people. */
+function isJsonWanted({ formatName }: Session): boolean {
+  if (["simple", "table", "json"].includes(formatName)) return formatName === "json";
+  throw new UsageError(`${formatName} not supported as output format`);
+}
+
+/** Of the groups that were asked for, as sentences. */
+function emptyGroups(agents: readonly AgentReport[], { group: asked = [] }: Wanted): string[] {
+  const empty = asked.filter((group) => !agents.some((agent) => isInGroup(agent, group)));
+  const known = empty.length === 0 ? [] : [...new Set(agents.flatMap(({ groups }) => groups))];
+  return empty.map((group) => oneLine(`no agent is in group ${group}${groupHint(group, known)}`));
+}
+
 async function read(session: Session, { prefix, ip }: Wanted): Promise<readonly AgentReport[]> {
   const source = { client: await session.client(), prefix, nowMs: Date.now(), signal: session.signal };
   return ip === undefined ? await readFleet(source) : await readAgent(source, ip);
 }
 
 function nothingFound({ prefix, ip }: Wanted): CommandFailed {
-  return new CommandFailed(
-    ip === undefined
-      ? `no agents under ${prefix}/: neither a config nor a status is there`
-      : `no agent ${ip} under ${prefix}/: it has neither a config nor a status`,
-  );
+  if (ip !== undefined) return noSuchAgent({ prefix, ip });
+  return new CommandFailed(`no agents under ${prefix}/: neither a config nor a status is there`);
 }

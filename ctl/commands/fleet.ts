@@ -5,7 +5,7 @@ import { stringify } from "yaml";
 import { hostKeys } from "../../conf/fleet/keys.ts";
 import { parseEndpoint } from "../../store/client/endpoint.ts";
 import { flagWithNo } from "../flags.ts";
-import { configKeyOf, statusKeyOf } from "../fleet/agent-key.ts";
+import { statusKeyOf } from "../fleet/agent-key.ts";
 import { type Enrolled, enroll } from "../fleet/enroll.ts";
 import type { Session } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
@@ -100,7 +100,7 @@ async function placeOf(session: Session): Promise<object> {
 
 function keysOf(flags: EnrollFlags): object {
   const prefix = flags.prefix.replace(/\/+$/, "");
-  const key = configKeyOf(prefix, "%s");
+  const key = hostKeys(prefix, "%s").list;
   return prefix === DEFAULT_PREFIX ? {} : { key, statusKey: statusKeyOf(key) };
 }
 

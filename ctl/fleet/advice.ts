@@ -19,7 +19,30 @@ type Row = readonly [about: RegExp, severity: Severity, next: string];
  * flag has the name of its topic behind a colon.
  */
 const ADVICE: readonly Row[] = [
+  // Groups. The names and paths in these sentences may look like anything below.
+  [
+    /^groups \S+ and \S+ disagree on /,
+    "warning",
+    "make the two entries the same, or keep the path in one group; an entry in the host's own list settles it too",
+  ],
+  [/^group \S+ has no list/, "warning", "correct the name, or put a list for the group; [] is one"],
+  [
+    /^it does not follow .* too old for groups$/,
+    "warning",
+    "upgrade it; until then it runs its own list alone",
+  ],
+  [
+    /^it does not follow .* no place for groups$/,
+    "warning",
+    "give store.key the form /PREFIX/%s/collect_config; until then it runs its own list alone",
+  ],
+
   // The agent as a whole.
+  [
+    /^no living agent: there are groups/,
+    "critical",
+    "start it, and read its log; if its server is gone for good, delete its keys groups and collect_config",
+  ],
   [
     /^no living agent/,
     "critical",

@@ -1,18 +1,14 @@
-/** Under the fleet's prefix each agent has a folder named by its identity, with these two keys in it. */
-export const CONFIG_KEY = "collect_config";
+import { CONFIG_NAME } from "../../conf/fleet/keys.ts";
+
+/** The last name of the key that an agent writes, beside those of conf/fleet/keys.ts. */
 export const STATUS_KEY = "status";
 
-/** Of the agent `id` of a fleet whose keys are under `prefix` ("/logagent"). */
-export function configKeyOf(prefix: string, id: string): string {
-  return `${prefix}/${id}/${CONFIG_KEY}`;
-}
-
-/** Whether a key is an agent's collect config: its last name says so. */
+/** Whether a key is a collect config: its last name says so. */
 export function isConfigKey(key: string): boolean {
-  return key.endsWith(`/${CONFIG_KEY}`);
+  return key.endsWith(`/${CONFIG_NAME}`);
 }
 
-/** The status key of the agent whose collect config `configKey` is. */
-export function statusKeyOf(configKey: string): string {
-  return configKey.slice(0, -CONFIG_KEY.length) + STATUS_KEY;
+/** The status key in the folder of an agent's other key. */
+export function statusKeyOf(key: string): string {
+  return key.slice(0, key.lastIndexOf("/") + 1) + STATUS_KEY;
 }

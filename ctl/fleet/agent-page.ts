@@ -35,7 +35,11 @@ function identityLines(agent: AgentReport, configKey: string): string {
   const since = startedAt === undefined ? "" : `, version ${version}, since ${startedAt}`;
   const config = configRevision === undefined ? "none" : `revision ${configText(agent)}`;
   const figures = ageMs === undefined ? "" : `figures: ${formatSeconds(ageMs)} old\n`;
-  return `agent ${oneLine(`${id}: ${state}${where}${since}`)}\nconfig: ${config} (${configKey})\n${figures}`;
+  const groups = agent.groups.length === 0 ? "" : `groups: ${oneLine(agent.groups.join(", "))}\n`;
+  const hasMoreKeys =
+    groups !== "" || status?.config.sources !== undefined || agent.tasks?.some(({ group }) => group);
+  const keys = hasMoreKeys ? `logctl explain ${oneLine(id)} names its keys` : configKey;
+  return `agent ${oneLine(`${id}: ${state}${where}${since}`)}\n${groups}config: ${config} (${keys})\n${figures}`;
 }
 
 function findingText({ problem, next }: Finding): string {
@@ -59,26 +63,40 @@ function tasksOf({ status, configRevision }: AgentReport): string {
 }
 
 function tasksTable(tasks: readonly AgentTask[]): string {
+  const hasGroups = tasks.some(({ group }) => group !== undefined);
   const rows = tasks
     .slice(0, TASKS_SHOWN_MAX)
-    .map(({ entry, path, topic, state, bytesBehind, oldestUnackedAgeMs }) => [
+    .map(({ entry, path, topic, group, state, bytesBehind, oldestUnackedAgeMs }) => [
       String(entry ?? "gone"),
       oneLine(path),
       oneLine(topic),
       state,
       bytesBehind === undefined ? "" : formatBytes(bytesBehind),
       oldestUnackedAgeMs === undefined ? "" : formatSeconds(oldestUnackedAgeMs),
+      ...(hasGroups ? [oneLine(group ?? "")] : []),
     ]);
   const more = tasks.length - rows.length;
   const rest = more > 0 ? `and ${more} tasks more: -w json has all\n` : "";
-  return drawTable({ header: ["entry", "path", "topic", "state", "behind", "oldest unacked"], rows }) + rest;
+  const header = [
+    "entry",
+    "path",
+    "topic",
+    "state",
+    "behind",
+    "oldest unacked",
+    ...(hasGroups ? ["group"] : []),
+  ];
+  return drawTable({ header, rows }) + rest;
 }
 
 /** The store has a small status of each agent, and an old config only until it is compacted. */
-function notShown({ status, tasks = [], isListGone }: AgentReport): string {
+function notShown({ status, tasks = [], list }: AgentReport): string {
   const unknown = tasks.filter(({ state }) => state === "unknown").length;
   return [
-    isListGone
+    list === "hidden"
+      ? "This login may not read the lists of groups: tasks that are well are not shown.\n"
+      : "",
+    list === "gone"
       ? `The store no longer has revision ${status?.config.applied}: tasks that are well are not shown.\n`
       : "",
     unknown > 0

@@ -1,6 +1,8 @@
 import { z } from "zod";
+import { errorCode } from "../../base/errors.ts";
 import { type AgentStatus, STATUS_WORST_TASKS_MAX, type StatusTask } from "../../conf/agent-status.ts";
-import { decodeText } from "../../conf/decode-text.ts";
+import type { ListSource } from "../../conf/fleet/host-lists.ts";
+import { mergedFor } from "./running-lists.ts";
 
 /** One entry of the config that runs, with what the agent's status says of its task. */
 export interface AgentTask {
@@ -8,6 +10,8 @@ export interface AgentTask {
   readonly entry: number | undefined;
   readonly path: string;
   readonly topic: string;
+  /** Whose list has the entry. Absent: the agent's own, or nobody knows. */
+  readonly group?: string;
   /** As the status has it. "well": it is not among the worst. "unknown": neither are others in trouble, for lack of room. */
   readonly state: string;
   /** Undefined: nobody tells. */
@@ -17,17 +21,23 @@ export interface AgentTask {
 }
 
 /** What the page needs of an entry; the rest of it is the agent's business. */
-const listSchema = z.array(z.object({ path: z.string(), topic: z.string() }));
-export type ListedEntry = z.output<typeof listSchema>[number];
+const entrySchema = z.object({ path: z.string(), topic: z.string() });
+export type ListedEntry = Pick<AgentTask, "path" | "topic" | "group">;
 
-/** The value of a config key; undefined for what no agent can run. */
-export function listedEntries(value: Uint8Array): readonly ListedEntry[] | undefined {
-  const decoded = decodeText(value);
-  if ("problem" in decoded) return undefined;
+/** The entries that run, of these lists together; undefined for what no agent can run. */
+export function listedEntries(
+  status: AgentStatus | undefined,
+  lists: readonly ListSource[],
+): readonly ListedEntry[] | undefined {
   try {
-    return listSchema.safeParse(JSON.parse(decoded.text)).data;
-  } catch {
-    return undefined; // why is said by the agent that refused it
+    return mergedFor(status, lists).entries.map(({ written, group }) => ({
+      ...entrySchema.parse(written),
+      ...(group !== undefined && { group }),
+    }));
+  } catch (error) {
+    // Why is said by the agent that refused it.
+    if (error instanceof z.ZodError || errorCode(error) === "EBADCONFIG") return undefined;
+    throw error;
   }
 }
 
@@ -41,15 +51,19 @@ export function agentTasks(
 ): AgentTask[] {
   const worst = status?.worst ?? [];
   const numbers = new Map(entries?.map(({ path }, index) => [path, index + 1]));
-  const named = worst.map((task) => fromStatus(task, task.entry ?? numbers.get(task.path)));
+  const named = worst.map((task) => {
+    const entry = task.entry ?? numbers.get(task.path);
+    const group = entry === undefined ? undefined : entries?.[entry - 1]?.group;
+    return { ...fromStatus(task, entry), ...(group !== undefined && { group }) };
+  });
   const seen = new Set(named.map(({ entry }) => entry));
   const isWell = status !== undefined && !isCut(status);
-  const others = (entries ?? []).flatMap(({ path, topic }, index): AgentTask[] => {
+  const others = (entries ?? []).flatMap((listed, index): AgentTask[] => {
     if (seen.has(index + 1)) return [];
     const figures = isWell
       ? { state: "well", bytesBehind: 0, oldestUnackedAgeMs: undefined }
       : { state: "unknown", bytesBehind: undefined, oldestUnackedAgeMs: undefined };
-    return [{ entry: index + 1, path, topic, ...figures, problems: [] }];
+    return [{ entry: index + 1, ...listed, ...figures, problems: [] }];
   });
   return [...named, ...others];
 }

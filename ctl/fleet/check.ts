@@ -1,6 +1,7 @@
 import type { Finding } from "./findings.ts";
 import { oneLine } from "./one-line.ts";
 import type { AgentReport } from "./report.ts";
+import { counted } from "./wording.ts";
 
 /** Those that are dead or refused their config, and of each what says so. */
 export function failingAgents(agents: readonly AgentReport[]): readonly AgentReport[] {
@@ -16,7 +17,7 @@ export function checkText(agents: readonly AgentReport[]): string {
   // A machine that still goes by its old address has a second row.
   const isSecondRow = ({ status, configState }: AgentReport) =>
     status === undefined && configState === "none";
-  const all = count(Math.max(1, agents.filter((agent) => !isSecondRow(agent)).length), "agent");
+  const all = counted(Math.max(1, agents.filter((agent) => !isSecondRow(agent)).length), "agent");
   if (failing.length === 0) return `OK: ${all}, none is dead or has refused its config\n`;
   const lines = failing.map((agent) => {
     const reasons = reasonsOf(agent).map(({ problem, next }) => `${oneLine(problem)} (${next})`);
@@ -28,8 +29,4 @@ export function checkText(agents: readonly AgentReport[]): string {
 
 function reasonsOf({ findings }: AgentReport): readonly Finding[] {
   return findings.filter(({ severity }) => severity === "critical");
-}
-
-function count(number: number, what: string): string {
-  return `${number} ${what}${number === 1 ? "" : "s"}`;
 }

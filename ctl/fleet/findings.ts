@@ -20,11 +20,14 @@ export function finding(problem: string, shown = problem): Finding {
   return { ...adviceFor(problem), problem: shown };
 }
 
-/** Whether anybody is there, from the two keys alone. */
+/** Whether anybody is there, from its keys alone. */
 export function lifeFindings(agent: {
   readonly state: "alive" | "absent" | "duplicate";
   readonly ageMs: number | undefined;
+  readonly hasGroupsKey: boolean;
 }): Finding[] {
+  if (agent.state === "absent" && agent.hasGroupsKey)
+    return [finding("no living agent: there are groups for it, and no status")];
   if (agent.state === "absent") return [finding("no living agent: there is a config for it, and no status")];
   const { ageMs } = agent;
   if (ageMs === undefined || ageMs <= STATUS_AGE_MAX_MS) return [];

@@ -1,6 +1,6 @@
+import { CONFIG_NAME, hostKeys } from "../../conf/fleet/keys.ts";
 import { isOneSlipAway } from "../../conf/nearest.ts";
 import type { Session } from "../session.ts";
-import { CONFIG_KEY, configKeyOf } from "./agent-key.ts";
 
 const FLEET = "logagent";
 
@@ -80,7 +80,7 @@ function missOf({
   readonly named: string | undefined;
 }): NearMiss | undefined {
   const id = named === undefined || PLACEHOLDER.test(named) ? undefined : named;
-  const meant = configKeyOf(`/${FLEET}`, id ?? "<ip>");
+  const meant = hostKeys(`/${FLEET}`, id ?? "<ip>").list;
   if (key === meant) return undefined;
   if (id === undefined) return { meant, around: undefined };
   const at = key.indexOf(id, key.indexOf(fleet) + fleet.length);
@@ -110,7 +110,7 @@ function isConfigName(name: string): boolean {
 function isOwnConfigName(written: string): boolean {
   const name = written.replace(/\.(?:json|ya?ml|txt)$/, "");
   // A copy beside the config, `collect_config.bak` or `collect_config_old`, is a name of its own.
-  return !/^collect_config[^a-z]/.test(name) && isOneSlipAway(plain(name), plain(CONFIG_KEY));
+  return !/^collect_config[^a-z]/.test(name) && isOneSlipAway(plain(name), plain(CONFIG_NAME));
 }
 
 function plain(name: string): string {

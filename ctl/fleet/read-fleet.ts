@@ -1,11 +1,13 @@
 import { isIP } from "node:net";
+import { groupsFolder } from "../../conf/fleet/keys.ts";
 import type { StoreClient } from "../../store/client/client.ts";
-import { ClientError } from "../../store/client/client-error.ts";
-import type { KeyValue } from "../../store/client/types.ts";
-import { configKeyOf } from "./agent-key.ts";
-import { agentTasks, type ListedEntry, listedEntries } from "./agent-tasks.ts";
-import { readFolder } from "./fleet-keys.ts";
-import { type AgentReport, fleetReport } from "./report.ts";
+import { isDenied } from "../../store/client/client-error.ts";
+import { CommandFailed } from "../usage-error.ts";
+import { agentTasks, listedEntries } from "./agent-tasks.ts";
+import { byKey, type FleetStore, readFolder } from "./fleet-keys.ts";
+import { listsOf } from "./hosts.ts";
+import { type AgentReport, fleetReport, identityReports, type KnownKeys } from "./report.ts";
+import { type RunningLists, readRunningLists } from "./running-lists.ts";
 
 export interface FleetSource {
   readonly client: Pick<StoreClient, "range" | "get">;
@@ -22,36 +24,56 @@ export async function readFleet(source: FleetSource): Promise<readonly AgentRepo
 
 /** The agent of that identity with its tasks, and those that claim to be it; none: there is no key of it. */
 export async function readAgent(source: FleetSource, id: string): Promise<readonly AgentReport[]> {
-  const { kvs } = await readFolder(source, `${source.prefix}/${id}/`);
-  const own = fleetReport(source.prefix, kvs, source.nowMs);
-  // The machine with this address may go by another identity.
-  const isSettled = isIP(id) === 0 || own.some(({ status }) => status !== undefined);
-  const reports = (isSettled ? own : await readFleet(source)).filter((report) => report.id === id);
-  const key = configKeyOf(source.prefix, id);
-  const newest = kvs.find((kv) => kv.key.toString("utf8") === key);
-  const lists = reports.map((report) => runningEntries(source, { key, newest, report }));
-  const running = await Promise.all(lists);
-  return reports.map((report, index) => {
-    const entries = running[index];
-    return { ...report, tasks: agentTasks(report.status, entries), isListGone: entries === undefined };
-  });
+  const { fleet, reports } = await readIdentity(source, id);
+  return await Promise.all(
+    reports.map(async (report) => {
+      const { status } = report;
+      const running: RunningLists =
+        status === undefined
+          ? { kind: "known", lists: report.configRevision ? listsOf({ ip: id, status }, fleet).lists : [] }
+          : await readRunningLists(source, { host: { ip: id, status }, fleet });
+      const entries = running.kind === "known" ? listedEntries(status, running.lists) : undefined;
+      const missing = running.kind === "hidden" ? "hidden" : "gone";
+      return {
+        ...report,
+        tasks: agentTasks(status, entries),
+        ...(entries === undefined && { list: missing }),
+      };
+    }),
+  );
 }
 
-/** The list that the agent runs, which is not the newest one when that was refused. */
-async function runningEntries(
-  { client, signal }: FleetSource,
-  config: { readonly key: string; readonly newest: KeyValue | undefined; readonly report: AgentReport },
-): Promise<readonly ListedEntry[] | undefined> {
-  const { key, newest, report } = config;
-  const revision = report.status?.config.applied ?? newest?.modRevision ?? 0;
-  if (revision === 0) return [];
-  if (revision === newest?.modRevision) return listedEntries(newest.value);
+/** The same without tasks, and the keys that count for that identity. */
+export async function readIdentity(
+  source: FleetSource,
+  id: string,
+): Promise<{ readonly fleet: KnownKeys; readonly reports: readonly AgentReport[] }> {
+  const fleet = await readHostKeys(source, id);
+  const own = identityReports(fleet, { nowMs: source.nowMs, ids: new Set([id]) }).get(id) ?? [];
+  // The machine with this address may go by another identity.
+  const isSettled = isIP(id) === 0 || own.some(({ status }) => status !== undefined);
+  const all = isSettled ? undefined : await unlessDenied(readFleet(source));
+  return { fleet, reports: all?.filter((report) => report.id === id) ?? own };
+}
+
+/** The folder of one host, and that of the groups if this login may read it. */
+export async function readHostKeys(store: FleetStore, id: string): Promise<KnownKeys> {
+  const { prefix } = store;
+  const own = await readFolder(store, `${prefix}/${id}/`);
+  // After the status: it never tells of keys that are newer than these.
+  const groups = await unlessDenied(readFolder(store, groupsFolder(prefix)));
+  return { prefix, keys: byKey([...own.kvs, ...(groups?.kvs ?? [])]), areGroupsHidden: groups === undefined };
+}
+
+export function noSuchAgent({ prefix, ip }: { readonly prefix: string; readonly ip: string }): CommandFailed {
+  return new CommandFailed(`no agent ${ip} under ${prefix}/: it has neither a config nor a status`);
+}
+
+export async function unlessDenied<Result>(reading: Promise<Result>): Promise<Result | undefined> {
   try {
-    const { kv } = await client.get(key, { revision, signal });
-    return kv === undefined ? [] : listedEntries(kv.value);
+    return await reading;
   } catch (error) {
-    // Compacted; or the store has lost its history, and the agent has not.
-    if (error instanceof ClientError && ["Compacted", "FutureRev"].includes(error.code)) return undefined;
+    if (isDenied(error)) return undefined;
     throw error;
   }
 }

@@ -1,6 +1,8 @@
 import type { AgentStatus } from "../../conf/agent-status.ts";
+import type { HostLists } from "../../conf/fleet/host-lists.ts";
+import { ALL, settingOfKey } from "../../conf/fleet/keys.ts";
 import type { KeyValue } from "../../store/client/types.ts";
-import { CONFIG_KEY, STATUS_KEY } from "./agent-key.ts";
+import { STATUS_KEY } from "./agent-key.ts";
 import type { AgentTask } from "./agent-tasks.ts";
 import {
   type Finding,
@@ -11,9 +13,11 @@ import {
   statusFindings,
   worstFirst,
 } from "./findings.ts";
-import { type ConfigOutcome, readStatus } from "./hosts.ts";
+import { byKey, type FleetKeys } from "./fleet-keys.ts";
+import { groupProblems, type ListlessGroups, listlessGroups } from "./group-findings.ts";
+import { type ConfigOutcome, listsMeantFor, listsOf, outcomeOf, readStatus } from "./hosts.ts";
 
-/** One agent of the fleet, put together from its config key and its status key. */
+/** One agent of the fleet, put together from its keys and those of its groups. */
 export interface AgentReport {
   readonly id: string;
   /**
@@ -22,7 +26,9 @@ export interface AgentReport {
    * alive under an identity whose status key another agent holds.
    */
   readonly state: "alive" | "absent" | "duplicate";
-  /** Of the config key; undefined: there is none. */
+  /** Those that its file and its key name, without `all`. Of an absent agent only the latter are known. */
+  readonly groups: readonly string[];
+  /** Of the newest key that counts for it; undefined: there is none. */
   readonly configRevision: number | undefined;
   readonly configState: ConfigOutcome;
   /** Undefined when absent, or when it can't be read. */
@@ -35,16 +41,27 @@ export interface AgentReport {
   readonly findings: readonly Finding[];
   /** Of an agent that was asked for by its name. */
   readonly tasks?: readonly AgentTask[];
-  /** The store no longer has the list that runs: `tasks` are only those that the status names. */
-  readonly isListGone?: boolean;
+  /** The store no longer has the list that runs, or hides it from this login: `tasks` are only those that the status names. */
+  readonly list?: "gone" | "hidden";
 }
 
-/** The keys of one identity. */
+/** The keys of a fleet, or those that count for one host. */
+export interface KnownKeys extends Omit<FleetKeys, "revision"> {
+  /** This login may not read the folder of the groups. */
+  readonly areGroupsHidden?: boolean;
+}
+
+/** The status keys of one identity. */
 interface Folder {
-  config?: KeyValue;
   status?: KeyValue;
   /** `status/<instance id>`: of agents that found the status key taken. */
   readonly rivals: KeyValue[];
+}
+
+interface Context {
+  readonly fleet: KnownKeys;
+  readonly listless: ListlessGroups;
+  readonly nowMs: number;
 }
 
 /**
@@ -52,17 +69,34 @@ interface Folder {
  * another. Keys of anything else are left out. `nowMs` is the wall clock's.
  */
 export function fleetReport(prefix: string, kvs: readonly KeyValue[], nowMs: number): AgentReport[] {
+  return joinedReports(identityReports({ prefix: prefix.replace(/\/+$/, ""), keys: byKey(kvs) }, { nowMs }));
+}
+
+/** The agents of each identity that has a key, or of those among `ids`. */
+export function identityReports(
+  fleet: KnownKeys,
+  { nowMs, ids }: { readonly nowMs: number; readonly ids?: ReadonlySet<string> },
+): Map<string, readonly AgentReport[]> {
+  const start = `${fleet.prefix}/`;
   const folders = new Map<string, Folder>();
-  for (const kv of kvs) {
-    const found = agentKey(prefix, kv.key.toString("utf8"));
-    if (found === undefined) continue;
-    const folder = folders.get(found.id) ?? { rivals: [] };
-    folders.set(found.id, folder);
-    if (found.kind === "rival") folder.rivals.push(kv);
-    else folder[found.kind] = kv;
+  for (const [key, kv] of fleet.keys) {
+    const id = key.slice(start.length, key.indexOf("/", start.length));
+    const kind = key.startsWith(start) && ids?.has(id) !== false ? kindOfKey(fleet.prefix, key) : undefined;
+    if (kind === undefined) continue;
+    const folder = folders.get(id) ?? { rivals: [] };
+    folders.set(id, folder);
+    if (kind === "rival") folder.rivals.push(kv);
+    else if (kind === "status") folder.status = kv;
   }
-  const reports = [...folders].flatMap(([id, folder]) => identityReports(id, folder, nowMs));
-  return withNewAddresses(reports).sort((a, b) => Number(a.id > b.id) - Number(a.id < b.id));
+  const context = { fleet, nowMs, listless: fleet.areGroupsHidden ? () => undefined : listlessGroups(fleet) };
+  return new Map([...folders].map(([id, folder]) => [id, folderReports(id, folder, context)]));
+}
+
+/** As {@link fleetReport} has them. */
+export function joinedReports(reports: ReadonlyMap<string, readonly AgentReport[]>): AgentReport[] {
+  return withNewAddresses([...reports.values()].flat()).sort(
+    (a, b) => Number(a.id > b.id) - Number(a.id < b.id),
+  );
 }
 
 /** A machine that goes by another identity than its address is also shown under that address. */
@@ -76,6 +110,7 @@ function withNewAddresses(reports: readonly AgentReport[]): AgentReport[] {
     const there: AgentReport = known ?? {
       id,
       state: "alive",
+      groups: [],
       configRevision: undefined,
       configState: "none",
       status: undefined,
@@ -94,23 +129,17 @@ function withNewAddresses(reports: readonly AgentReport[]): AgentReport[] {
   return [...byId.values()].flat();
 }
 
-function agentKey(
-  prefix: string,
-  key: string,
-): { readonly id: string; readonly kind: "config" | "status" | "rival" } | undefined {
-  const start = `${prefix.replace(/\/+$/, "")}/`;
-  if (!key.startsWith(start)) return undefined;
-  const [id, name, instance, ...rest] = key.slice(start.length).split("/");
-  if (id === undefined || id === "" || rest.length > 0) return undefined;
-  if (instance !== undefined) return name === STATUS_KEY ? { id, kind: "rival" } : undefined;
-  if (name === CONFIG_KEY) return { id, kind: "config" };
-  return name === STATUS_KEY ? { id, kind: "status" } : undefined;
+function kindOfKey(prefix: string, key: string): "setting" | "status" | "rival" | undefined {
+  const setting = settingOfKey(prefix, key);
+  if (setting !== undefined) return "ip" in setting && !setting.isStaged ? "setting" : undefined;
+  const [id, name, instance, ...rest] = key.slice(prefix.length + 1).split("/");
+  if (id === "" || name !== STATUS_KEY || rest.length > 0) return undefined;
+  return instance === undefined ? "status" : "rival";
 }
 
-function identityReports(id: string, folder: Folder, nowMs: number): AgentReport[] {
-  const { config, status, rivals } = folder;
-  const duplicates = rivals.map((kv) => agentReport(id, { config, status: kv, state: "duplicate" }, nowMs));
-  const own = agentReport(id, { config, status, state: status === undefined ? "absent" : "alive" }, nowMs);
+function folderReports(id: string, { status, rivals }: Folder, context: Context): AgentReport[] {
+  const duplicates = rivals.map((kv) => agentReport({ id, kv, state: "duplicate" }, context));
+  const own = agentReport({ id, kv: status, state: status === undefined ? "absent" : "alive" }, context);
   const shared = duplicates.map(({ status: other }) => sharedIdentity(other));
   const problems = [...shared, ...own.problems];
   // The rival keys say more than the holder's own flag, and are newer.
@@ -129,41 +158,42 @@ function sharedIdentity(other: AgentStatus | undefined): string {
 }
 
 function agentReport(
-  id: string,
-  keys: {
-    readonly config: KeyValue | undefined;
-    readonly status: KeyValue | undefined;
-    readonly state: AgentReport["state"];
-  },
-  nowMs: number,
+  { id, kv, state }: Pick<AgentReport, "id" | "state"> & { readonly kv: KeyValue | undefined },
+  { fleet, listless, nowMs }: Context,
 ): AgentReport {
-  const { state } = keys;
-  const configRevision = keys.config?.modRevision;
-  const silent = {
-    id,
-    state,
-    configRevision,
-    configState: "unknown",
-    status: undefined,
-    ageMs: undefined,
-  } as const;
-  if (keys.status === undefined) return { ...silent, problems: [], findings: lifeFindings(silent) };
-  const status = readStatus(keys.status);
-  if ("unreadable" in status) {
-    const problem = `Cannot read its status: ${status.unreadable}`;
-    return { ...silent, problems: [problem], findings: [finding(problem)] };
-  }
-  const configState = configStateOf(configRevision, status);
-  const ageMs = status.asOf === undefined ? undefined : Math.max(0, nowMs - Date.parse(status.asOf));
-  const findings = worstFirst([...lifeFindings({ state, ageMs }), ...statusFindings(status)]);
-  return { id, state, configRevision, configState, status, ageMs, problems: problemsOf(status), findings };
+  const read = kv && readStatus(kv);
+  const status = read === undefined || "unreadable" in read ? undefined : read;
+  const host = { ip: id, status };
+  const wanted = listsOf(host, fleet);
+  const meant = status === undefined || status.groups !== undefined ? wanted : listsMeantFor(host, fleet);
+  const groups = meant.groups.filter((group) => group !== ALL);
+  const config =
+    fleet.areGroupsHidden && status?.groups !== undefined
+      ? configAsTold(status, wanted)
+      : { configRevision: wanted.revision || undefined, configState: outcomeOf(host, wanted) };
+  const ageMs = status?.asOf === undefined ? undefined : Math.max(0, nowMs - Date.parse(status.asOf));
+  const unreadable =
+    read !== undefined && "unreadable" in read ? [`Cannot read its status: ${read.unreadable}`] : [];
+  const further = [...unreadable, ...groupProblems({ status, meant }, listless)];
+  const findings = worstFirst([
+    ...lifeFindings({ state, ageMs, hasGroupsKey: wanted.membership !== undefined }),
+    ...(status === undefined ? [] : statusFindings(status)),
+    ...further.map((problem) => finding(problem)),
+  ]);
+  const problems = [...(status === undefined ? [] : problemsOf(status)), ...further];
+  return { id, state, groups, ...config, status, ageMs, problems, findings };
 }
 
-function configStateOf(revision: number | undefined, status: AgentStatus): ConfigOutcome {
-  if (revision === undefined) return "none";
-  if (status.config.failed?.revision === revision) return "refused";
-  // A higher revision is one of another history.
-  return status.config.applied === revision ? "applied" : "waiting";
+/** Without the lists of the groups no digest can be compared. The agent is believed, unless one of its `own` keys is newer. */
+function configAsTold(
+  { config: { applied, failed, sources } }: AgentStatus,
+  own: HostLists,
+): Pick<AgentReport, "configRevision" | "configState"> {
+  if (own.revision === 0 && sources === undefined && failed === undefined)
+    return { configRevision: undefined, configState: "none" };
+  const told = failed?.revision ?? applied;
+  if (told < own.revision) return { configRevision: own.revision, configState: "waiting" };
+  return { configRevision: told, configState: failed === undefined ? "applied" : "refused" };
 }
 
 function problemsOf(status: AgentStatus): string[] {

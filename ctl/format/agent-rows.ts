@@ -10,6 +10,7 @@ import type { Rows } from "./rows.ts";
 const PROBLEM_CHARACTERS_MAX = 100;
 
 export function agentRows(list: readonly AgentReport[], options: { readonly isTerminal: boolean }): Rows {
+  const hasGroups = list.some(({ groups }) => groups.length > 0);
   return {
     header: [
       "agent",
@@ -22,6 +23,7 @@ export function agentRows(list: readonly AgentReport[], options: { readonly isTe
       "oldest unacked",
       "lost",
       "age",
+      ...(hasGroups ? ["groups"] : []),
       "problems",
     ],
     rows: list.map((agent) => {
@@ -37,19 +39,20 @@ export function agentRows(list: readonly AgentReport[], options: { readonly isTe
         totals === undefined ? "" : formatDuration(Math.round(totals.oldestUnackedAgeMs)),
         totals === undefined ? "" : lostCell(totals),
         agent.ageMs === undefined ? "" : formatSeconds(agent.ageMs),
+        ...(hasGroups ? [oneLine(agent.groups.join(", "))] : []),
         problemCell(agent, options),
       ];
     }),
   };
 }
 
-export function agentJson(agent: AgentReport): Json {
+export function agentJson(agent: AgentReport): { readonly [name: string]: Json } {
   const { status } = agent;
   return {
     agent: agent.id,
     state: agent.state,
     configState: agent.configState,
-    ...omitEmpty({ configRevision: agent.configRevision }),
+    ...omitEmpty({ configRevision: agent.configRevision, groups: agent.groups }),
     problems: agent.problems,
     findings: agent.findings.map(({ severity, problem, next }) => ({ severity, problem, next })),
     ...(agent.tasks && { tasks: JSON.parse(JSON.stringify(agent.tasks)) as Json }),
@@ -81,6 +84,7 @@ export function agentFields(agent: AgentReport): [name: string, value: string | 
     ["State", agent.state],
     ["ConfigRevision", agent.configRevision ?? 0],
     ["ConfigState", agent.configState],
+    ...agent.groups.map((group): [string, string] => ["Group", group]),
     ...figures,
     ...agent.problems.map((problem): [string, string] => ["Problem", problem]),
     ...(agent.tasks ?? []).flatMap((task): [string, string | number][] => [
@@ -100,7 +104,9 @@ export function agentFields(agent: AgentReport): [name: string, value: string | 
 export function configText(agent: AgentReport): string {
   const { configRevision, configState, status } = agent;
   const applied = status?.config.applied ?? 0;
-  const running = applied === configRevision ? "the last good config" : applied;
+  // Where a list has gone, the newest of the others may be the one that runs.
+  const same = configState === "waiting" ? "an earlier config" : "the last good config";
+  const running = applied === configRevision ? same : applied;
   const runs = applied > 0 ? `, ${running} runs` : "";
   switch (configState) {
     case "none":
@@ -124,11 +130,15 @@ function lostCell({ bytesLost, lossesUnknown = 0 }: AgentStatus["totals"]): stri
 }
 
 /** What a person has to act on, the worst first. */
-function problemCell({ findings }: AgentReport, options: { readonly isTerminal: boolean }): string {
-  const text = findings
+export function problemsText({ findings }: AgentReport): string {
+  return findings
     .filter(isToActOn)
     .map(({ problem }) => oneLine(problem))
     .join("; ");
+}
+
+function problemCell(agent: AgentReport, options: { readonly isTerminal: boolean }): string {
+  const text = problemsText(agent);
   return options.isTerminal && text.length > PROBLEM_CHARACTERS_MAX
     ? `${text.slice(0, PROBLEM_CHARACTERS_MAX - 1)}…`
     : text;

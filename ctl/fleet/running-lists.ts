@@ -1,0 +1,86 @@
+/** Which lists does an agent really run? Its status names their revisions, and the store may still have those. */
+import type { AgentStatus, StatusSource } from "../../conf/agent-status.ts";
+import { digestOfLists, type HostLists, type ListSource } from "../../conf/fleet/host-lists.ts";
+import { groupListKey, hostKeys, stagedKey } from "../../conf/fleet/keys.ts";
+import { type MergedList, mergeLists } from "../../conf/fleet/merge-lists.ts";
+import { readStaged } from "../../conf/fleet/staging.ts";
+import { readEntries } from "../../conf/parse-collect-config.ts";
+import type { StoreClient } from "../../store/client/client.ts";
+import { ClientError, isDenied } from "../../store/client/client-error.ts";
+import { type FleetHost, listsOf } from "./hosts.ts";
+import type { KnownKeys } from "./report.ts";
+
+/** Where a list lies, or lay. */
+export type ListPlace = Omit<ListSource, "value">;
+
+export type RunningLists =
+  | { readonly kind: "known"; readonly lists: readonly ListSource[] }
+  /** "gone": compacted, or the store has another history. "hidden": this login may not read them. */
+  | { readonly kind: "gone" | "hidden"; readonly places: readonly ListPlace[] };
+
+interface Store {
+  readonly client: Pick<StoreClient, "get">;
+  readonly signal: AbortSignal;
+}
+
+/** Those of a living agent. They are not the newest ones while it waits, or when it has refused these. */
+export async function readRunningLists(
+  store: Store,
+  { host, fleet }: { readonly host: FleetHost & { readonly status: AgentStatus }; readonly fleet: KnownKeys },
+): Promise<RunningLists> {
+  const { applied, digest, sources } = host.status.config;
+  if (applied === 0 || digest === digestOfLists([])) return { kind: "known", lists: [] };
+  const places = (sources ?? [{ revision: applied }]).map((source) => placeOf(source, { ...fleet, ...host }));
+  const wanted: HostLists = listsOf(host, fleet);
+  const valueAt = (place: ListPlace) =>
+    // Values that were put again, or were moved at the end of a rollout, need no history.
+    digest === wanted.digest
+      ? wanted.lists.find(({ key }) => key === place.key)?.value
+      : readValue(store, { place, fleet });
+  try {
+    const values = await Promise.all(places.map(valueAt));
+    const lists = places.flatMap((place, index) => (values[index] ? { ...place, value: values[index] } : []));
+    // A store with another history has other values at these revisions.
+    const isSame = digest === undefined || digest === digestOfLists(lists);
+    return isSame ? { kind: "known", lists } : { kind: "gone", places };
+  } catch (error) {
+    if (isDenied(error)) return { kind: "hidden", places };
+    const isGone = error instanceof ClientError && ["Compacted", "FutureRev"].includes(error.code);
+    if (isGone) return { kind: "gone", places };
+    throw error;
+  }
+}
+
+/** One list of them, as the agent with this status makes it. Throws CodedError "EBADCONFIG" for a value that is no list. */
+export function mergedFor(status: AgentStatus | undefined, lists: readonly ListSource[]): MergedList {
+  const shown = Object.entries(status?.accepts?.variables ?? {});
+  const variables = new Map(
+    shown.flatMap(([name, value]) => (value === null ? [] : [[name, value] as const])),
+  );
+  return mergeLists(
+    lists.map(({ group, value }) => ({ group, entries: readEntries(value, group) })),
+    variables,
+  );
+}
+
+function placeOf(
+  { group, revision, staged }: StatusSource,
+  { prefix, ip }: { readonly prefix: string; readonly ip: string },
+): ListPlace {
+  const key = group === undefined ? hostKeys(prefix, ip).list : groupListKey(prefix, group);
+  return { group, key, revision, isStaged: staged === true };
+}
+
+/** Undefined: the key was not there. */
+async function readValue(
+  { client, signal }: Store,
+  { place, fleet }: { readonly place: ListPlace; readonly fleet: KnownKeys },
+): Promise<Uint8Array | undefined> {
+  const { revision, isStaged } = place;
+  const key = isStaged ? stagedKey(place.key) : place.key;
+  const newest = fleet.keys.get(key);
+  const kv = newest?.modRevision === revision ? newest : (await client.get(key, { revision, signal })).kv;
+  if (!isStaged) return kv?.value;
+  const text = readStaged(kv?.value)?.value;
+  return typeof text === "string" ? Buffer.from(text) : undefined;
+}
