@@ -29,6 +29,26 @@ export function unknownTag(document: Document.Parsed, text: string): YamlMistake
   return { offset: warning.pos[0], sentence };
 }
 
+/** The first name that its section has already. */
+export function nameTwice(document: Document.Parsed): YamlMistake | undefined {
+  let first: YamlMistake | undefined;
+  visit(document, {
+    Map: (_, { items }) => {
+      const names = new Set<unknown>();
+      for (const { key } of items) {
+        if (!isScalar(key)) continue;
+        const [offset = 0] = key.range ?? [];
+        if (names.has(key.value) && (first === undefined || offset < first.offset)) {
+          const [name] = /^[\w.-]{0,100}/.exec(String(key.value)) ?? [];
+          first = { offset, sentence: `the field "${name}" is there twice in one section: keep one` };
+        }
+        names.add(key.value);
+      }
+    },
+  });
+  return first;
+}
+
 /** What is wrong with a value or a name that YAML itself takes. */
 export function valueMistake(node: Node, document: Document): string | undefined {
   if (isAlias(node)) {
@@ -72,8 +92,6 @@ export function yamlMistake(error: YAMLParseError, text: string, document: Docum
       return at("a tab does not count as indentation: type blanks instead");
     case "BAD_DQ_ESCAPE":
       return at(`in double quotes a backslash is written twice (\\\\), in single quotes once`);
-    case "DUPLICATE_KEY":
-      return at(`the field "${wordAt(text, offset)}" is there twice in one section: keep one`);
     case "BAD_INDENT":
       return at(
         error.message.startsWith("Flow")
@@ -127,8 +145,4 @@ function openQuote(document: Document, text: string): number | undefined {
     },
   });
   return found;
-}
-
-function wordAt(text: string, offset: number): string {
-  return /^["']?([\w.-]*)/.exec(text.slice(offset, offset + 100))?.[1] ?? "";
 }

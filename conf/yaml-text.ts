@@ -1,5 +1,6 @@
 import {
   type Document,
+  isAlias,
   isMap,
   isNode,
   isScalar,
@@ -11,13 +12,23 @@ import {
   visit,
 } from "yaml";
 import { errorMessage } from "../base/errors.ts";
-import { groupedNumber, unknownTag, valueMistake, type YamlMistake, yamlMistake } from "./yaml-mistakes.ts";
+import {
+  groupedNumber,
+  nameTwice,
+  unknownTag,
+  valueMistake,
+  type YamlMistake,
+  yamlMistake,
+} from "./yaml-mistakes.ts";
+import { expandedValue } from "./yaml-value.ts";
 
 /** What a YAML text holds, and where its parts stand. */
 export interface YamlText {
   readonly value: unknown;
   /** `line 3, column 5`: the deepest part of `path` that is in the text, a field's name or a list's item; no path is the whole. */
   placeOf(path: readonly PropertyKey[]): string | undefined;
+  /** Those of a section, in the order of the text. An object has names such as `10` first. */
+  namesAt(path: readonly PropertyKey[]): readonly string[];
 }
 
 /** Blanks of typesetting: YAML takes them for letters, people see indentation. */
@@ -28,11 +39,11 @@ const LAYOUT = /^[^\S\n]*(?:-[^\S\n]+)*(?:[\w.-]+:[^\S\n]+)?|(?<![^\S\n])[^\S\n]
 /**
  * Reads a YAML text that a person wrote; `problem` is a clause that says where the first mistake is and what to write instead.
  * With `keepsSpelling` a number or boolean that JavaScript writes in another way is its text, for whoever knows what it is for:
- * `010` is no 10 in a password, and `10.000` may be ten thousand.
+ * `010` is no 10 in a password, and `10.000` may be ten thousand. With `valuesMax` the text may have any number of aliases, and `<<`.
  */
 export function readYaml(
   written: string,
-  { keepsSpelling }: { readonly keepsSpelling: boolean },
+  { keepsSpelling, valuesMax }: { readonly keepsSpelling: boolean; readonly valuesMax?: number },
 ): YamlText | { readonly problem: string } {
   // Of the same length, so that places stay true.
   const text = written.replace(LAYOUT, (layout) => layout.replace(WIDE_BLANKS, " "));
@@ -41,8 +52,17 @@ export function readYaml(
     const { line, col } = lines.linePos(offset);
     return { problem: `line ${line}, column ${col}: ${sentence}` };
   };
-  const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, stringKeys: true });
+  // The library would compare each name of a section with each other one.
+  const document = parseDocument(text, {
+    lineCounter: lines,
+    prettyErrors: false,
+    stringKeys: true,
+    uniqueKeys: false,
+  });
   const [error] = document.errors;
+  const twice = nameTwice(document);
+  if (twice !== undefined && (error === undefined || twice.offset < error.pos[0]))
+    return placed(twice.offset, `not YAML: ${twice.sentence}`);
   if (error !== undefined) {
     const { offset, sentence } = yamlMistake(error, text, document);
     return placed(offset, `not YAML: ${sentence}`);
@@ -55,8 +75,16 @@ export function readYaml(
     if (grouped !== undefined) return placed(grouped.offset, grouped.sentence);
   }
   try {
-    const value: unknown = document.toJS({ maxAliasCount: 100 });
-    return { value, placeOf: (path) => placeOf(document, lines, path) };
+    const read =
+      valuesMax === undefined
+        ? { value: document.toJS({ maxAliasCount: 100 }) }
+        : expandedValue(document.contents, { valuesMax });
+    if ("sentence" in read) return placed(read.offset, read.sentence);
+    return {
+      value: read.value,
+      placeOf: (path) => placeOf(document, lines, path),
+      namesAt: (path) => namesOf(document.getIn(path, true)),
+    };
   } catch (cause) {
     return { problem: `not YAML: ${errorMessage(cause)}` };
   }
@@ -67,8 +95,11 @@ function firstValueMistake(
   mistakeOf: (node: Node, document: Document) => string | undefined = valueMistake,
 ): YamlMistake | undefined {
   let found: YamlMistake | undefined;
+  const anchors = new Set<string>();
   visit(document, {
     Node: (_, node) => {
+      if (node.anchor !== undefined) anchors.add(node.anchor);
+      if (isAlias(node) && anchors.has(node.source)) return undefined;
       const sentence = mistakeOf(node, document);
       if (sentence === undefined) return undefined;
       found = { offset: (node as ParsedNode).range[0], sentence };
@@ -76,6 +107,10 @@ function firstValueMistake(
     },
   });
   return found;
+}
+
+function namesOf(section: unknown): readonly string[] {
+  return isMap(section) ? section.items.flatMap(({ key }) => (isScalar(key) ? String(key.value) : [])) : [];
 }
 
 function keepSpelling(scalar: Scalar): void {

@@ -105,3 +105,32 @@ suite("readYaml()", () => {
     });
   });
 });
+
+suite("readYaml() with valuesMax", () => {
+  const large = (text: string) => readYaml(text, { keepsSpelling: true, valuesMax: 1_000 });
+
+  test("takes hundreds of aliases, and the fields of other sections", () => {
+    const yaml = large(`a: &a {x: 1, y: 2}\nb: {y: 3, <<: *a}\nc: [${"*a, ".repeat(150)}]\n`);
+    const a = { x: 1, y: 2 };
+    assert.deepEqual("value" in yaml && yaml.value, { a, b: { x: 1, y: 3 }, c: Array(150).fill(a) });
+  });
+
+  test("refuses aliases that repeat too much, or themselves, and a << of no section", () => {
+    const tenOf = (name: string) => `[${`*${name}, `.repeat(10)}]`;
+    const problems = [
+      `a: &a [1]\nb: &b ${tenOf("a")}\nc: &c ${tenOf("b")}\nd: ${tenOf("c")}\n`,
+      "a: &a [*a]\n",
+      "a: {<<: 1}\n",
+    ].map(large);
+    assert.deepEqual(problems, [
+      { problem: "line 4, column 17: with what its aliases repeat, the file has more than 1000 values" },
+      { problem: "line 1, column 8: this alias stands inside of what it repeats" },
+      { problem: "line 1, column 5: << takes the fields of a section, expected an alias of one" },
+    ]);
+  });
+
+  test("tells the names of a section in the order of the text", () => {
+    const yaml = large("a: {b: 1, 10: 1, 2: 1}\n");
+    assert.deepEqual("value" in yaml && yaml.namesAt(["a"]), ["b", "10", "2"]);
+  });
+});
