@@ -22,7 +22,7 @@ const AGENT_STEPS: readonly (readonly string[])[] = [
   ["rules"],
   ["checkpoint"],
   ["source", "sink", "audit"],
-  ["task", "status", "memory", "own"],
+  ["task", "status", "memory", "own", "questions"],
   ["config"],
   ["identity"],
   ["commands", "."],
