@@ -21,6 +21,7 @@ import { MemoryLimit } from "./memory/memory-limit.ts";
 import { openSupervisor } from "./open-supervisor.ts";
 import { dataPath } from "./own/data-files.ts";
 import { WrittenFiles } from "./own/written-files.ts";
+import type { AnswerOf } from "./questions/answerer.ts";
 import type { BatchedSink } from "./sink/batched-sink.ts";
 import { openSink } from "./sink/open-sink.ts";
 import type { SinkObserver } from "./sink/options.ts";
@@ -84,6 +85,7 @@ export async function runAgent(config: AgentConfig, log: Logger, signals: AgentS
     supervisor,
     checkpoints,
     buildStatus: () => buildStatus(view),
+    answersAs: (ip) => answersOf(config, { ip, own }),
     disk,
     clock,
     random,
@@ -161,6 +163,17 @@ function viewOf(
     memory: () => memory?.state,
     hasIdentityConflict: () => member.session?.status.hasConflict === true,
     conditions,
+  };
+}
+
+/** Most agents are never asked, so the code is loaded with the first question. */
+function answersOf(
+  config: AgentConfig,
+  { ip, own }: { readonly ip: string; readonly own: WrittenFiles },
+): AnswerOf {
+  return async (question, signal) => {
+    const { matchFiles } = await import("./questions/match-files.ts");
+    return matchFiles(question, { rules: listRules(config, { ip }), own, clock, signal });
   };
 }
 

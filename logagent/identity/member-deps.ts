@@ -8,6 +8,7 @@ import { hostKeys, prefixOfTemplate } from "../../conf/fleet/keys.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import type { CheckpointStore } from "../checkpoint/checkpoint-store.ts";
 import type { FollowedHost } from "../config/host-follower.ts";
+import type { AnswerOf } from "../questions/answerer.ts";
 import type { Supervisor } from "../task/supervisor.ts";
 import type { Machine } from "./machine.ts";
 
@@ -25,6 +26,8 @@ export interface MemberDeps {
   readonly checkpoints: Pick<CheckpointStore, "renewIds" | "persisted" | "failure">;
   /** The agent's status as of now. */
   readonly buildStatus: () => AgentStatus;
+  /** How the agent answers `logctl plan` under an identity. Absent: it does not. */
+  readonly answersAs?: (ip: string) => AnswerOf;
   readonly disk: Disk;
   readonly clock: Clock;
   readonly random: Random;

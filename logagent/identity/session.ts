@@ -7,6 +7,7 @@ import { KeyFollower } from "../config/key-follower.ts";
 import { lastGoodFile } from "../config/last-good.ts";
 import { RemoteConfig } from "../config/remote-config.ts";
 import { dataPath } from "../own/data-files.ts";
+import { Answerer } from "../questions/answerer.ts";
 import type { Condition } from "../status/agent-view.ts";
 import { PreviousLease } from "../status/previous-lease.ts";
 import { StatusWriter } from "../status/status-writer.ts";
@@ -37,6 +38,7 @@ export class Session {
   readonly #events: SessionEvents;
   readonly #lease: LeaseKeeper;
   readonly #rivals: KeyFollower;
+  readonly #answerer: Answerer | undefined;
   readonly #closing = new AbortController();
   #running: Promise<unknown> | undefined;
   #hasRivals = false;
@@ -47,6 +49,7 @@ export class Session {
     this.ip = sender.ip;
     this.#deps = deps;
     this.#events = events;
+    this.#answerer = this.#newAnswerer();
     this.config = this.#newConfig(sender, events);
     this.#lease = this.#newLease();
     this.status = new StatusWriter({
@@ -95,7 +98,7 @@ export class Session {
     const timer = sleepUnlessAborted(this.#deps.clock, REVOKE_MS, limit).then(() => limit.abort());
     await this.#lease.close({ signal: AbortSignal.any([limit.signal, hurry]) });
     limit.abort();
-    await Promise.allSettled([timer, this.#running]);
+    await Promise.allSettled([timer, this.#running, this.#answerer?.settled()]);
   }
 
   async #readNowAndThen(signal: AbortSignal): Promise<void> {
@@ -129,10 +132,18 @@ export class Session {
         this.status.changed();
         onChange();
       },
+      onRead: ({ keys }) => this.#answerer?.notice(keys),
       clock,
       random,
       log,
     });
+  }
+
+  #newAnswerer(): Answerer | undefined {
+    const { store, answersAs, log } = this.#deps;
+    if (answersAs === undefined) return undefined;
+    const folder = hostOf(this.ip, this.#deps).keys.questions;
+    return new Answerer({ store, folder, answerOf: answersAs(this.ip), signal: this.#closing.signal, log });
   }
 
   #newLease(): LeaseKeeper {
