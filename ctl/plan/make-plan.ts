@@ -26,6 +26,8 @@ export interface Plan {
   readonly reach: Reach;
   /** The hosts whose lists would change. */
   readonly affected: readonly AffectedHost[];
+  /** Hosts that the file names, and that have no key in the store. */
+  readonly unknownHosts: readonly string[];
   /** What stays, because the file does not name it. */
   readonly unnamed: Unnamed;
 }
@@ -46,6 +48,7 @@ export function makePlan(file: FleetFile, fleet: FleetKeys, { prune }: { readonl
     warnings: [rolloutNote ?? [], ofChanges.warnings, groupsOfNoList(comparison), ofHosts.warnings].flat(),
     reach: effects.total,
     affected: effects.affected,
+    unknownHosts: effects.unknown,
     unnamed: prune ? { groups: [], hostLists: [] } : unnamedIn(comparison),
   };
 }

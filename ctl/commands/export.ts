@@ -1,0 +1,29 @@
+import type { Command } from "commander";
+import { readFleetKeys } from "../fleet/fleet-keys.ts";
+import { exportFleet, exportJson, exportText } from "../plan/export-fleet.ts";
+import { FILE_BYTES_MAX } from "../plan/fleet-file.ts";
+import { printable } from "../plan/words.ts";
+import type { Session } from "../session.ts";
+import { UsageError } from "../usage-error.ts";
+
+/** `export [--prefix /logagent]`: the fleet's file, from what the store has. */
+export function addExport(program: Command, session: Session): void {
+  const command = program
+    .command("export")
+    .description("Prints the groups, members and lists of the fleet as a fleet.yaml")
+    .option("--prefix <key>", "where the agents' keys are", "/logagent");
+  command.action(async () => {
+    const { io, formatName, signal } = session;
+    if (formatName !== "simple" && formatName !== "json")
+      throw new UsageError(`${formatName} not supported as output format`);
+    session.promptsOnStderr = true;
+    const prefix = command.opts<{ readonly prefix: string }>().prefix.replace(/\/+$/, "");
+    const exported = exportFleet(await readFleetKeys({ client: await session.client(), prefix, signal }));
+    const text = formatName === "json" ? exportJson(exported) : exportText(exported);
+    io.out(text);
+    for (const warning of exported.warnings) io.err(`Warning: ${printable(warning)}\n`);
+    if (exported.groups.size + exported.hosts.size === 0) io.err(`No groups and no lists under ${prefix}/\n`);
+    if (Buffer.byteLength(text) > FILE_BYTES_MAX)
+      io.err(`Warning: plan and apply read at most ${FILE_BYTES_MAX / 2 ** 20} MiB: split this file\n`);
+  });
+}

@@ -1,0 +1,80 @@
+import { type Command, InvalidArgumentError } from "commander";
+import { systemClock } from "../../base/clock.ts";
+import { parseGoDuration } from "../../conf/go-duration.ts";
+import { answerLines } from "../plan/answers-text.ts";
+import { askHosts } from "../plan/ask-hosts.ts";
+import { chooseQuestions, DEFAULT_SAMPLE, type Sample } from "../plan/choose-questions.ts";
+import { planJson } from "../plan/plan-json.ts";
+import { planText } from "../plan/plan-text.ts";
+import { readPlan } from "../plan/read-plan.ts";
+import type { Session } from "../session.ts";
+import { UsageError } from "../usage-error.ts";
+
+interface Options {
+  readonly file: string;
+  readonly prefix: string;
+  readonly prune: boolean;
+  readonly exitCode: boolean;
+  readonly ask?: Sample;
+  readonly askTimeout?: number;
+}
+
+const ASK_TIMEOUT_DEFAULT_MS = 5_000;
+const ASK_TIMEOUT_MAX_MS = 600_000;
+
+/** `plan -f FILE`: what `apply` would do with it. It changes no setting. */
+export function addPlan(program: Command, session: Session): void {
+  const command = program
+    .command("plan")
+    .description(
+      "Shows what a fleet.yaml would change, on which hosts, which files match there, and what would be refused",
+    )
+    .requiredOption("-f, --file <path>", "the fleet's file, or - for standard input")
+    .option("--prefix <key>", "where the agents' keys are", "/logagent")
+    .option("--prune", "also delete the groups and own lists that the file does not name", false)
+    .option("--exit-code", "exit with 1 if there are changes, as git diff does", false)
+    .option(
+      "--ask <hosts>",
+      `how many hosts tell for each changed entry which files match: a number, or all (default: ${DEFAULT_SAMPLE.hostsPerEntry})`,
+      sampleOption,
+    )
+    .option(
+      "--ask-timeout <duration>",
+      `how long to wait for their answers (default: ${ASK_TIMEOUT_DEFAULT_MS / 1000}s)`,
+      timeoutOption,
+    );
+  command.action(() => showPlan(session, command.opts<Options>()));
+}
+
+async function showPlan(session: Session, options: Options): Promise<void> {
+  const { io, formatName, signal } = session;
+  if (formatName !== "simple" && formatName !== "json")
+    throw new UsageError(`${formatName} not supported as output format`);
+  session.promptsOnStderr = true;
+  const { file, prune, ask = DEFAULT_SAMPLE, askTimeout = ASK_TIMEOUT_DEFAULT_MS } = options;
+  const store = { client: await session.client(), prefix: options.prefix.replace(/\/+$/, ""), signal };
+  // A password may come first on standard input.
+  const plan = await readPlan({ ...store, file, prune, io: { input: session.input } });
+  const asker = { ...store, timeoutMs: askTimeout, clock: systemClock };
+  const answers =
+    ask.hostsPerEntry === 0 ? undefined : await askHosts(chooseQuestions(plan.affected, ask), asker);
+  io.out(
+    formatName === "json" ? `${planJson(plan, answers)}\n` : planText(plan, answers && answerLines(answers)),
+  );
+  if (plan.refusals.length > 0 || (options.exitCode && plan.changes.length > 0)) session.exitCode = 1;
+}
+
+/** Who names a number gets it for each entry, however many hosts that makes. */
+function sampleOption(text: string): Sample {
+  if (!/^(?:\d+|all)$/.test(text)) throw new InvalidArgumentError("expected a number of hosts, or all");
+  const every = Number.POSITIVE_INFINITY;
+  return { hostsPerEntry: text === "all" ? every : Number(text), hostsMax: every };
+}
+
+function timeoutOption(text: string): number {
+  const ms = parseGoDuration(text);
+  if (ms !== undefined && ms > 0 && ms <= ASK_TIMEOUT_MAX_MS) return ms;
+  throw new InvalidArgumentError(
+    `expected a duration such as 10s, of at most ${ASK_TIMEOUT_MAX_MS / 60_000}m`,
+  );
+}
