@@ -31,6 +31,8 @@ const VERBS: Readonly<Record<string, () => Promise<AddVerb>>> = {
   role: async () => (await import("./commands/role.ts")).addRole,
   "make-mirror": async () => (await import("./commands/make-mirror.ts")).addMakeMirror,
   agents: async () => (await import("./commands/agents.ts")).addAgents,
+  plan: async () => (await import("./commands/plan.ts")).addPlan,
+  export: async () => (await import("./commands/export.ts")).addExport,
   fleet: async () => (await import("./commands/fleet.ts")).addFleet,
   completion: async () => (await import("./commands/completion.ts")).addCompletion,
   options: async () => (await import("./commands/options.ts")).addOptions,
