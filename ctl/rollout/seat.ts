@@ -1,0 +1,156 @@
+import { CodedError, errorCode } from "../../base/errors.ts";
+import { ClientError } from "../../store/client/client-error.ts";
+import type { Operation } from "../../store/client/operations.ts";
+import type { KeyValue } from "../../store/client/types.ts";
+import { KeptLease } from "../concurrency/kept-lease.ts";
+import { setKey, unchanged, type Writes } from "./batches.ts";
+import { type Ports, timeNow } from "./ports.ts";
+import { parseState, parseSteerer, type RolloutState, rolloutKeys, type Steerer } from "./records.ts";
+
+/** So long the lock of a dead terminal stays. */
+export const LOCK_TTL_SECONDS = 10;
+/** Of a write that loses against other terminals. */
+export const TRIES_MAX = 20;
+
+/** The state and the lock at one revision. */
+export interface Standing {
+  readonly revision: number;
+  /** Undefined: no rollout stands. */
+  readonly state: RolloutState | undefined;
+  /** Undefined: nobody steers. */
+  readonly steerer: Steerer | undefined;
+  readonly lease: bigint | undefined;
+  /** Mod revisions; 0: there is no such key. */
+  readonly stateRevision: number;
+  readonly lockRevision: number;
+}
+
+export interface SeatWrite extends Partial<Writes> {
+  /** Null ends the rollout, and frees the lock. */
+  readonly state?: RolloutState | null;
+}
+
+export async function readStanding({ client, prefix, signal }: Ports): Promise<Standing> {
+  const keys = rolloutKeys(prefix);
+  const success = [keys.state, keys.lock].map((key) => ({ kind: "range" as const, key }));
+  const { header, responses } = await client.txn({ success }, { signal });
+  const [state, lock] = responses.map((one): KeyValue | undefined =>
+    one.kind === "range" ? one.kvs[0] : undefined,
+  );
+  return {
+    revision: header.revision,
+    state: state && parseState(state),
+    steerer: lock && parseSteerer(lock),
+    lease: lock?.lease,
+    stateRevision: state?.modRevision ?? 0,
+    lockRevision: lock?.modRevision ?? 0,
+  };
+}
+
+/**
+ * The place of who steers. Each write compares the state and the lock with those that were seen last, and writes the lock anew.
+ * So nothing is written after the lease has run out or another terminal has paused, and no request is carried out twice.
+ */
+export class Seat implements AsyncDisposable {
+  readonly #ports: Ports;
+  readonly #id: string;
+  readonly #since: string;
+  #seen: Pick<Standing, "stateRevision" | "lockRevision">;
+  #lease: KeptLease | undefined;
+  /** A lease that was given up for lost may still hold the lock. */
+  readonly #leaseIds = new Set<bigint | undefined>();
+  #note = "";
+
+  /** The first write takes the lock, from whoever has it in `seen`. */
+  constructor(ports: Ports, { id, seen }: { readonly id: string; readonly seen: Standing }) {
+    this.#ports = ports;
+    this.#id = id;
+    this.#seen = seen;
+    this.#since = timeNow(ports);
+  }
+
+  /** The state as of now. A lock that has run out is taken again. Undefined: the rollout is over, or somebody else steers. */
+  async look(): Promise<RolloutState | undefined> {
+    for (;;) {
+      const standing = await readStanding(this.#ports);
+      const { state, lease } = standing;
+      if (state?.change.id !== this.#id) return undefined;
+      if (lease !== undefined && !this.#leaseIds.has(lease)) return undefined;
+      this.#seen = standing;
+      const isHeld = lease !== undefined && lease === this.#lease?.id && !this.#lease.lost.aborted;
+      if (isHeld || (await this.write({})) !== undefined) return state;
+    }
+  }
+
+  /** Resolves with the revision. Undefined: a compare has failed, perhaps after a first try that was done. {@link look} tells. */
+  async write({ compare = [], success = [], state }: SeatWrite): Promise<number | undefined> {
+    const { client, prefix, user, signal } = this.#ports;
+    const keys = rolloutKeys(prefix);
+    const { stateRevision, lockRevision } = this.#seen;
+    const steerer: Steerer = { user, since: this.#since, note: this.#note };
+    const lease = await this.#leaseId();
+    const lock: Operation = { kind: "put", key: keys.lock, value: JSON.stringify(steerer), lease };
+    const own = [
+      state === null ? setKey(keys.lock, null) : lock,
+      ...(state === undefined ? [] : [setKey(keys.state, state && JSON.stringify(state))]),
+    ];
+    const guards = [unchanged(keys.state, stateRevision), unchanged(keys.lock, lockRevision)];
+    try {
+      const transaction = { compare: [...guards, ...compare], success: [...own, ...success] };
+      const { succeeded, header } = await client.txn(transaction, { signal });
+      if (!succeeded) return undefined;
+      const { revision } = header;
+      this.#seen = { lockRevision: revision, stateRevision: state === undefined ? stateRevision : revision };
+      return revision;
+    } catch (error) {
+      if (errorCode(error) !== "LeaseNotFound") throw error;
+      await this.#release();
+      return undefined;
+    }
+  }
+
+  /** Tells other terminals what this one waits for. False: they know it already. */
+  async note(note: string): Promise<boolean> {
+    if (note === this.#note) return false;
+    this.#note = note;
+    await this.write({});
+    return true;
+  }
+
+  /** Frees the lock. The rollout stays as it is. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#release();
+  }
+
+  async #leaseId(): Promise<bigint> {
+    if (this.#lease === undefined || this.#lease.lost.aborted) {
+      const { signal } = this.#ports;
+      this.#lease = await KeptLease.grant(this.#ports, { ttlSeconds: LOCK_TTL_SECONDS, signal });
+      this.#leaseIds.add(this.#lease.id);
+    }
+    return this.#lease.id;
+  }
+
+  async #release(): Promise<void> {
+    const lease = this.#lease;
+    this.#lease = undefined;
+    try {
+      await lease?.release();
+    } catch (error) {
+      // The lease runs out by itself.
+      if (!(error instanceof ClientError)) throw error;
+    }
+  }
+}
+
+/** For who must wait: who runs what since when, and how it may end. */
+export function busyError({ state, steerer }: Standing): CodedError<"EBUSY"> {
+  if (state === undefined) return new CodedError("EBUSY", "another rollout was in the way: try again");
+  const { id, user, at, what, message } = state.change;
+  const rollout = `rollout ${id} of ${user} runs since ${at} (${what}${message && `: ${message}`})`;
+  const next =
+    steerer === undefined
+      ? "nobody steers it. logctl rollout resume goes on with it, and logctl rollout undo takes it back"
+      : `${steerer.user} steers it. Wait for its end, or take it back with logctl rollout undo`;
+  return new CodedError("EBUSY", `${rollout}, and ${next}`);
+}

@@ -1,0 +1,20 @@
+/** The two writes that decide a rollout. The state and the switch change together, so they never disagree. */
+import type { RolloutState } from "./records.ts";
+import type { SeatWrite } from "./seat.ts";
+import { setSwitch } from "./staged-keys.ts";
+
+/** The change counts for all hosts, and for good. */
+export function settlingBegins(prefix: string, { paused: _, ...state }: RolloutState): SeatWrite {
+  const isAtAll = state.reaches.at(-1)?.percent === 100;
+  const success = isAtAll ? [] : [setSwitch(prefix, { id: state.change.id, percent: 100 })];
+  return { state: { ...state, phase: "settling" }, success };
+}
+
+/** The change counts for no host. */
+export function sweepingBegins(
+  prefix: string,
+  { paused: _, ...state }: RolloutState,
+  why: string,
+): SeatWrite {
+  return { state: { ...state, phase: "sweeping", why }, success: [setSwitch(prefix, null)] };
+}
