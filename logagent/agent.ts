@@ -93,7 +93,7 @@ export async function runAgent(config: AgentConfig, log: Logger, signals: AgentS
     [member, folder, http].flatMap((part) => part?.conditions ?? []);
   const sinkErrors = (): number => metrics.sinkErrors;
   const view = viewOf(config, { member, supervisor, sink, checkpoints, memory, conditions, sinkErrors });
-  const metrics: AgentMetrics = createMetrics(view);
+  const metrics: AgentMetrics = createMetrics(view, supervisor);
   const http =
     config.http === "off"
       ? undefined

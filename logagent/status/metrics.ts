@@ -1,5 +1,7 @@
 import type { Registry } from "prom-client";
+import { NO_COUNTS } from "../task/task-counts.ts";
 import type { AgentView } from "./agent-view.ts";
+import { hostMetricsText } from "./host-metrics.ts";
 import type { SinkErrors } from "./metrics-registry.ts";
 import { taskMetricsText } from "./task-metrics.ts";
 
@@ -16,7 +18,7 @@ export interface AgentMetrics {
 }
 
 /** The first request loads prom-client. An agent that nobody scrapes never pays for it. */
-export function createMetrics(view: AgentView): AgentMetrics {
+export function createMetrics(view: AgentView, supervisor = { endedCounts: NO_COUNTS }): AgentMetrics {
   const sinkErrors = new Map<string, SinkErrors>();
   let registry: Registry | undefined;
   return {
@@ -24,7 +26,10 @@ export function createMetrics(view: AgentView): AgentMetrics {
     text: async () => {
       const { createRegistry } = await import("./metrics-registry.ts");
       registry ??= createRegistry(view, () => sinkErrors.values());
-      return `${await registry.metrics()}\n${taskMetricsText(view.tasks())}`;
+      const ofRegistry = await registry.metrics();
+      // Both at one moment: a task that ended between them would count twice, or not at all.
+      const [tasks, ended] = [view.tasks(), supervisor.endedCounts];
+      return [ofRegistry, hostMetricsText({ view, tasks, ended }), taskMetricsText(tasks)].join("\n");
     },
     get sinkErrors() {
       return sinkErrors.values().reduce((sum, { count }) => sum + count, 0);

@@ -115,6 +115,7 @@ export function taskMetricsText(tasks: readonly TaskStatus[]): string {
   return parts.join("\n");
 }
 
-function escaped(label: string): string {
+/** The value of a label, as it stands between its quotes. */
+export function escaped(label: string): string {
   return label.replaceAll("\\", "\\\\").replaceAll("\n", "\\n").replaceAll('"', '\\"');
 }

@@ -3,6 +3,7 @@ import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Entry } from "../../conf/collect-config.ts";
 import { diffEntries, isSameEntry } from "./diff.ts";
+import { addCounts, NO_COUNTS, type TaskCounts } from "./task-counts.ts";
 import type { Sender, TailTask } from "./types.ts";
 
 export interface SupervisorDeps {
@@ -42,6 +43,7 @@ export class Supervisor {
   readonly #hurry = new AbortController();
   #sender: Sender | undefined;
   #isClosed = false;
+  #endedCounts = NO_COUNTS;
 
   constructor(deps: SupervisorDeps) {
     this.#deps = deps;
@@ -50,6 +52,11 @@ export class Supervisor {
   /** Tasks that run or are stopping, in the order they started. */
   get tasks(): readonly TailTask[] {
     return [...this.#slots.values()].flatMap((slot) => (slot.task === undefined ? [] : [slot.task]));
+  }
+
+  /** Of the tasks that are no longer among {@link Supervisor.tasks}. */
+  get endedCounts(): TaskCounts {
+    return this.#endedCounts;
   }
 
   /** Starts what is new before it returns, and begins to stop what is gone. Another `sender` replaces all tasks. Does nothing once closed. */
@@ -116,6 +123,7 @@ export class Supervisor {
     slot.stopping = this.#stop(task).finally(() => {
       slot.stopping = undefined;
       slot.task = undefined;
+      this.#endedCounts = addCounts(this.#endedCounts, task.status);
       this.#advance(path, slot);
     });
   }

@@ -4,6 +4,7 @@ import path from "node:path";
 import { agentStatusSchema } from "../../conf/agent-status.ts";
 import { root } from "../../deploy/part-cache.js";
 import type { StoreClient } from "../../store/client/client.ts";
+import { Scrape } from "../compat/scrape.ts";
 import {
   eventually,
   freePort,
@@ -87,6 +88,10 @@ export class Server implements AsyncDisposable {
 
   ships(topic: string, lines: readonly string[]): Promise<void> {
     return eventually(() => assert.deepEqual(this.shipped(topic), lines), PATIENT);
+  }
+
+  scrape(): Promise<Scrape> {
+    return Scrape.of({ endpoint: `http://${this.#http}` });
   }
 
   async told(): Promise<Told> {

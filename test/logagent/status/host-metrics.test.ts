@@ -1,0 +1,62 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { digestOfLists } from "../../../conf/fleet/host-lists.ts";
+import type { AgentView } from "../../../logagent/status/agent-view.ts";
+import { type AppliedConfig, NO_CONFIG } from "../../../logagent/status/config-state.ts";
+import { hostMetricsText } from "../../../logagent/status/host-metrics.ts";
+import { NO_COUNTS } from "../../../logagent/task/task-counts.ts";
+import { APPLIED, agentView, taskStatus } from "./task-status.ts";
+
+/** The series whose names match, without `logagent_`. */
+function seriesOf(names: RegExp, fields: Partial<AgentView>, ended = NO_COUNTS): readonly string[] {
+  const view = agentView(fields);
+  const lines = hostMetricsText({ view, tasks: view.tasks(), ended }).match(/(?<=^logagent_).*/gm) ?? [];
+  return lines.filter((line) => names.test(line));
+}
+
+const running = (fields: Partial<AppliedConfig>): Partial<AgentView> => ({
+  config: () => ({ ...APPLIED, applied: { revision: 7, entries: 1, origin: "store", ...fields } }),
+});
+
+suite("hostMetricsText()", () => {
+  test("adds up the tasks that run and those that have ended", () => {
+    const counts = { bytesAcked: 1000, linesAcked: 100, bytesLost: 10, linesRejected: 1 };
+    const tasks = () =>
+      [500, 2500].map((oldestUnackedAgeMs) => taskStatus({ ...counts, bytesBehind: 4, oldestUnackedAgeMs }));
+    assert.deepEqual(seriesOf(/^host_/, { tasks }, counts), [
+      "host_bytes_acked_total 3000",
+      "host_lines_acked_total 300",
+      "host_bytes_lost_total 30",
+      "host_dead_letters_total 3",
+      "host_sink_errors_total 0",
+      "host_bytes_behind 8",
+      "host_oldest_unacked_age_seconds 2.5",
+    ]);
+  });
+
+  test("has one series for a flag that several topics have", () => {
+    const tasks = () => [taskStatus({ topic: "a" }), taskStatus({ topic: "b" })];
+    assert.deepEqual(
+      seriesOf(/^(ready|flag|tasks)/, {
+        tasks,
+        topic: () => ({ kind: "waiting", reason: "away", sinceMs: 0 }),
+      }),
+      ["ready 0", 'flag{flag="topic-waiting"} 1', "tasks 2", "tasks_with_problems 2"],
+    );
+  });
+
+  test("tells the revision of each list, and how many are staged", () => {
+    const sources = [{ revision: 3 }, { group: "web", revision: 7, staged: true as const }];
+    assert.deepEqual(seriesOf(/list/, running({ sources })), [
+      'config_list_revision{list="(own)"} 3',
+      'config_list_revision{list="web"} 7',
+      "config_staged_lists 1",
+    ]);
+    assert.deepEqual(seriesOf(/list_revision/, running({})), ['config_list_revision{list="(own)"} 7']);
+    assert.deepEqual(seriesOf(/list_revision/, running({ digest: digestOfLists([]) })), []);
+  });
+
+  test("counts an agent without a config among all", () => {
+    assert.deepEqual(seriesOf(/^group/, { config: () => NO_CONFIG }), ['group_member{agent_group="all"} 1']);
+  });
+});
