@@ -1,10 +1,13 @@
+import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import type { Disk } from "../../base/disk.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { type VersionedFile, versionedFile } from "../../base/versioned-file.ts";
-import type { HostLists, Snapshot, Source } from "../../conf/fleet/host-lists.ts";
+import type { HostLists, ListSource, Snapshot, Source } from "../../conf/fleet/host-lists.ts";
+import { settingOfKey } from "../../conf/fleet/keys.ts";
 import type { MergedList } from "../../conf/fleet/merge-lists.ts";
+import { readEntries } from "../../conf/parse-collect-config.ts";
 
 const sourceSchema = z.object({
   key: z.string(),
@@ -57,13 +60,28 @@ export function lastGoodOf(
   const sources = [membership ?? [], lists].flat().map(keptSource);
   const [first] = sources;
   if (first === undefined) return { key, revision, value: "[]" };
-  const isPlain = sources.length === 1 && first.key === key && !first.isStaged && merged.off.length === 0;
-  if (isPlain) return { key, revision, value: first.value };
-  return { key, revision, value: JSON.stringify(merged.entries.map(({ written }) => written)), sources };
+  const entries = merged.entries.map(({ written }) => written);
+  const isOwnAlone = sources.length === 1 && first.key === key && !first.isStaged;
+  // An older agent refuses the field `off`, also where it is false.
+  if (isOwnAlone && isDeepStrictEqual(readEntries(Buffer.from(first.value)), entries))
+    return { key, revision, value: first.value };
+  return { key, revision, value: JSON.stringify(entries), sources };
 }
 
 export function keptSources({ key, revision, value, sources }: LastGood): readonly KeptSource[] {
   return sources ?? [{ key, revision, value, isStaged: false }];
+}
+
+/** The lists that ran, in the order in which they count. */
+export function keptLists(
+  lastGood: LastGood,
+  prefix: string,
+): readonly Pick<ListSource, "group" | "value">[] {
+  return keptSources(lastGood).flatMap(({ key, value }) => {
+    const setting = key === lastGood.key ? undefined : settingOfKey(prefix, key);
+    if (setting?.kind === "host groups") return [];
+    return { group: setting?.kind === "group list" ? setting.group : undefined, value: Buffer.from(value) };
+  });
 }
 
 /** The keys of the store, with what the agent has kept in place of some that it lacks. */
