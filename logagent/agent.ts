@@ -21,6 +21,7 @@ import { MemoryLimit } from "./memory/memory-limit.ts";
 import { openSupervisor } from "./open-supervisor.ts";
 import { dataPath } from "./own/data-files.ts";
 import { WrittenFiles } from "./own/written-files.ts";
+import type { AnswerOf } from "./questions/answerer.ts";
 import type { BatchedSink } from "./sink/batched-sink.ts";
 import { openSink } from "./sink/open-sink.ts";
 import type { SinkObserver } from "./sink/options.ts";
@@ -42,12 +43,22 @@ export interface AgentSignals {
   readonly hurry: AbortSignal;
 }
 
+export interface AgentPlace {
+  /** Other agents run in this process. Its memory is then not this agent's to limit or to shrink. */
+  readonly sharesProcess?: boolean;
+}
+
 /**
  * Runs an agent until `stop` is aborted, and resolves when everything is written and closed. Throws, before anything is
  * read, CodedError: "EDATADIR", "ELOCKED", "EVERSION" or "EUNREADABLE" for the data folder, "EBADCONFIG",
  * "ENOSTDOUT", "EMEMORY"; and DeliveryError as soon as standard output, where it is the sink, has no reader any more.
  */
-export async function runAgent(config: AgentConfig, log: Logger, signals: AgentSignals): Promise<void> {
+export async function runAgent(
+  config: AgentConfig,
+  log: Logger,
+  signals: AgentSignals,
+  { sharesProcess = false }: AgentPlace = {},
+): Promise<void> {
   await using resources = new AsyncDisposableStack();
   const folder = resources.use(await DataFolder.take(config.dataDir));
   await refuseNewer(lastGoodFile(disk, dataPath(config.dataDir, "lastGood")));
@@ -75,7 +86,7 @@ export async function runAgent(config: AgentConfig, log: Logger, signals: AgentS
     }),
   );
   const chunks = new ChunkPool(Math.min(CHUNK_POOL_BYTES, config.memory.maxInFlightBytes));
-  const memory = resources.use(limitMemory(config, { chunks, sink, log }));
+  const memory = sharesProcess ? undefined : resources.use(limitMemory(config, { chunks, sink, log }));
   const supervisor = openSupervisor(config, { sink, checkpoints, chunks, scans, own, log });
   const member: FleetMember = await FleetMember.open({
     config,
@@ -84,6 +95,7 @@ export async function runAgent(config: AgentConfig, log: Logger, signals: AgentS
     supervisor,
     checkpoints,
     buildStatus: () => buildStatus(view),
+    answersAs: (ip) => answersOf(config, { ip, own }),
     disk,
     clock,
     random,
@@ -93,7 +105,7 @@ export async function runAgent(config: AgentConfig, log: Logger, signals: AgentS
     [member, folder, http].flatMap((part) => part?.conditions ?? []);
   const sinkErrors = (): number => metrics.sinkErrors;
   const view = viewOf(config, { member, supervisor, sink, checkpoints, memory, conditions, sinkErrors });
-  const metrics: AgentMetrics = createMetrics(view);
+  const metrics: AgentMetrics = createMetrics(view, supervisor);
   const http =
     config.http === "off"
       ? undefined
@@ -111,7 +123,8 @@ export async function runAgent(config: AgentConfig, log: Logger, signals: AgentS
     member.run(signal),
     folder.guard(signal),
     http?.retry(signal),
-    keepHeap({ ...ownHeap, clock, ...(memory !== undefined && { setRoomy: undefined }) }, signal),
+    sharesProcess ||
+      keepHeap({ ...ownHeap, clock, ...(memory !== undefined && { setRoomy: undefined }) }, signal),
   ];
   try {
     await Promise.all(loops);
@@ -161,6 +174,17 @@ function viewOf(
     memory: () => memory?.state,
     hasIdentityConflict: () => member.session?.status.hasConflict === true,
     conditions,
+  };
+}
+
+/** Most agents are never asked, so the code is loaded with the first question. */
+function answersOf(
+  config: AgentConfig,
+  { ip, own }: { readonly ip: string; readonly own: WrittenFiles },
+): AnswerOf {
+  return async (question, signal) => {
+    const { matchFiles } = await import("./questions/match-files.ts");
+    return matchFiles(question, { rules: listRules(config, { ip }), own, clock, signal });
   };
 }
 

@@ -7,7 +7,9 @@ import { KeyFollower } from "../config/key-follower.ts";
 import { lastGoodFile } from "../config/last-good.ts";
 import { RemoteConfig } from "../config/remote-config.ts";
 import { dataPath } from "../own/data-files.ts";
+import { Answerer } from "../questions/answerer.ts";
 import type { Condition } from "../status/agent-view.ts";
+import type { KeyState } from "../status/config-state.ts";
 import { PreviousLease } from "../status/previous-lease.ts";
 import { StatusWriter } from "../status/status-writer.ts";
 import type { Sender } from "../task/types.ts";
@@ -22,7 +24,7 @@ const REVOKE_MS = 2_000;
 const READ_AGAIN_MS = 300_000;
 
 interface SessionEvents {
-  /** The state of the config has changed. */
+  /** The state of its own keys has changed. */
   readonly onChange: () => void;
   /** The store may be another one, although no stream has broken. */
   readonly onDoubt: () => void;
@@ -37,6 +39,7 @@ export class Session {
   readonly #events: SessionEvents;
   readonly #lease: LeaseKeeper;
   readonly #rivals: KeyFollower;
+  readonly #answerer: Answerer | undefined;
   readonly #closing = new AbortController();
   #running: Promise<unknown> | undefined;
   #hasRivals = false;
@@ -47,6 +50,7 @@ export class Session {
     this.ip = sender.ip;
     this.#deps = deps;
     this.#events = events;
+    this.#answerer = this.#newAnswerer();
     this.config = this.#newConfig(sender, events);
     this.#lease = this.#newLease();
     this.status = new StatusWriter({
@@ -95,7 +99,7 @@ export class Session {
     const timer = sleepUnlessAborted(this.#deps.clock, REVOKE_MS, limit).then(() => limit.abort());
     await this.#lease.close({ signal: AbortSignal.any([limit.signal, hurry]) });
     limit.abort();
-    await Promise.allSettled([timer, this.#running]);
+    await Promise.allSettled([timer, this.#running, this.#answerer?.settled()]);
   }
 
   async #readNowAndThen(signal: AbortSignal): Promise<void> {
@@ -115,6 +119,7 @@ export class Session {
   #newConfig(sender: Sender, { onChange }: SessionEvents): RemoteConfig {
     const { store, config, supervisor, disk, clock, random, log } = this.#deps;
     const { ip } = sender;
+    let toldState: KeyState | undefined;
     return new RemoteConfig({
       source: store,
       host: hostOf(ip, this.#deps),
@@ -125,14 +130,23 @@ export class Session {
         if (this.config.state.applied === undefined)
           log.info({ ip, revision, entries: entries.length }, "agent is ready");
       },
-      onChange: () => {
-        this.status.changed();
-        onChange();
+      onChange: (yieldMs) => {
+        this.status.changed(yieldMs);
+        if (this.config.keyState !== toldState) onChange();
+        toldState = this.config.keyState;
       },
+      onRead: ({ keys }) => this.#answerer?.notice(keys),
       clock,
       random,
       log,
     });
+  }
+
+  #newAnswerer(): Answerer | undefined {
+    const { store, answersAs, log } = this.#deps;
+    if (answersAs === undefined) return undefined;
+    const folder = hostOf(this.ip, this.#deps).keys.questions;
+    return new Answerer({ store, folder, answerOf: answersAs(this.ip), signal: this.#closing.signal, log });
   }
 
   #newLease(): LeaseKeeper {
