@@ -54,9 +54,8 @@ export interface HostLists {
 
 export function hostLists(host: Host, snapshot: Snapshot): HostLists {
   const { prefix } = host.keys;
-  const rollout = readSwitch(snapshot.get(switchKey(prefix))?.value);
-  const reachedBy = rollout !== undefined && isReached(host, rollout) ? rollout.id : undefined;
-  const sourceAt = (key: string) => sourceOf(key, { snapshot, rollout: reachedBy });
+  const rollout = rolloutAt(host, snapshot);
+  const sourceAt = (key: string) => sourceOf(key, { snapshot, rollout });
   const membership = sourceAt(host.keys.groups);
   const { names, refusal } = namesIn(membership);
   const groups = [...new Set([...host.groups, ...names].filter((name) => name !== ALL)), ALL];
@@ -67,6 +66,12 @@ export function hostLists(host: Host, snapshot: Snapshot): HostLists {
   const revision = Math.max(membership?.revision ?? 0, ...lists.map((list) => list.revision));
   const refused = refusal === undefined ? undefined : membership;
   return { groups, membership, refusal, lists, revision, digest: digestOfLists(lists, refused) };
+}
+
+/** The id of the rollout that has reached the host. */
+export function rolloutAt(host: Host, snapshot: Snapshot): string | undefined {
+  const rollout = readSwitch(snapshot.get(switchKey(host.keys.prefix))?.value);
+  return rollout !== undefined && isReached(host, rollout) ? rollout.id : undefined;
 }
 
 /** See {@link HostLists.digest}. */

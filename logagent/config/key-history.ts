@@ -1,12 +1,20 @@
+import { type Host, rolloutAt, sourceOf } from "../../conf/fleet/host-lists.ts";
 import { seenKey, stagedKey } from "../../conf/fleet/keys.ts";
 import { readStaged } from "../../conf/fleet/staging.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ignoreRefusal } from "../../store/client/client-error.ts";
 import type { CallOptions } from "../../store/client/operations.ts";
+import type { KeyValue } from "../../store/client/types.ts";
 import type { HostRead } from "./host-follower.ts";
 import type { KeptSource } from "./last-good.ts";
 
 type Store = Pick<StoreClient, "get" | "txn">;
+
+/**
+ * The value of a marker while the store has had the key only as a staged one; otherwise it is empty. A rollout may be filling a store
+ * that was lost, and the hosts that it has not reached must not take the missing plain key for a deleted one.
+ */
+const ONLY_STAGED = "staged";
 
 /**
  * Leaves a marker in the store that says: this history has had the key. Compaction removes every other trace of a deleted key.
@@ -19,15 +27,16 @@ export async function markSeen(
 ): Promise<void> {
   const marker = seenKey(source.key);
   // A transaction goes through the log even if it changes nothing, and a whole fleet may reconnect at once.
-  if ((await store.get(marker, options)).kv !== undefined) return;
+  const { kv } = await store.get(marker, options);
+  if (isProof(kv, source)) return;
   await store.txn(
     {
       compare: [
         { key: placeOfValue(source), target: "create", result: ">", operand: 0 },
         // All hosts of a new group come here at once.
-        { key: marker, target: "create", result: "=", operand: 0 },
+        { key: marker, target: "mod", result: "=", operand: kv?.modRevision ?? 0 },
       ],
-      success: [{ kind: "put", key: marker, value: "" }],
+      success: [{ kind: "put", key: marker, value: source.isStaged ? ONLY_STAGED : "" }],
     },
     options,
   );
@@ -39,14 +48,19 @@ export async function markSeen(
  */
 export async function lostKeys(
   store: Store,
-  { kept, read }: { readonly kept: readonly KeptSource[]; readonly read: HostRead },
+  {
+    host,
+    kept,
+    read,
+  }: { readonly host: Host; readonly kept: readonly KeptSource[]; readonly read: HostRead },
   options: CallOptions,
 ): Promise<readonly KeptSource[]> {
   const lost: KeptSource[] = [];
+  const now = { snapshot: read.keys, rollout: rolloutAt(host, read.keys) };
   for (const source of kept) {
-    const isKnown = [source.key, stagedKey(source.key)].some(
-      (key) => read.keys.has(key) || read.deleted.has(key),
-    );
+    const isKnown =
+      [source.key, placeOfValue(source)].some((key) => read.keys.has(key) || read.deleted.has(key)) ||
+      sourceOf(source.key, now) !== undefined;
     if (isKnown || !read.covers(source.key) || /^\s*\[\s*\]\s*$/.test(source.value)) continue;
     if (!(await wasDeleted(store, source, options))) lost.push(source);
   }
@@ -55,13 +69,18 @@ export async function lostKeys(
 
 async function wasDeleted(store: Store, source: KeptSource, options: CallOptions): Promise<boolean> {
   const { key, revision, value, isStaged } = source;
-  if ((await store.get(seenKey(key), options).catch(ignoreRefusal))?.kv !== undefined) return true;
+  if (isProof((await store.get(seenKey(key), options).catch(ignoreRefusal))?.kv, source)) return true;
   // An older agent has left no marker, or this one may not write it.
   const past = (await store.get(placeOfValue(source), { ...options, revision }).catch(ignoreRefusal))?.kv;
   if (past?.modRevision !== revision) return false;
   return (isStaged ? readStaged(past.value)?.value : past.value.toString("utf8")) === value;
 }
 
-function placeOfValue({ key, isStaged }: Pick<KeptSource, "key" | "isStaged">): string {
+function isProof(marker: KeyValue | undefined, { isStaged }: Pick<KeptSource, "isStaged">): boolean {
+  return marker !== undefined && (isStaged || marker.value.toString("utf8") !== ONLY_STAGED);
+}
+
+/** The key in which the value lies: the plain one, or the staged one. */
+export function placeOfValue({ key, isStaged }: Pick<KeptSource, "key" | "isStaged">): string {
   return isStaged ? stagedKey(key) : key;
 }

@@ -14,7 +14,7 @@ import type { ConfigState, KeyState } from "../status/config-state.ts";
 import { NO_CONFIG } from "../status/config-state.ts";
 import { appliedConfig } from "./applied-config.ts";
 import { type FollowedHost, HostFollower, type HostRead } from "./host-follower.ts";
-import { lostKeys, markSeen } from "./key-history.ts";
+import { lostKeys, markSeen, placeOfValue } from "./key-history.ts";
 import {
   type KeptSource,
   keptSources,
@@ -126,7 +126,7 @@ export class RemoteConfig {
   async #onRead(read: HostRead, signal: AbortSignal): Promise<void> {
     const { source, host, log, onRead } = this.#deps;
     const kept = await this.#kept();
-    const lost = await lostKeys(source, { kept, read }, { signal });
+    const lost = await lostKeys(source, { host, kept, read }, { signal });
     const unread = kept.filter(({ key }) => !read.covers(key));
     const lists = hostLists(host, withKept(read.keys, [...lost, ...unread]));
     if (!this.#follower.follows(lists.groups)) return;
@@ -146,9 +146,9 @@ export class RemoteConfig {
     onRead?.(read);
 
     if (read.isFirst) this.#marked.clear();
-    for (const one of stored.filter(({ key }) => !this.#marked.has(key))) {
+    for (const one of stored.filter((found) => !this.#marked.has(placeOfValue(found)))) {
       await markSeen(source, one, { signal }).catch(ignoreRefusal);
-      this.#marked.add(one.key);
+      this.#marked.add(placeOfValue(one));
     }
   }
 

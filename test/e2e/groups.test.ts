@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { parse } from "yaml";
 import { groupListKey, hostKeys, seenKey, stagedKey, switchKey } from "../../conf/fleet/keys.ts";
-import { digestOf } from "../../conf/fleet/staging.ts";
+import { digestOf, placeOf } from "../../conf/fleet/staging.ts";
 import { StoreClient } from "../../store/client/client.ts";
 import { logctl } from "../ctl/run-logctl.ts";
 import { STORES } from "../store/client/stores.ts";
@@ -17,6 +17,7 @@ const { list: OWN, groups: MEMBER } = hostKeys("/logagent", "one");
 const WEB = groupListKey("/logagent", "web");
 const EU = groupListKey("/logagent", "eu");
 const ALL = groupListKey("/logagent", "all");
+const placeIn = (ip: string) => placeOf({ ip }, { id: "r" });
 const UNTOUCHED = { start: 0, replace: 0, stop: 0 };
 
 async function ctl(endpoint: string, command: string): Promise<string> {
@@ -253,6 +254,40 @@ suite("agents with groups, through restarts and versions", () => {
     await server.runs({ b: "again", c: "all" }, ["store-older-than-config"]);
     await change(wipedClient, { [OWN]: "[]", [MEMBER]: "eu", [ALL]: "[]" });
     await server.runs({ b: "again" });
+  });
+
+  test("a rollout that fills a wiped store again stops no task, on the hosts that it has reached and on the others", async () => {
+    await using wire = await TcpProxy.start(store.endpoint);
+    const logs = temporaryFolder("logs");
+    const [ahead = "", behind = ""] = ["x", "y"].sort((a, b) => placeIn(a) - placeIn(b));
+    await using first = new Server({ ip: ahead, store: storeOf("/again", wire.endpoint) }, logs);
+    await using second = new Server({ ip: behind, store: storeOf("/again", wire.endpoint) }, logs);
+    const key = groupListKey("/again", "all");
+    await change(client, { [key]: first.list({ a: "t" }) });
+    await Promise.all([first.start(), second.start()]);
+
+    await using wiped = await startLogstore();
+    using wipedClient = openClient(wiped.endpoint);
+    const value = first.list({ a: "t", b: "t" });
+    const step = (percent: number) =>
+      change(wipedClient, { [switchKey("/again")]: JSON.stringify({ id: "r", percent }) });
+    await change(wipedClient, { [stagedKey(key)]: JSON.stringify({ rollout: "r", replaces: null, value }) });
+    wire.target = wiped.endpoint;
+    wire.cut();
+    for (const server of [first, second]) await server.runs({ a: "t" }, ["store-older-than-config"]);
+    await step(placeIn(behind));
+    await first.runs({ a: "t", b: "t" });
+    await eventually(async () => assert.ok((await wipedClient.get(seenKey(key), { signal })).kv), PATIENT);
+    // The second one reads again, and finds the marker of the first.
+    await change(wipedClient, { [hostKeys("/again", behind).list]: second.list({ c: "t" }) });
+    await second.runs({ a: "t", c: "t" }, ["store-older-than-config"]);
+    await step(100);
+    await second.runs({ a: "t", b: "t", c: "t" });
+    assert.doesNotMatch(first.output() + second.output(), /"(stop|replace)":[1-9]/);
+
+    await change(wipedClient, { [key]: value, [stagedKey(key)]: null, [switchKey("/again")]: null });
+    const marker = async () => String((await wipedClient.get(seenKey(key), { signal })).kv?.value);
+    await eventually(async () => assert.equal(await marker(), ""), PATIENT);
   });
 
   test("groups lie beside the folders of a `store.key` of one's own, and a key without folders has none", async () => {
