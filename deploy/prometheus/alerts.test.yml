@@ -7,87 +7,106 @@ tests:
   - name: an idle agent with half a line in a file, and with losses and errors of long ago, is well
     interval: 1m
     input_series:
-      - {series: 'up{job="logagent",instance="a"}', values: 1x60}
-      - {series: 'up{job="node",instance="a"}', values: 0x60}
-      - {series: 'process_start_time_seconds{job="logagent",instance="a"}', values: -86400x60}
-      - {series: 'process_start_time_seconds{job="node",instance="a"}', values: 0+60x60}
-      - {series: 'logagent_host_bytes_acked_total{job="logagent",instance="a"}', values: 500x60}
-      - {series: 'logagent_host_bytes_behind{job="logagent",instance="a"}', values: 17x60}
-      - {series: 'logagent_host_oldest_unacked_age_seconds{job="logagent",instance="a"}', values: 0x60}
-      - {series: 'logagent_host_bytes_lost_total{job="logagent",instance="a"}', values: 70x20 _x10 70x29}
-      - {series: 'logagent_host_dead_letters_total{job="logagent",instance="a"}', values: 3x60}
-      - {series: 'logagent_sink_errors_total{job="logagent",instance="a",topic="t",code="EPIPE"}', values: 9x60}
-      - {series: 'logagent_reading_share{job="logagent",instance="a"}', values: 1x60}
-      - {series: 'logagent_flag{job="logagent",instance="a",flag="topic-one-replica"}', values: 1x60}
+      - { series: 'up{job="logagent",instance="a"}', values: 1x60 }
+      - { series: 'up{job="node",instance="a"}', values: 0x60 }
+      - { series: 'process_start_time_seconds{job="logagent",instance="a"}', values: -86400x60 }
+      - { series: 'process_start_time_seconds{job="node",instance="a"}', values: 0+60x60 }
+      - { series: 'logagent_host_bytes_acked_total{job="logagent",instance="a"}', values: 500x60 }
+      - { series: 'logagent_host_bytes_behind{job="logagent",instance="a"}', values: 17x60 }
+      - { series: 'logagent_host_oldest_unacked_age_seconds{job="logagent",instance="a"}', values: 0x60 }
+      - { series: 'logagent_host_bytes_lost_total{job="logagent",instance="a"}', values: 70x20 _x10 70x29 }
+      - { series: 'logagent_host_dead_letters_total{job="logagent",instance="a"}', values: 3x60 }
+      - {
+          series: 'logagent_sink_errors_total{job="logagent",instance="a",topic="t",code="EPIPE"}',
+          values: 9x60,
+        }
+      - { series: 'logagent_reading_share{job="logagent",instance="a"}', values: 1x60 }
+      - { series: 'logagent_flag{job="logagent",instance="a",flag="topic-one-replica"}', values: 1x60 }
     promql_expr_test:
-      - {expr: 'count_over_time(ALERTS[1h])', eval_time: 60m, exp_samples: []}
+      - { expr: "count_over_time(ALERTS[1h])", eval_time: 60m, exp_samples: [] }
 
   - name: one restart fires nothing, although counters fall
     interval: 1m
     input_series:
-      - {series: 'up{job="logagent",instance="a"}', values: 1x9 0x2 1x17}
-      - {series: 'process_start_time_seconds{job="logagent",instance="a"}', values: -86400x9 stale _x2 750x17}
-      - {series: 'logagent_host_bytes_lost_total{job="logagent",instance="a"}', values: 70x9 stale _x2 0x17}
-      - {series: 'logagent_host_dead_letters_total{job="logagent",instance="a"}', values: 3x9 stale _x2 0x17}
+      - { series: 'up{job="logagent",instance="a"}', values: 1x9 0x2 1x17 }
+      - {
+          series: 'process_start_time_seconds{job="logagent",instance="a"}',
+          values: -86400x9 stale _x2 750x17,
+        }
+      - { series: 'logagent_host_bytes_lost_total{job="logagent",instance="a"}', values: 70x9 stale _x2 0x17 }
+      - {
+          series: 'logagent_host_dead_letters_total{job="logagent",instance="a"}',
+          values: 3x9 stale _x2 0x17,
+        }
     promql_expr_test:
-      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', eval_time: 30m, exp_samples: []}
+      - { expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', eval_time: 30m, exp_samples: [] }
 
   - name: a loss fires at once, also of an older agent, and ends after a quarter of an hour
     interval: 1m
     input_series:
-      - {series: 'up{job="logagent",instance="a"}', values: 1x30}
-      - {series: 'logagent_host_bytes_lost_total{job="logagent",instance="a"}', values: 0x9 70x20}
+      - { series: 'up{job="logagent",instance="a"}', values: 1x30 }
+      - { series: 'logagent_host_bytes_lost_total{job="logagent",instance="a"}', values: 0x9 70x20 }
       # Its task is new, so this counter appears with its first increase.
-      - {series: 'logagent_bytes_lost_total{job="logagent",instance="a",entry="/a",topic="t"}', values: _x10 70x20}
-      - {series: 'logagent_bytes_lost_total{job="logagent",instance="old",entry="/a",topic="t"}', values: 0x9 1x20}
+      - {
+          series: 'logagent_bytes_lost_total{job="logagent",instance="a",entry="/a",topic="t"}',
+          values: _x10 70x20,
+        }
+      - {
+          series: 'logagent_bytes_lost_total{job="logagent",instance="old",entry="/a",topic="t"}',
+          values: 0x9 1x20,
+        }
     promql_expr_test:
-      - {expr: &firing 'count by (alertname, instance) (ALERTS{alertstate="firing"})', eval_time: 9m, exp_samples: []}
+      - {
+          expr: &firing 'count by (alertname, instance) (ALERTS{alertstate="firing"})',
+          eval_time: 9m,
+          exp_samples: [],
+        }
       - expr: *firing
         eval_time: 10m
         exp_samples:
-          - {labels: '{alertname="LogagentLostBytes",instance="a"}', value: 1}
-          - {labels: '{alertname="LogagentLostBytes",instance="old"}', value: 1}
-      - {expr: *firing, eval_time: 26m, exp_samples: []}
+          - { labels: '{alertname="LogagentLostBytes",instance="a"}', value: 1 }
+          - { labels: '{alertname="LogagentLostBytes",instance="old"}', value: 1 }
+      - { expr: *firing, eval_time: 26m, exp_samples: [] }
 
   - name: what is lost or refused before the first scrape fires, also if the run before had the same count
     interval: 1m
     input_series:
-      - {series: 'up{job="logagent",instance="a"}', values: 1x30}
-      - {series: 'process_start_time_seconds{job="logagent",instance="a"}', values: -86400x9 590x20}
-      - {series: 'logagent_host_bytes_lost_total{job="logagent",instance="a"}', values: 70x30}
-      - {series: 'process_start_time_seconds{job="logagent",instance="new"}', values: _x10 590x20}
-      - {series: 'logagent_host_dead_letters_total{job="logagent",instance="new"}', values: _x10 1x20}
+      - { series: 'up{job="logagent",instance="a"}', values: 1x30 }
+      - { series: 'process_start_time_seconds{job="logagent",instance="a"}', values: -86400x9 590x20 }
+      - { series: 'logagent_host_bytes_lost_total{job="logagent",instance="a"}', values: 70x30 }
+      - { series: 'process_start_time_seconds{job="logagent",instance="new"}', values: _x10 590x20 }
+      - { series: 'logagent_host_dead_letters_total{job="logagent",instance="new"}', values: _x10 1x20 }
     promql_expr_test:
-      - {expr: *firing, eval_time: 9m, exp_samples: []}
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }
       - expr: *firing
         eval_time: 10m
         exp_samples:
-          - {labels: '{alertname="LogagentLostBytes",instance="a"}', value: 1}
-          - {labels: '{alertname="LogagentDeadLetters",instance="new"}', value: 1}
-      - {expr: *firing, eval_time: 26m, exp_samples: []}
+          - { labels: '{alertname="LogagentLostBytes",instance="a"}', value: 1 }
+          - { labels: '{alertname="LogagentDeadLetters",instance="new"}', value: 1 }
+      - { expr: *firing, eval_time: 26m, exp_samples: [] }
 
   - name: one agent in ten that is down wakes nobody, and two do
     interval: 1m
     input_series:
-      - {series: 'up{job="logagent",instance="0"}', values: 0x30}
-      - {series: 'up{job="logagent",instance="1"}', values: 1x19 0x10}
-      - {series: 'up{job="logagent",instance="2"}', values: 1x30}
-      - {series: 'up{job="logagent",instance="3"}', values: 1x30}
-      - {series: 'up{job="logagent",instance="4"}', values: 1x30}
-      - {series: 'up{job="logagent",instance="5"}', values: 1x30}
-      - {series: 'up{job="logagent",instance="6"}', values: 1x30}
-      - {series: 'up{job="logagent",instance="7"}', values: 1x30}
-      - {series: 'up{job="logagent",instance="8"}', values: 1x30}
-      - {series: 'up{job="logagent",instance="9"}', values: 1x30}
+      - { series: 'up{job="logagent",instance="0"}', values: 0x30 }
+      - { series: 'up{job="logagent",instance="1"}', values: 1x19 0x10 }
+      - { series: 'up{job="logagent",instance="2"}', values: 1x30 }
+      - { series: 'up{job="logagent",instance="3"}', values: 1x30 }
+      - { series: 'up{job="logagent",instance="4"}', values: 1x30 }
+      - { series: 'up{job="logagent",instance="5"}', values: 1x30 }
+      - { series: 'up{job="logagent",instance="6"}', values: 1x30 }
+      - { series: 'up{job="logagent",instance="7"}', values: 1x30 }
+      - { series: 'up{job="logagent",instance="8"}', values: 1x30 }
+      - { series: 'up{job="logagent",instance="9"}', values: 1x30 }
     promql_expr_test:
       - expr: *firing
         eval_time: 29m
-        exp_samples: [{labels: '{alertname="LogagentDown",instance="0"}', value: 1}]
+        exp_samples: [{ labels: '{alertname="LogagentDown",instance="0"}', value: 1 }]
     alert_rule_test:
       - alertname: LogagentFleetDown
         eval_time: 30m
         exp_alerts:
-          - exp_labels: {job: logagent, severity: critical}
+          - exp_labels: { job: logagent, severity: critical }
             exp_annotations:
               summary: 20% of the agents of logagent do not answer.
               description: >-
@@ -98,100 +117,112 @@ tests:
   - name: one agent in ten that cannot deliver wakes nobody, and two do, an older one among them
     interval: 1m
     input_series:
-      - {series: 'up{job="logagent",instance="0"}', values: 1x35}
-      - {series: 'up{job="logagent",instance="1"}', values: 1x35}
-      - {series: 'up{job="logagent",instance="2"}', values: 1x35}
-      - {series: 'up{job="logagent",instance="3"}', values: 1x35}
-      - {series: 'up{job="logagent",instance="4"}', values: 1x35}
-      - {series: 'up{job="logagent",instance="5"}', values: 1x35}
-      - {series: 'up{job="logagent",instance="6"}', values: 1x35}
-      - {series: 'up{job="logagent",instance="7"}', values: 1x35}
-      - {series: 'up{job="logagent",instance="8"}', values: 1x35}
-      - {series: 'up{job="logagent",instance="9"}', values: 1x35}
-      - {series: 'logagent_host_oldest_unacked_age_seconds{job="logagent",instance="0"}', values: 0+60x35}
+      - { series: 'up{job="logagent",instance="0"}', values: 1x35 }
+      - { series: 'up{job="logagent",instance="1"}', values: 1x35 }
+      - { series: 'up{job="logagent",instance="2"}', values: 1x35 }
+      - { series: 'up{job="logagent",instance="3"}', values: 1x35 }
+      - { series: 'up{job="logagent",instance="4"}', values: 1x35 }
+      - { series: 'up{job="logagent",instance="5"}', values: 1x35 }
+      - { series: 'up{job="logagent",instance="6"}', values: 1x35 }
+      - { series: 'up{job="logagent",instance="7"}', values: 1x35 }
+      - { series: 'up{job="logagent",instance="8"}', values: 1x35 }
+      - { series: 'up{job="logagent",instance="9"}', values: 1x35 }
+      - { series: 'logagent_host_oldest_unacked_age_seconds{job="logagent",instance="0"}', values: 0+60x35 }
       - series: 'logagent_oldest_unacked_age_seconds{job="logagent",instance="1",entry="/a",topic="t"}'
         values: 0x19 0+60x15
       # A broker has restarted.
-      - {series: 'logagent_host_oldest_unacked_age_seconds{job="logagent",instance="2"}', values: 0+60x8 0x26}
+      - {
+          series: 'logagent_host_oldest_unacked_age_seconds{job="logagent",instance="2"}',
+          values: 0+60x8 0x26,
+        }
     promql_expr_test:
-      - {expr: *firing, eval_time: 15m, exp_samples: []}
+      - { expr: *firing, eval_time: 15m, exp_samples: [] }
       - expr: *firing
         eval_time: 30m
-        exp_samples: [{labels: '{alertname="LogagentNotDelivering",instance="0"}', value: 1}]
+        exp_samples: [{ labels: '{alertname="LogagentNotDelivering",instance="0"}', value: 1 }]
       - expr: *firing
         eval_time: 31m
         exp_samples:
-          - {labels: '{alertname="LogagentNotDelivering",instance="0"}', value: 1}
-          - {labels: '{alertname="LogagentFleetNotDelivering"}', value: 1}
+          - { labels: '{alertname="LogagentNotDelivering",instance="0"}', value: 1 }
+          - { labels: '{alertname="LogagentFleetNotDelivering"}', value: 1 }
 
   - name: a backlog fires if it grows, and not if it shrinks or comes in bursts
     interval: 1m
     input_series:
-      - {series: 'up{job="logagent",instance="grows"}', values: 1x60}
-      - {series: 'logagent_host_bytes_behind{job="logagent",instance="grows"}', values: 0+50000000x60}
-      - {series: 'logagent_host_bytes_behind{job="logagent",instance="shrinks"}', values: 9000000000-50000000x60}
+      - { series: 'up{job="logagent",instance="grows"}', values: 1x60 }
+      - { series: 'logagent_host_bytes_behind{job="logagent",instance="grows"}', values: 0+50000000x60 }
+      - {
+          series: 'logagent_host_bytes_behind{job="logagent",instance="shrinks"}',
+          values: 9000000000-50000000x60,
+        }
       - series: 'logagent_host_bytes_behind{job="logagent",instance="bursts"}'
         values: 0+2e8x8 0+3e8x8 0+4e8x8 0+5e8x8 0+6e8x8 0+7e8x8 0+8e8x8
     promql_expr_test:
       - expr: *firing
         eval_time: 60m
-        exp_samples: [{labels: '{alertname="LogagentFallingBehind",instance="grows"}', value: 1}]
+        exp_samples: [{ labels: '{alertname="LogagentFallingBehind",instance="grows"}', value: 1 }]
 
   - name: errors of the sink fire if they go on, and not if their counter only appears
     interval: 1m
     input_series:
-      - {series: 'up{job="logagent",instance="a"}', values: 1x30}
-      - {series: 'logagent_sink_errors_total{job="logagent",instance="a",topic="t",code="EPIPE"}', values: _x5 4x25}
+      - { series: 'up{job="logagent",instance="a"}', values: 1x30 }
+      - {
+          series: 'logagent_sink_errors_total{job="logagent",instance="a",topic="t",code="EPIPE"}',
+          values: _x5 4x25,
+        }
       # The agent restarts in the middle.
-      - {series: 'logagent_sink_errors_total{job="logagent",instance="a",topic="t",code="EIO"}', values: _x5 4+4x9 4+4x15}
+      - {
+          series: 'logagent_sink_errors_total{job="logagent",instance="a",topic="t",code="EIO"}',
+          values: _x5 4+4x9 4+4x15,
+        }
     promql_expr_test:
       - expr: 'count by (alertname, code) (ALERTS{alertstate="firing"})'
         eval_time: 22m
-        exp_samples: [{labels: '{alertname="LogagentSinkErrors",code="EIO"}', value: 1}]
+        exp_samples: [{ labels: '{alertname="LogagentSinkErrors",code="EIO"}', value: 1 }]
 
   - name: a rollout that is refused and taken back fires nothing, although the revision goes down
     interval: 1m
     input_series:
-      - {series: 'up{job="logagent",instance="a"}', values: 1x30}
-      - {series: 'logagent_config_revision_applied{job="logagent",instance="a"}', values: 7x4 12x2 7x22}
-      - {series: 'logagent_config_staged_lists{job="logagent",instance="a"}', values: 0x4 1x2 0x22}
-      - {series: 'logagent_config_revision_failed{job="logagent",instance="b"}', values: 0x4 12x2 0x22}
+      - { series: 'up{job="logagent",instance="a"}', values: 1x30 }
+      - { series: 'logagent_config_revision_applied{job="logagent",instance="a"}', values: 7x4 12x2 7x22 }
+      - { series: 'logagent_config_staged_lists{job="logagent",instance="a"}', values: 0x4 1x2 0x22 }
+      - { series: 'logagent_config_revision_failed{job="logagent",instance="b"}', values: 0x4 12x2 0x22 }
     promql_expr_test:
-      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', eval_time: 30m, exp_samples: []}
+      - { expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', eval_time: 30m, exp_samples: [] }
 
   - name: trouble that lasts fires, and a cause that many agents share fires once
     interval: 1m
     input_series:
-      - {series: 'up{job="logagent",instance="a"}', values: 1x360}
-      - {series: 'process_start_time_seconds{job="logagent",instance="a"}', values: 0+60x360}
-      - {series: 'logagent_reading_share{job="logagent",instance="a"}', values: 0x360}
-      - {series: 'logagent_tasks_with_problems{job="logagent",instance="a"}', values: 2x360}
-      - {series: 'logagent_config_revision_failed{job="logagent",instance="a"}', values: 12x360}
-      - {series: 'logagent_config_revision_failed{job="logagent",instance="b"}', values: 12x360}
-      - {series: 'logagent_store_unreachable_seconds{job="logagent",instance="a"}', values: 0+60x360}
-      - {series: 'logagent_store_unreachable_seconds{job="logagent",instance="b"}', values: 0+60x360}
-      - {series: 'logagent_flag{job="logagent",instance="a",flag="checkpoints-not-written"}', values: 1x360}
-      - {series: 'logagent_config_conflicts{job="logagent",instance="a"}', values: 1x360}
-      - {series: 'logagent_config_staged_lists{job="logagent",instance="a"}', values: 1x360}
+      - { series: 'up{job="logagent",instance="a"}', values: 1x360 }
+      - { series: 'process_start_time_seconds{job="logagent",instance="a"}', values: 0+60x360 }
+      - { series: 'logagent_reading_share{job="logagent",instance="a"}', values: 0x360 }
+      - { series: 'logagent_tasks_with_problems{job="logagent",instance="a"}', values: 2x360 }
+      - { series: 'logagent_config_revision_failed{job="logagent",instance="a"}', values: 12x360 }
+      - { series: 'logagent_config_revision_failed{job="logagent",instance="b"}', values: 12x360 }
+      - { series: 'logagent_store_unreachable_seconds{job="logagent",instance="a"}', values: 0+60x360 }
+      - { series: 'logagent_store_unreachable_seconds{job="logagent",instance="b"}', values: 0+60x360 }
+      - { series: 'logagent_flag{job="logagent",instance="a",flag="checkpoints-not-written"}', values: 1x360 }
+      - { series: 'logagent_config_conflicts{job="logagent",instance="a"}', values: 1x360 }
+      - { series: 'logagent_config_staged_lists{job="logagent",instance="a"}', values: 1x360 }
     promql_expr_test:
-      - {expr: *firing, eval_time: 3m, exp_samples: []}
+      - { expr: *firing, eval_time: 3m, exp_samples: [] }
       - expr: *firing
         eval_time: 6h
         exp_samples:
-          - {labels: '{alertname="LogagentRestarting",instance="a"}', value: 1}
-          - {labels: '{alertname="LogagentNotReading",instance="a"}', value: 1}
-          - {labels: '{alertname="LogagentTaskProblems",instance="a"}', value: 1}
-          - {labels: '{alertname="LogagentConfigRefused"}', value: 1}
-          - {labels: '{alertname="LogagentStoreUnreachable"}', value: 1}
-          - {labels: '{alertname="LogagentFlagged"}', value: 1}
-          - {labels: '{alertname="LogagentGroupsDisagree"}', value: 1}
-          - {labels: '{alertname="LogagentRolloutUnfinished"}', value: 1}
+          - { labels: '{alertname="LogagentRestarting",instance="a"}', value: 1 }
+          - { labels: '{alertname="LogagentNotReading",instance="a"}', value: 1 }
+          - { labels: '{alertname="LogagentTaskProblems",instance="a"}', value: 1 }
+          - { labels: '{alertname="LogagentConfigRefused"}', value: 1 }
+          - { labels: '{alertname="LogagentStoreUnreachable"}', value: 1 }
+          - { labels: '{alertname="LogagentFlagged"}', value: 1 }
+          - { labels: '{alertname="LogagentGroupsDisagree"}', value: 1 }
+          - { labels: '{alertname="LogagentRolloutUnfinished"}', value: 1 }
 
   - name: a job with another name is noticed
     interval: 1m
     input_series:
-      - {series: 'up{job="shipper",instance="a"}', values: 1x10}
+      - { series: 'up{job="shipper",instance="a"}', values: 1x10 }
     promql_expr_test:
       - expr: *firing
         eval_time: 10m
-        exp_samples: [{labels: '{alertname="LogagentNotScraped"}', value: 1}]
+        exp_samples: [{ labels: '{alertname="LogagentNotScraped"}', value: 1 }]

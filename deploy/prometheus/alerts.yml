@@ -20,7 +20,7 @@ groups:
               and on (job, instance) time() - process_start_time_seconds{job=~".*logagent.*"} < 900
             )
           )
-        labels: {severity: critical}
+        labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has lost lines."
           description: >-
@@ -35,7 +35,7 @@ groups:
           )
           / count by (job) (up{job=~".*logagent.*"}) > 0.1
         for: 5m
-        labels: {severity: critical}
+        labels: { severity: critical }
         annotations:
           summary: "{{ $value | humanizePercentage }} of the agents of {{ $labels.job }} cannot deliver."
           description: >-
@@ -46,7 +46,7 @@ groups:
       - alert: LogagentFleetDown
         expr: count by (job) (up{job=~".*logagent.*"} == 0) / count by (job) (up{job=~".*logagent.*"}) > 0.1
         for: 10m
-        labels: {severity: critical}
+        labels: { severity: critical }
         annotations:
           summary: "{{ $value | humanizePercentage }} of the agents of {{ $labels.job }} do not answer."
           description: >-
@@ -59,18 +59,18 @@ groups:
       - alert: LogagentNotScraped
         expr: absent(up{job=~".*logagent.*"})
         for: 10m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: Prometheus knows of no agent.
           description: >-
             No other alert on the agents can be trusted. Check the discovery of targets, and that the name of the job
             has "logagent" in it.
-          runbook: docs/operations/metrics.md#alerts-and-dashboards
+          runbook: docs/operations/metrics.md#what-to-alert-on
 
       - alert: LogagentDown
         expr: up{job=~".*logagent.*"} == 0
         for: 15m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} does not answer."
           description: >-
@@ -80,7 +80,7 @@ groups:
 
       - alert: LogagentRestarting
         expr: changes(process_start_time_seconds{job=~".*logagent.*"}[30m]) > 3
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has started {{ $value }} times in half an hour."
           description: >-
@@ -92,7 +92,7 @@ groups:
         expr: |
           max by (job, instance) (logagent_host_oldest_unacked_age_seconds > 300 or logagent_oldest_unacked_age_seconds > 300)
         for: 10m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has had lines unacknowledged for {{ $value | humanizeDuration }}."
           description: >-
@@ -106,7 +106,7 @@ groups:
           min_over_time(logagent_host_bytes_behind[10m]) > 100e6
           and min_over_time(logagent_host_bytes_behind[10m]) > min_over_time(logagent_host_bytes_behind[10m] offset 10m)
         for: 30m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is {{ $value | humanize1024 }}B behind, and does not catch up."
           description: >-
@@ -117,7 +117,7 @@ groups:
       - alert: LogagentNotReading
         expr: logagent_reading_share == 0
         for: 5m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} reads nothing, because it is above its limit of memory."
           description: The lines wait in their files. Raise memory.max, or give the agent fewer files.
@@ -133,7 +133,7 @@ groups:
               and on (job, instance) time() - process_start_time_seconds{job=~".*logagent.*"} < 900
             )
           )
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "The destination refuses lines of {{ $labels.instance }} for good."
           description: >-
@@ -144,7 +144,7 @@ groups:
       - alert: LogagentTaskProblems
         expr: logagent_tasks_with_problems > 0
         for: 30m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has problems in {{ $value }} of its tasks."
           description: >-
@@ -156,7 +156,7 @@ groups:
       - alert: LogagentSinkErrors
         expr: count by (job, topic, code) (rate(logagent_sink_errors_total[5m]) > 0)
         for: 15m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "Deliveries to {{ $labels.topic }} keep failing with {{ $labels.code }}. Agents: {{ $value }}."
           description: The agents try again, and nothing is lost so far. Look the code up in the runbook, and check the brokers.
@@ -166,7 +166,7 @@ groups:
         # The applied revision says nothing here: it goes down when a rollout is taken back, or a list is deleted.
         expr: count by (job) (logagent_config_revision_failed > 0)
         for: 10m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "Agents of {{ $labels.job }} refuse their config: {{ $value }}."
           description: >-
@@ -177,7 +177,7 @@ groups:
       - alert: LogagentStoreUnreachable
         expr: count by (job) (logagent_store_unreachable_seconds > 300)
         for: 5m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "Agents of {{ $labels.job }} do not reach the store: {{ $value }}."
           description: >-
@@ -191,7 +191,7 @@ groups:
             logagent_flag{flag=~"identity-.*|.*-not-written|store-older-than-config|groups-not-readable|memory-above-limit"}
           )
         for: 10m
-        labels: {severity: warning}
+        labels: { severity: warning }
         annotations:
           summary: "Agents of {{ $labels.job }} have the flag {{ $labels.flag }}: {{ $value }}."
           description: Run "logctl agents". It names the agents, and says what to do about the flag.
@@ -202,7 +202,7 @@ groups:
       - alert: LogagentGroupsDisagree
         expr: count by (job) (logagent_config_conflicts > 0)
         for: 1h
-        labels: {severity: info}
+        labels: { severity: info }
         annotations:
           summary: "Agents of {{ $labels.job }} have groups that disagree on a path: {{ $value }}."
           description: >-
@@ -213,7 +213,7 @@ groups:
       - alert: LogagentRolloutUnfinished
         expr: count by (job) (logagent_config_staged_lists > 0)
         for: 6h
-        labels: {severity: info}
+        labels: { severity: info }
         annotations:
           summary: "Agents of {{ $labels.job }} have run the lists of a rollout for six hours: {{ $value }}."
           description: >-
