@@ -21,6 +21,7 @@ import { MemoryLimit } from "./memory/memory-limit.ts";
 import { openSupervisor } from "./open-supervisor.ts";
 import { dataPath } from "./own/data-files.ts";
 import { WrittenFiles } from "./own/written-files.ts";
+import type { AnswerOf } from "./questions/answerer.ts";
 import type { BatchedSink } from "./sink/batched-sink.ts";
 import { openSink } from "./sink/open-sink.ts";
 import type { SinkObserver } from "./sink/options.ts";
@@ -94,6 +95,7 @@ export async function runAgent(
     supervisor,
     checkpoints,
     buildStatus: () => buildStatus(view),
+    answersAs: (ip) => answersOf(config, { ip, own }),
     disk,
     clock,
     random,
@@ -103,7 +105,7 @@ export async function runAgent(
     [member, folder, http].flatMap((part) => part?.conditions ?? []);
   const sinkErrors = (): number => metrics.sinkErrors;
   const view = viewOf(config, { member, supervisor, sink, checkpoints, memory, conditions, sinkErrors });
-  const metrics: AgentMetrics = createMetrics(view);
+  const metrics: AgentMetrics = createMetrics(view, supervisor);
   const http =
     config.http === "off"
       ? undefined
@@ -172,6 +174,17 @@ function viewOf(
     memory: () => memory?.state,
     hasIdentityConflict: () => member.session?.status.hasConflict === true,
     conditions,
+  };
+}
+
+/** Most agents are never asked, so the code is loaded with the first question. */
+function answersOf(
+  config: AgentConfig,
+  { ip, own }: { readonly ip: string; readonly own: WrittenFiles },
+): AnswerOf {
+  return async (question, signal) => {
+    const { matchFiles } = await import("./questions/match-files.ts");
+    return matchFiles(question, { rules: listRules(config, { ip }), own, clock, signal });
   };
 }
 
