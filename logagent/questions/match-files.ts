@@ -18,24 +18,24 @@ import { type ListRules, listChecks } from "../../conf/list-checks.ts";
 import { type AllowList, compileAllowList } from "../source/disk/allow-list.ts";
 import { type FileStats, fileAt } from "../source/disk/file-at.ts";
 import { type FoundFiles, findFiles } from "../source/disk/find-files.ts";
-import { MountTable } from "../source/disk/mount-table.ts";
 import type { OwnFiles } from "../source/disk/own-files.ts";
 import { realPathOf } from "../source/disk/stat-of.ts";
 import { fileKeyOf } from "../source/lanes/sighting.ts";
+import { Fence, LEAVES_ALLOW } from "./fence.ts";
 
 /** For all entries of a question. */
 export const LOOK_MS_MAX = 2_000;
 /** For one entry. A task takes ten times as many. */
 const WALK = { filesMax: 10_000, foldersMax: 2_000 } as const;
 
-/** The walk's own sentences have paths in them, and behind a link these may lie outside `allow`. A refusal may show a secret variable. */
+/** Fixed words: the sentences of the walk have no bound, and a refusal may show the value of a secret variable. */
 const NOTES = {
   refused: "the agent would refuse this entry",
   late: "the agent has stopped looking, because time was up",
   partial: "there may be more: the agent has not looked at all",
   folder: "a folder cannot be read",
   mount: "network mounts and the kernel's files are not looked at",
-  outside: "a link leads out of allow",
+  outside: LEAVES_ALLOW,
   own: "the agent's own files are left out",
   unreadable: "some files cannot be read",
 } as const;
@@ -49,7 +49,7 @@ export interface MatchDeps {
 
 interface Look extends MatchDeps {
   readonly allow: AllowList;
-  readonly mounts: MountTable;
+  readonly mounts: Fence;
 }
 
 /** The text of the answer. Undefined: the value is no question. Rejects with the signal's reason. */
@@ -60,8 +60,12 @@ export async function matchFiles(value: Uint8Array, deps: MatchDeps): Promise<st
   const over = new AbortController();
   const signal = AbortSignal.any([deps.signal, over.signal]);
   const timer = sleepUnlessAborted(clock, LOOK_MS_MAX, { signal }).then(() => over.abort());
-  // A network mount that hangs would hold up all shipping. So a question never goes there, even where the config may.
-  const look = { ...deps, signal, allow: compileAllowList(rules.allow), mounts: new MountTable({ clock }) };
+  const look = {
+    ...deps,
+    signal,
+    allow: compileAllowList(rules.allow),
+    mounts: new Fence(rules.allow, clock),
+  };
   const matches: Matches[] = [];
   try {
     for (const asked of question.match) matches.push(await matchesInTime(asked, look));
@@ -119,7 +123,7 @@ function lookAt(path: string, globs: readonly Glob[], { allow, own }: Look): Fil
 function notesOf({ problems, refusals }: FoundFiles): readonly string[] {
   return [
     ...problems.map((problem) => (problem.startsWith("Cannot read folder") ? NOTES.folder : NOTES.partial)),
-    ...(refusals.length > 0 ? [NOTES.mount] : []),
+    ...refusals.map((refusal) => (refusal.endsWith(LEAVES_ALLOW) ? NOTES.outside : NOTES.mount)),
   ];
 }
 
