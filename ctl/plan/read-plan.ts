@@ -24,7 +24,7 @@ export async function readPlan(source: PlanSource): Promise<Plan> {
 
 /** A pipe has no size to ask for, and may have no end. */
 async function readBytes(name: string, { file, io, signal }: PlanSource): Promise<Buffer> {
-  await using stream = file === "-" ? undefined : createReadStream(file);
+  const stream = file === "-" ? undefined : createReadStream(file);
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   try {
@@ -36,6 +36,8 @@ async function readBytes(name: string, { file, io, signal }: PlanSource): Promis
   } catch (error) {
     signal.throwIfAborted();
     throw badFile(name, [fileProblem(error)]);
+  } finally {
+    stream?.destroy();
   }
   if (bytes <= FILE_BYTES_MAX) return Buffer.concat(chunks);
   throw badFile(name, [
