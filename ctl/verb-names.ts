@@ -1,11 +1,15 @@
 import type { Command } from "commander";
 import { findOption } from "./flags.ts";
 
+/** Verbs that etcdctl does not have. They take no short form away from one that it has: `p` is `put`, and `ro` is `role`. */
+const YIELDING = ["plan", "rollout"];
+
 /** The name that a word stands for: itself, or the only one that begins like it, as `compact` does. */
 export function fullName(word: string, names: readonly string[]): string | undefined {
   if (names.includes(word)) return word;
   const begun = names.filter((name) => name.startsWith(word));
-  return word !== "" && begun.length === 1 ? begun[0] : undefined;
+  const meant = begun.length > 1 ? begun.filter((name) => !YIELDING.includes(name)) : begun;
+  return word !== "" && meant.length === 1 ? meant[0] : undefined;
 }
 
 /** The command below `command` that a word stands for. */
