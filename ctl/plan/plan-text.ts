@@ -14,7 +14,7 @@ export function planText(plan: Plan, more: readonly string[] = []): string {
     more,
     plan.warnings.map((warning) => `Warning: ${warning}`),
     plan.refusals.map((refusal) => `Refused: ${refusal}`),
-    [...unnamedLines(plan), summary(plan)],
+    [...awayLines(plan), ...unnamedLines(plan), summary(plan)],
   ];
   return paragraphs
     .filter((lines) => lines.length > 0)
@@ -87,6 +87,11 @@ function reachText({ alive, away, tooOld }: Reach): string {
     .map(([state, ips]) => `${ips.length} ${state}`);
   const count = alive.length + away.length + tooOld.length;
   return count === 0 ? "no host" : `${counted(count, "host")}: ${states.join(", ")}`;
+}
+
+/** A typo among the members that was applied once is a host that stays away. */
+function awayLines({ reach: { away } }: Plan): readonly string[] {
+  return away.length === 0 ? [] : [`Away, so their own rules are not checked: ${someOf(away)}.`];
 }
 
 function unnamedLines({ unnamed: { groups, hostLists } }: Plan): readonly string[] {

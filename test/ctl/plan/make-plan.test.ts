@@ -225,6 +225,7 @@ Warning: 1 host (typo) of the file: no agent has been heard of there. Look for a
 Warning: 1 host (b) will not follow groups until the agent is updated, or its login may read them
 Warning: 1 host (a) would turn "/var/log/\\u009bx" off, but no group there has just this path
 
+Away, so their own rules are not checked: c, typo.
 Not in the file, and kept without --prune: 1 group (db).
 Plan: 4 keys to add, 1 to change, 0 to delete, on 5 hosts: 2 alive, 2 away, 1 too old for groups.
 `,
