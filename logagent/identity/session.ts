@@ -9,6 +9,7 @@ import { RemoteConfig } from "../config/remote-config.ts";
 import { dataPath } from "../own/data-files.ts";
 import { Answerer } from "../questions/answerer.ts";
 import type { Condition } from "../status/agent-view.ts";
+import type { KeyState } from "../status/config-state.ts";
 import { PreviousLease } from "../status/previous-lease.ts";
 import { StatusWriter } from "../status/status-writer.ts";
 import type { Sender } from "../task/types.ts";
@@ -23,7 +24,7 @@ const REVOKE_MS = 2_000;
 const READ_AGAIN_MS = 300_000;
 
 interface SessionEvents {
-  /** The state of the config has changed. */
+  /** The state of its own keys has changed. */
   readonly onChange: () => void;
   /** The store may be another one, although no stream has broken. */
   readonly onDoubt: () => void;
@@ -118,6 +119,7 @@ export class Session {
   #newConfig(sender: Sender, { onChange }: SessionEvents): RemoteConfig {
     const { store, config, supervisor, disk, clock, random, log } = this.#deps;
     const { ip } = sender;
+    let toldState: KeyState | undefined;
     return new RemoteConfig({
       source: store,
       host: hostOf(ip, this.#deps),
@@ -128,9 +130,10 @@ export class Session {
         if (this.config.state.applied === undefined)
           log.info({ ip, revision, entries: entries.length }, "agent is ready");
       },
-      onChange: () => {
-        this.status.changed();
-        onChange();
+      onChange: (yieldMs) => {
+        this.status.changed(yieldMs);
+        if (this.config.keyState !== toldState) onChange();
+        toldState = this.config.keyState;
       },
       onRead: ({ keys }) => this.#answerer?.notice(keys),
       clock,
