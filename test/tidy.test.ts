@@ -17,7 +17,7 @@ import { importsOf, runtimeImportsOf, type SourceText, sourceText } from "./supp
 
 const root = path.resolve(import.meta.dirname, "..");
 const SOURCE_FOLDERS = ["base", "conf", "store", "logagent", "ctl", "test", "bench", "deploy"];
-const LEFT_OUT = ["node_modules", "dist", ".git", ".cache", ".tour"];
+const LEFT_OUT = ["node_modules", "dist", ".git", ".cache", ".tour", ".fleet"];
 
 const files = walk("");
 const sources = files
