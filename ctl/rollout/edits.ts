@@ -4,10 +4,8 @@ import { parseGroupNames } from "../../conf/fleet/group-names.ts";
 import type { Snapshot, Stored } from "../../conf/fleet/host-lists.ts";
 import { settingOfKey } from "../../conf/fleet/keys.ts";
 import { digestOf } from "../../conf/fleet/staging.ts";
+import { counted, someOf } from "../plan/words.ts";
 import type { Edit } from "./records.ts";
-
-/** Names in one sentence; the rest is counted. */
-const NAMED_MAX = 5;
 
 export interface KeyChange {
   readonly key: string;
@@ -72,18 +70,8 @@ export function hostOf(prefix: string, { key }: Pick<Edit, "key">): string | und
 export function whatOf(prefix: string, edits: readonly Edit[]): string {
   const groups = [...new Set(edits.flatMap((edit) => groupsOf(prefix, edit)))];
   const hosts = [...new Set(edits.flatMap((edit) => hostOf(prefix, edit) ?? []))];
-  const ofGroups = groups.length === 0 ? [] : [`${groups.length === 1 ? "group" : "groups"} ${some(groups)}`];
+  const ofGroups =
+    groups.length === 0 ? [] : [`${groups.length === 1 ? "group" : "groups"} ${someOf(groups)}`];
   const ofHosts = hosts.length === 1 ? `host ${hosts[0]}` : counted(hosts.length, "host");
   return [...ofGroups, ...(hosts.length === 0 ? [] : [ofHosts])].join("; ");
-}
-
-/** "a, b, c, d, e and 3 more" */
-export function some(names: readonly string[], separator = ", "): string {
-  const rest = names.length - NAMED_MAX;
-  return names.slice(0, NAMED_MAX).join(separator) + (rest > 0 ? ` and ${rest} more` : "");
-}
-
-/** "1 host", "2 hosts" */
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }

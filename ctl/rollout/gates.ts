@@ -1,7 +1,7 @@
 /** Has the change harmed the hosts that it has reached? Each host is held against itself before the step, and all against the others. */
 import type { AgentStatus } from "../../conf/agent-status.ts";
 import { formatBytes, formatSeconds } from "../go-text.ts";
-import { counted, some } from "./edits.ts";
+import { counted, someOf } from "../plan/words.ts";
 import type { Gates, HostLimit } from "./records.ts";
 
 /** One host in a hundred may have trouble of its own. A refusal and a loss are never that. */
@@ -84,7 +84,7 @@ export function failedGates(hosts: readonly Observed[], gates: Gates): readonly 
     const alike = others.filter((host) => trouble(host, gates) !== undefined).length;
     if (alike > 0 && 2 * (alike / others.length) >= troubled.length / reached.length) return [];
     const share = `${troubled.length} of ${counted(reached.length, "reached host")}`;
-    const named = some(troubled.map(({ ip }) => ip));
+    const named = someOf(troubled.map(({ ip }) => ip));
     return [{ gate: name, why: `${share} ${says}: ${named}. ${troubled[0]?.ip}: ${troubled[0]?.detail}` }];
   });
 }

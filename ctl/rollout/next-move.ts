@@ -1,7 +1,7 @@
 /** What a rollout in steps does next. */
 import { formatSeconds } from "../go-text.ts";
+import { counted, someOf } from "../plan/words.ts";
 import type { Effect } from "./audience.ts";
-import { counted, some } from "./edits.ts";
 import { failedGates, type Observed } from "./gates.ts";
 import type { Pace, RolloutState } from "./records.ts";
 
@@ -70,7 +70,7 @@ export function nextMove(situation: Situation): Move {
 export function reachText(hosts: readonly Subject[], percent: number): string {
   const all = hosts.filter(({ now, kind }) => now !== undefined && (kind === "entries" || kind === "text"));
   const reached = all.filter(({ place }) => place < percent).map(({ ip }) => ip);
-  return `${reached.length} of ${counted(all.length, "living host")}: ${some(reached)}`;
+  return `${reached.length} of ${counted(all.length, "living host")}: ${someOf(reached)}`;
 }
 
 const NOBODY =

@@ -2,7 +2,8 @@
 import { CodedError } from "../../base/errors.ts";
 import { ignoreRefusal } from "../../store/client/client-error.ts";
 import type { FleetKeys } from "../fleet/fleet-keys.ts";
-import { digestOrNull, some } from "./edits.ts";
+import { someOf } from "../plan/words.ts";
+import { digestOrNull } from "./edits.ts";
 import { type History, readHistory } from "./history.ts";
 import type { Ports } from "./ports.ts";
 import type { Edit } from "./records.ts";
@@ -28,7 +29,7 @@ export async function refuseOverwriting(ports: Ports, intent: Intent): Promise<v
   }
   if (unseen.length === 0) return;
   const next = "Take it into the file (logctl export shows it), or go on with --overwrite";
-  throw new CodedError("ECHANGED", `nothing is changed: somebody changed ${some(unseen)} by hand. ${next}`);
+  throw new CodedError("ECHANGED", `nothing is changed: somebody changed ${someOf(unseen)} by hand. ${next}`);
 }
 
 /** A deletion has no revision. It `mayBeSeen`: that is so if the key was gone at the author's revision. */

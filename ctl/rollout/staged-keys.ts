@@ -4,8 +4,9 @@ import { settingOfKey, stagedKey, switchKey } from "../../conf/fleet/keys.ts";
 import { readStaged, type Staged, type Switch } from "../../conf/fleet/staging.ts";
 import type { Operation } from "../../store/client/operations.ts";
 import type { FleetKeys } from "../fleet/fleet-keys.ts";
+import { someOf } from "../plan/words.ts";
 import { setKey, unchanged, unguarded, type Writes } from "./batches.ts";
-import { digestOrNull, some } from "./edits.ts";
+import { digestOrNull } from "./edits.ts";
 import type { Edit } from "./records.ts";
 
 export function stagingWrites(id: string, edits: readonly Edit[]): readonly Writes[] {
@@ -48,7 +49,7 @@ export function disturbance(id: string, edits: readonly Edit[], keys: Snapshot):
   });
   if (changed.length > 0) return changedMeanwhile(changed, keys);
   const gone = edits.map(({ key }) => stagedKey(key)).filter((key) => !isStagedBy(id, keys.get(key)?.value));
-  return gone.length === 0 ? undefined : `somebody deleted or replaced ${some(gone)}`;
+  return gone.length === 0 ? undefined : `somebody deleted or replaced ${someOf(gone)}`;
 }
 
 /** The edits whose key was written since it was read. */
@@ -58,7 +59,7 @@ export function overtaken(edits: readonly Edit[], keys: Snapshot): readonly Edit
 
 export function changedMeanwhile(edits: readonly Edit[], keys: Snapshot): string {
   const named = edits.map(({ key }) => keyWithRevision(key, keys));
-  return `somebody changed ${some(named)} meanwhile`;
+  return `somebody changed ${someOf(named)} meanwhile`;
 }
 
 export function keyWithRevision(key: string, keys: Snapshot): string {

@@ -1,8 +1,9 @@
 /** Takes a staged rollout from whatever phase it is in to its end. */
 import { invariant } from "../../base/invariant.ts";
 import { ClientError } from "../../store/client/client-error.ts";
+import { someOf } from "../plan/words.ts";
 import { inBatches, type Writes } from "./batches.ts";
-import { digestOrNull, some } from "./edits.ts";
+import { digestOrNull } from "./edits.ts";
 import { type Ending, putRecord, readEdits, readRecord, trimHistory } from "./history.ts";
 import { isUnanswered, type PatientPorts, readFleetNow } from "./ports.ts";
 import type { ChangeRecord, Edit, RolloutState } from "./records.ts";
@@ -95,7 +96,7 @@ async function settle(ride: Ride, { change }: RolloutState): Promise<void> {
     const digest = digestOrNull(fleet.keys.get(key)?.value);
     return digest === beforeDigest || digest === digestOrNull(after) ? [] : keyWithRevision(key, fleet.keys);
   });
-  const why = kept.length === 0 ? undefined : `what somebody wrote at its very end stays: ${some(kept)}`;
+  const why = kept.length === 0 ? undefined : `what somebody wrote at its very end stays: ${someOf(kept)}`;
   await end(ride, settlingWrites(id, fleet), { ...change, outcome: "applied", why });
 }
 

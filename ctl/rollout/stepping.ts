@@ -4,7 +4,7 @@ import { readSwitch } from "../../conf/fleet/staging.ts";
 import { ignoreRefusal } from "../../store/client/client-error.ts";
 import type { FleetKeys } from "../fleet/fleet-keys.ts";
 import { LiveKeys } from "../fleet/live-keys.ts";
-import { counted, some } from "./edits.ts";
+import { counted, someOf } from "../plan/words.ts";
 import { readEdits } from "./history.ts";
 import { Lookout } from "./lookout.ts";
 import { type Move, nextMove, reachText, type Subject, type Timers } from "./next-move.ts";
@@ -134,7 +134,7 @@ class Stepper {
     const old = hosts.flatMap(({ ip, kind }) => (kind === "at the end" ? ip : []));
     if (reaches.length === 1 && old.length > 0)
       ports.report(
-        `Too old for steps, and changed only at the end, past the gates: ${counted(old.length, "host")}: ${some(old)}`,
+        `Too old for steps, and changed only at the end, past the gates: ${counted(old.length, "host")}: ${someOf(old)}`,
       );
     ports.report(`${stepName(pace, step)}: reaches ${reachText(hosts, percent)}`);
   }

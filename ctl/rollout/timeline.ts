@@ -1,14 +1,13 @@
 /** The history, with what was done by hand between its changes. A put by hand leaves no record: it shows as a gap. */
-import type { Snapshot } from "../../conf/fleet/host-lists.ts";
 import { settingOfKey } from "../../conf/fleet/keys.ts";
 import type { FleetKeys } from "../fleet/fleet-keys.ts";
-import { digestOrNull, groupsOf, hostOf, type KeyChange, namesIn, textOf } from "./edits.ts";
+import { digestOrNull, editOf, groupsOf, hostOf } from "./edits.ts";
 import type { History, PastChange } from "./history.ts";
 import type { Edit } from "./records.ts";
 
 export interface HandChange {
   readonly outcome: "by hand";
-  /** Undefined: a key was deleted, and nothing says when. */
+  /** Undefined: keys were deleted, and nothing says when. */
   readonly revision: number | undefined;
   readonly edits: readonly Edit[];
 }
@@ -18,44 +17,22 @@ export type Moment = PastChange | HandChange;
 /** Whose history is asked for. */
 export type Owner = { readonly group: string } | { readonly host: string };
 
-/** The oldest first. */
+interface Gap {
+  /** Its revision, or a place between two revisions. */
+  readonly order: number;
+  readonly revision: number | undefined;
+  readonly edit: Edit;
+}
+
+/** The oldest first. Of several puts of a key between two changes, only the last one shows. */
 export function timelineOf(history: History, fleet: FleetKeys): readonly Moment[] {
-  const placed: { readonly order: number; readonly moment: Moment }[] = [];
-  const last = new Map<string, { readonly after: string | null; readonly revision: number }>();
-  const knownSince = history.changes[0]?.revision ?? Number.POSITIVE_INFINITY;
-  const found = (
-    key: string,
-    now: Pick<Edit, "before" | "beforeDigest" | "beforeRevision">,
-    until: number,
-  ) => {
-    const known = last.get(key);
-    const isGap = known ? digestOrNull(known.after) !== now.beforeDigest : now.beforeRevision > knownSince;
-    if (!isGap) return;
-    const before = known?.after ?? null;
-    const edit = { key, before, beforeDigest: digestOrNull(before), beforeRevision: 0, after: now.before };
-    const order = Math.max(now.beforeRevision || until - 0.5, (known?.revision ?? 0) + 0.5);
-    placed.push({
-      order,
-      moment: { outcome: "by hand", revision: now.beforeRevision || undefined, edits: [edit] },
-    });
-  };
-  for (const change of history.changes) {
-    placed.push({ order: change.revision, moment: change });
-    if (change.outcome !== "applied") continue;
-    for (const edit of change.edits) {
-      found(edit.key, edit, change.revision);
-      last.set(edit.key, { after: edit.after, revision: change.revision });
-    }
-  }
-  const settings = [...fleet.keys.keys()].filter(
-    (key) => settingOfKey(fleet.prefix, key)?.isStaged === false,
-  );
-  for (const key of new Set([...settings, ...last.keys()])) {
-    const now = fleet.keys.get(key);
-    const facts = { beforeDigest: digestOrNull(now?.value), beforeRevision: now?.modRevision ?? 0 };
-    found(key, { before: textOf(now), ...facts }, fleet.revision + 1);
-  }
-  return placed.sort((a, b) => a.order - b.order).map(({ moment }) => moment);
+  const gaps = Map.groupBy(gapsIn(history, fleet), ({ order }) => order);
+  const byHand = [...gaps].map(([order, same]): [number, Moment] => [
+    order,
+    { outcome: "by hand", revision: same[0]?.revision, edits: same.map(({ edit }) => edit) },
+  ]);
+  const recorded = history.changes.map((change): [number, Moment] => [change.revision, change]);
+  return [...recorded, ...byHand].sort(([a], [b]) => a - b).map(([, moment]) => moment);
 }
 
 /** Those that touch the owner, each with only these edits. */
@@ -67,28 +44,30 @@ export function momentsOf(prefix: string, timeline: readonly Moment[], owner: Ow
     .filter(({ edits }) => edits.length > 0);
 }
 
-/** What takes the owner back to before these moments of {@link momentsOf}. A member keeps its other groups as they are now. */
-export function changesBack(
-  moments: readonly Moment[],
-  { owner, prefix, keys }: { readonly owner: Owner; readonly prefix: string; readonly keys: Snapshot },
-): readonly KeyChange[] {
-  const edits = moments.flatMap((moment) => (moment.outcome === "taken back" ? [] : moment.edits));
-  const earliest = new Map(edits.toReversed().map(({ key, before }) => [key, before]));
-  return [...earliest].flatMap(([key, then]) => {
-    const before = keys.get(key);
-    const now = textOf(before);
-    const isMembership = "group" in owner && hostOf(prefix, { key }) !== undefined;
-    const after = isMembership ? membershipBack(owner.group, { then, now }) : then;
-    return after === now ? [] : [{ key, before, after: after ?? undefined }];
-  });
+export function ownerName(owner: Owner): string {
+  return "group" in owner ? `group ${owner.group}` : `host ${owner.host}`;
 }
 
-function membershipBack(group: string, values: Record<"then" | "now", string | null>): string | null {
-  const [then, now] = [namesIn(values.then), namesIn(values.now)];
-  if (then.includes(group) === now.includes(group)) return values.now;
-  const names = then.includes(group)
-    ? now.toSpliced(then.indexOf(group), 0, group)
-    : now.filter((name) => name !== group);
-  if (names.join() === then.join()) return values.then;
-  return names.length === 0 ? null : JSON.stringify(names);
+/** Where a change, or a look at the keys now, finds something else than the last change has left. */
+function* gapsIn({ changes }: History, { prefix, keys, revision }: FleetKeys): Generator<Gap> {
+  const applied = changes.filter(({ outcome }) => outcome === "applied");
+  const settings = [...keys.keys()].filter((key) => settingOfKey(prefix, key)?.isStaged === false);
+  const known = new Set([...settings, ...applied.flatMap(({ edits }) => edits.map(({ key }) => key))]);
+  const now = [...known].map((key) => editOf({ key, before: keys.get(key), after: undefined }));
+  // Nothing is known of a key that is older than the history.
+  const knownSince = changes[0]?.revision ?? revision;
+  const left = new Map<string, { readonly value: string | null; readonly revision: number }>();
+  for (const change of [...applied, { revision: revision + 1, edits: now }]) {
+    for (const { key, before: found, beforeDigest, beforeRevision, after } of change.edits) {
+      const last = left.get(key);
+      left.set(key, { value: after, revision: change.revision });
+      if (last ? digestOrNull(last.value) === beforeDigest : beforeRevision <= knownSince) continue;
+      const before = last?.value ?? null;
+      yield {
+        order: Math.max(beforeRevision || change.revision - 0.5, (last?.revision ?? 0) + 0.25),
+        revision: beforeRevision || undefined,
+        edit: { key, before, beforeDigest: digestOrNull(before), beforeRevision: 0, after: found },
+      };
+    }
+  }
 }
