@@ -32,6 +32,8 @@ const VERBS: Readonly<Record<string, () => Promise<AddVerb>>> = {
   "make-mirror": async () => (await import("./commands/make-mirror.ts")).addMakeMirror,
   agents: async () => (await import("./commands/agents.ts")).addAgents,
   plan: async () => (await import("./commands/plan.ts")).addPlan,
+  apply: async () => (await import("./commands/apply.ts")).addApply,
+  rollout: async () => (await import("./commands/rollout.ts")).addRollout,
   export: async () => (await import("./commands/export.ts")).addExport,
   fleet: async () => (await import("./commands/fleet.ts")).addFleet,
   completion: async () => (await import("./commands/completion.ts")).addCompletion,
