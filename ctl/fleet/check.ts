@@ -1,7 +1,7 @@
+import { counted } from "../plan/words.ts";
 import type { Finding } from "./findings.ts";
 import { oneLine } from "./one-line.ts";
 import type { AgentReport } from "./report.ts";
-import { counted } from "./wording.ts";
 
 /** Those that are dead or refused their config, and of each what says so. */
 export function failingAgents(agents: readonly AgentReport[]): readonly AgentReport[] {

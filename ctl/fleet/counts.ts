@@ -1,9 +1,9 @@
 import { ALL } from "../../conf/fleet/keys.ts";
 import { drawTable } from "../format/table.ts";
+import { counted } from "../plan/words.ts";
 import { oneLine } from "./one-line.ts";
 import type { AgentReport } from "./report.ts";
 import { hasProblem, STATES } from "./selection.ts";
-import { counted } from "./wording.ts";
 
 const COLUMNS = ["agents", ...STATES, "problems"] as const;
 

@@ -1,17 +1,13 @@
 import { errorCode, errorMessage } from "../../base/errors.ts";
-import type { StoreClient } from "../../store/client/client.ts";
-import type { Session } from "../session.ts";
+import { groupsFolder, settingOfKey } from "../../conf/fleet/keys.ts";
+import { isDenied } from "../../store/client/client-error.ts";
 import { CommandFailed } from "../usage-error.ts";
-import { isConfigKey, statusKeyOf } from "./agent-key.ts";
-import { type NearMiss, nearMiss, nearMissOfConfig } from "./near-miss.ts";
+import { isConfigKey } from "./agent-key.ts";
+import type { Guarded, Put } from "./guard-setting.ts";
+import { type NearMiss, nearMiss, nearMissOfConfig, USUAL_PREFIX } from "./near-miss.ts";
 
 /** Keys looked at to see whether a fleet gave its keys names of its own. */
 const SAMPLE_KEYS = 200;
-
-interface Guarded {
-  readonly session: Session;
-  readonly client: StoreClient;
-}
 
 /** Throws CommandFailed for a key that is nearly an agent's, unless the store holds others of its form: `store.key` may say so. */
 export async function guardKey(guarded: Guarded, key: string): Promise<void> {
@@ -37,32 +33,33 @@ async function guardMissed(
   session.io.err(`Warning: ${key}: ${told}\n`);
 }
 
-/** A collect config is put where an agent reads it, and checked where a person can still mend it, and against what its agent knows. Throws CommandFailed. */
-export async function guardConfig(
-  { session, client }: Guarded,
-  put: { readonly key: string; readonly value: Uint8Array },
-): Promise<void> {
-  if (!isConfigKey(put.key)) {
-    await guardPlace({ session, client }, put);
-    return;
-  }
-  // Loaded for these keys alone: the schemas of all fields are large.
-  const [{ checkConfig, checkKnownFields }, { readStatus }] = await Promise.all([
-    import("./check-config.ts"),
-    import("./hosts.ts"),
-  ]);
+/** A setting is put where an agent reads it, and checked where a person can still mend it, and against what its agents know. Throws CommandFailed. */
+export async function guardConfig(guarded: Guarded, put: Put): Promise<void> {
+  if (!isConfigKey(put.key)) await guardPlace(guarded, put);
   try {
-    // A typo is told also while the store is away.
-    checkConfig(put.value);
-    const { kv } = await client.get(statusKeyOf(put.key), { signal: session.signal });
-    const read = kv === undefined ? undefined : readStatus(kv);
-    const status = read === undefined || "unreadable" in read ? undefined : read;
-    for (const warning of checkConfig(put.value, status?.accepts)) session.io.err(`Warning: ${warning}\n`);
-    if (kv === undefined && session.io.isTerminal) session.io.err(absent(put.key));
-    if (status !== undefined) checkKnownFields(put.value, status);
+    if (isConfigKey(put.key)) await (await import("./guard-setting.ts")).guardList(guarded, put);
+    else if (await isGroupsKey(guarded, put.key))
+      await (await import("./guard-setting.ts")).guardGroups(guarded, put);
   } catch (error) {
     if (!(error instanceof CommandFailed) && errorCode(error) !== "EBADCONFIG") throw error;
     throw refused(put.key, errorMessage(error));
+  }
+}
+
+/** Other programs have keys named `groups` too. Under another prefix it is an agent's only where the host or a group has a list. */
+async function isGroupsKey({ session, client }: Guarded, key: string): Promise<boolean> {
+  const prefix = key.split("/").slice(0, -2).join("/");
+  const setting = settingOfKey(prefix, key);
+  if (setting?.kind !== "host groups" || setting.isStaged) return false;
+  if (prefix === USUAL_PREFIX) return true;
+  const options = { prefix: true, keysOnly: true, limit: SAMPLE_KEYS, signal: session.signal };
+  try {
+    const folders = [`${prefix}/${setting.ip}/`, groupsFolder(prefix)];
+    const found = await Promise.all(folders.map((folder) => client.range(folder, options)));
+    return found.some(({ kvs }) => kvs.some((kv) => isConfigKey(kv.key.toString("utf8"))));
+  } catch (error) {
+    if (isDenied(error)) return false;
+    throw error;
   }
 }
 
@@ -78,11 +75,6 @@ async function isFormInUse(
     if (missed.around === undefined) return other === key;
     return other.endsWith(after) && !other.slice(before.length, other.length - after.length).includes("/");
   });
-}
-
-/** A wrong address is seen by nobody else; a script that sets up servers of tomorrow need not hear of it. */
-function absent(key: string): string {
-  return `Note: no agent is alive that reads ${key}; one that starts takes the config\n`;
 }
 
 function refused(key: string, reason: string): CommandFailed {

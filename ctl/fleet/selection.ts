@@ -2,6 +2,7 @@
 import { ALL } from "../../conf/fleet/keys.ts";
 import { parseGoDuration } from "../../conf/go-duration.ts";
 import { readNumber } from "../../conf/spelled-number.ts";
+import { byName } from "../plan/words.ts";
 import { severityRank } from "./advice.ts";
 import { isToActOn } from "./findings.ts";
 import type { AgentReport } from "./report.ts";
@@ -23,9 +24,6 @@ export type Lag = { readonly kind: "config" } | { readonly kind: "bytes" | "ms";
 export const STATES = ["alive", "absent", "duplicate", "applied", "waiting", "refused", "none"] as const;
 
 type Order = (a: AgentReport, b: AgentReport) => number;
-
-/** 10.0.0.9 stands before 10.0.0.10. */
-const naturally = new Intl.Collator("en", { numeric: true }).compare;
 
 /** By the names of the columns. The worst and the largest come first. */
 const ORDERS = {
@@ -100,7 +98,7 @@ function isBehind({ configState, status }: AgentReport, lag: Lag | true): boolea
 }
 
 function byText(textOf: (agent: AgentReport) => string): Order {
-  return (a, b) => naturally(textOf(a), textOf(b));
+  return (a, b) => byName(textOf(a), textOf(b));
 }
 
 function byRank(words: readonly string[], wordOf: (agent: AgentReport) => string): Order {

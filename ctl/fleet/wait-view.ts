@@ -1,8 +1,8 @@
 import { drawTable } from "../format/table.ts";
 import { formatDuration, formatSeconds } from "../go-text.ts";
+import { counted } from "../plan/words.ts";
 import { oneLine } from "./one-line.ts";
 import { canRedraw, Screen, type ScreenIo } from "./screen.ts";
-import { counted, someNames } from "./wording.ts";
 
 export interface Refusal {
   readonly ip: string;
@@ -23,6 +23,8 @@ export interface WaitResult {
 
 /** A log of a pipeline gets a line so often at most. */
 const LINE_EVERY_MS = 5_000;
+/** Hosts that one line names. `logctl agents` lists all. */
+const NAMES_SHOWN_MAX = 10;
 /** Different reasons that are told; the hosts of further ones are named together. */
 const REASONS_SHOWN_MAX = 5;
 
@@ -91,4 +93,9 @@ function namedHosts({ refused, away, late }: WaitResult, lateWord: string): stri
     ...line("away", away),
     ...line(lateWord, late),
   ];
+}
+
+function someNames(ips: readonly string[]): string {
+  const more = ips.length - NAMES_SHOWN_MAX;
+  return `${ips.slice(0, NAMES_SHOWN_MAX).join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
 }

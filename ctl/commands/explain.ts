@@ -1,0 +1,32 @@
+import type { Command } from "commander";
+import { explain } from "../explain/explanation.ts";
+import { explanationText } from "../explain/explanation-text.ts";
+import { noSuchAgent, readIdentity } from "../fleet/read-fleet.ts";
+import { readRunningLists } from "../fleet/running-lists.ts";
+import type { Session } from "../session.ts";
+import { UsageError } from "../usage-error.ts";
+
+/** `explain <ip> [--prefix /logagent]` */
+export function addExplain(program: Command, session: Session): void {
+  const command = program
+    .command("explain <ip>")
+    .description(
+      "Shows the list that an agent runs, and for each entry the key and revision that it comes from",
+    )
+    .option("--prefix <key>", "where the agents' keys are", "/logagent");
+  command.action(async (ip: string) => {
+    const { formatName, signal, io } = session;
+    if (!["simple", "table", "json"].includes(formatName))
+      throw new UsageError(`${formatName} not supported as output format`);
+    const prefix = command.opts<{ readonly prefix: string }>().prefix.replace(/\/+$/, "");
+    const source = { client: await session.client(), prefix, nowMs: Date.now(), signal };
+    const { fleet, reports } = await readIdentity(source, ip);
+    // Of agents that share the identity, the one that holds its status key.
+    const [report] = reports;
+    if (report === undefined) throw noSuchAgent({ prefix, ip });
+    const { status } = report;
+    const running = status && (await readRunningLists(source, { host: { ip, status }, fleet }));
+    const explanation = explain(report, { fleet, running });
+    io.out(formatName === "json" ? `${JSON.stringify(explanation)}\n` : explanationText(explanation));
+  });
+}
