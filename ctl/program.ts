@@ -31,6 +31,7 @@ const VERBS: Readonly<Record<string, () => Promise<AddVerb>>> = {
   role: async () => (await import("./commands/role.ts")).addRole,
   "make-mirror": async () => (await import("./commands/make-mirror.ts")).addMakeMirror,
   agents: async () => (await import("./commands/agents.ts")).addAgents,
+  explain: async () => (await import("./commands/explain.ts")).addExplain,
   fleet: async () => (await import("./commands/fleet.ts")).addFleet,
   completion: async () => (await import("./commands/completion.ts")).addCompletion,
   options: async () => (await import("./commands/options.ts")).addOptions,
