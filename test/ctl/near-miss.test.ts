@@ -47,7 +47,38 @@ suite("nearMiss()", () => {
     }
   });
 
+  test("the keys of groups have near misses too", () => {
+    const meant = {
+      "/logagent/groups/web/collect_config": [
+        "/logagent/group/web/collect_config",
+        "logagent/groups/web/collect_config",
+        "/logagent/Groups/web/config",
+        "/logagent/groups/web/collect-config",
+      ],
+      "/logagent/groups/<name>/collect_config": [
+        "/logagent/groups//collect_config",
+        "/logagent/groups/<name>/collect-config",
+      ],
+      "/logagent/10.0.0.7/groups": ["/logagent/10.0.0.7/group", "logagent/10.0.0.7/groups/"],
+      "/logagent/<ip>/groups": ["/logagent//groups", "/logagent/$IP/groups"],
+    };
+    for (const [right, keys] of Object.entries(meant)) {
+      for (const key of keys) assert.equal(nearMiss(key)?.meant, right, key);
+    }
+    const inFolder = nearMissOfConfig("/logagent/groups/web", Buffer.from(VALUE));
+    assert.equal(inFolder?.meant, "/logagent/groups/web/collect_config");
+  });
+
   const OTHERS = [
+    "/logagent/groups/web/collect_config",
+    "/logagent/groups/config/collect_config",
+    "/logagent/groups/web/collect_config.next",
+    "/logagent/groups/all/rollout",
+    "/logagent/groups/web",
+    "/logagent/10.0.0.7/groups",
+    "/logagent/10.0.0.7/groups.next",
+    "/logagent/group/collect_config",
+    "/app/group/web/config",
     KEY,
     "/logagent/web-1/collect_config",
     "/logagent/10.0.0.7/status",
