@@ -2,7 +2,7 @@ import { type Host, rolloutAt, sourceOf } from "../../conf/fleet/host-lists.ts";
 import { seenKey, stagedKey } from "../../conf/fleet/keys.ts";
 import { readStaged } from "../../conf/fleet/staging.ts";
 import type { StoreClient } from "../../store/client/client.ts";
-import { ignoreRefusal } from "../../store/client/client-error.ts";
+import { ignoreRefusal, isDenied } from "../../store/client/client-error.ts";
 import type { CallOptions } from "../../store/client/operations.ts";
 import type { KeyValue } from "../../store/client/types.ts";
 import type { HostRead } from "./host-follower.ts";
@@ -44,7 +44,8 @@ export async function markSeen(
 
 /**
  * Of the keys that an agent has kept, those that the store lacks without proof that it once had them. In doubt the tasks go on: lines
- * that nobody wants do less harm than lines that are missing. Throws when the store does not answer.
+ * that nobody wants do less harm than lines that are missing. Throws when the store does not answer, or no longer has
+ * the revision of the read.
  */
 export async function lostKeys(
   store: Store,
@@ -62,18 +63,27 @@ export async function lostKeys(
       [source.key, placeOfValue(source)].some((key) => read.keys.has(key) || read.deleted.has(key)) ||
       sourceOf(source.key, now) !== undefined;
     if (isKnown || !read.covers(source.key) || /^\s*\[\s*\]\s*$/.test(source.value)) continue;
-    if (!(await wasDeleted(store, source, options))) lost.push(source);
+    if (!(await wasDeleted(store, source, { ...options, revision: read.revision }))) lost.push(source);
   }
   return lost;
 }
 
-async function wasDeleted(store: Store, source: KeptSource, options: CallOptions): Promise<boolean> {
+/** The marker is read at the revision of the keys. Since then another host may have set it, or another store may answer. */
+async function wasDeleted(
+  store: Store,
+  source: KeptSource,
+  options: CallOptions & { readonly revision: number },
+): Promise<boolean> {
   const { key, revision, value, isStaged } = source;
-  if (isProof((await store.get(seenKey(key), options).catch(ignoreRefusal))?.kv, source)) return true;
+  if (isProof((await store.get(seenKey(key), options).catch(ignoreDenial))?.kv, source)) return true;
   // An older agent has left no marker, or this one may not write it.
   const past = (await store.get(placeOfValue(source), { ...options, revision }).catch(ignoreRefusal))?.kv;
   if (past?.modRevision !== revision) return false;
   return (isStaged ? readStaged(past.value)?.value : past.value.toString("utf8")) === value;
+}
+
+function ignoreDenial(error: unknown): undefined {
+  if (!isDenied(error)) throw error;
 }
 
 function isProof(marker: KeyValue | undefined, { isStaged }: Pick<KeptSource, "isStaged">): boolean {

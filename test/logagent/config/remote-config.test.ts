@@ -93,7 +93,7 @@ class ScriptedStore {
   }
 
   async get(key: string, { revision }: CallOptions & RangeOptions): Promise<GetResult> {
-    return this.past.get(revision ?? key) ?? absent(1);
+    return this.past.get(key === KEY ? (revision ?? key) : key) ?? absent(1);
   }
 
   push(item: WatchItem): void {
