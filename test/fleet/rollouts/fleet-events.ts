@@ -33,7 +33,8 @@ export const HAND_EVENTS: Readonly<Record<string, WorldEvent>> = {
 export const HOST_EVENTS: Readonly<Record<string, WorldEvent>> = {
   restart: (world) =>
     strike(world, (host) => {
-      host.kill();
+      if (world.dice.chance(0.3)) host.shutDown();
+      else host.kill();
       // Some come back as a newer version.
       host.isOld &&= world.dice.chance(0.7);
       return () => host.start();

@@ -31,6 +31,7 @@ const MACHINE = new Server("any");
 export interface Surroundings {
   readonly clock: Clock;
   readonly random: Random;
+  readonly store: History;
   /** Undefined: the store is away. */
   readonly reachable: History | undefined;
   /** Each moment at which a setting has changed, the oldest first. */
@@ -86,6 +87,14 @@ export class Host implements Reader {
     this.laws.killed();
     this.#agent.clock.freeze();
     this.#agent = undefined;
+  }
+
+  /** As SIGTERM: its status goes at once. */
+  shutDown(): void {
+    const { store } = this.#world;
+    const lease = store.get(`${PREFIX}/${this.ip}/status`)?.lease;
+    this.kill();
+    if (lease !== undefined) store.revoke(lease);
   }
 
   cutOff(isCutOff: boolean): void {

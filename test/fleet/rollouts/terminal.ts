@@ -24,6 +24,7 @@ export const FATES = {
 export class Terminal {
   readonly name: string;
   readonly #world: World;
+  readonly #freezeMs: number;
   readonly #clock: ProcessClock;
   readonly #link: StoreLink;
   readonly #interruption = new AbortController();
@@ -32,6 +33,7 @@ export class Terminal {
   constructor(verb: Verb, world: World) {
     this.name = `${verb}${world.story.length}`;
     this.#world = world;
+    this.#freezeMs = world.dice.pick(FREEZES_MS);
     this.#clock = new ProcessClock(world.clock);
     this.#link = new StoreLink({
       name: this.name,
@@ -74,7 +76,7 @@ export class Terminal {
 
   freeze(): void {
     this.#clock.freeze();
-    this.#world.after(this.#world.dice.pick(FREEZES_MS), () => {
+    this.#world.after(this.#freezeMs, () => {
       if (this.#world.terminals.has(this)) this.#clock.thaw();
     });
   }

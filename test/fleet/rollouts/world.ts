@@ -14,6 +14,7 @@ const LOST_ANSWER_SHARE = 0.03;
 /** A fleet, its operators and its store, on one simulated clock. */
 export class World implements Surroundings {
   readonly clock = new WorldClock();
+  /** For the events. */
   readonly dice: Dice;
   readonly hosts: Host[] = [];
   readonly terminals = new Set<Terminal>();
@@ -32,18 +33,21 @@ export class World implements Surroundings {
   hasLostStore = false;
   /** When the store was last lost, or its last outage ends. */
   storeTroubleAtMs = Number.NEGATIVE_INFINITY;
+  /** For the network and the product. So a seed has much the same events after a change of the product. */
+  readonly #noise: Dice;
   #store = new History();
   #isStoreAway = false;
   #failure: unknown;
 
   constructor(seed: number) {
     this.dice = new Dice(seed);
+    this.#noise = new Dice(this.dice.below(2 ** 32));
     this.replaceStore(this.#store);
     void this.#ageLeases();
   }
 
   get random(): Random {
-    return this.dice.random;
+    return this.#noise.random;
   }
 
   get store(): History {
@@ -77,12 +81,12 @@ export class World implements Surroundings {
   }
 
   delayMs(): number {
-    const isSlow = !this.isCalm && this.dice.chance(DELAY.slowShare);
-    return 1 + this.dice.below(isSlow ? DELAY.slowMsMax : DELAY.usualMsMax);
+    const isSlow = !this.isCalm && this.#noise.chance(DELAY.slowShare);
+    return 1 + this.#noise.below(isSlow ? DELAY.slowMsMax : DELAY.usualMsMax);
   }
 
   losesAnswer(): boolean {
-    return !this.isCalm && this.dice.chance(LOST_ANSWER_SHARE);
+    return !this.isCalm && this.#noise.chance(LOST_ANSWER_SHARE);
   }
 
   tell(words: string): void {

@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { goodAndBadRollout } from "./large-fleet.ts";
+import { runWorld, type WorldOutcome } from "./run-world.ts";
+
+const SEEDS = 80;
+
+function assertLawsHold(seed: number, { failure, story }: WorldOutcome): void {
+  assert.ok(failure === undefined, [`seed ${seed}: ${failure}`, ...story].join("\n"));
+}
+
+suite("simulated fleets with groups and rollouts", () => {
+  test(`keep their laws for ${SEEDS} seeds`, async () => {
+    const happened = new Set<string>();
+    for (let seed = 1; seed <= SEEDS; seed += 1) {
+      const outcome = await runWorld(seed);
+      assertLawsHold(seed, outcome);
+      for (const what of outcome.counts.keys()) happened.add(what);
+    }
+    const ends = ["good change in one transaction", "good change applied", "bad change taken back"];
+    const troubles = ["terminal killed", "terminal frozen", "refused with EBUSY", "restore", "wipe"];
+    assert.deepEqual(new Set([...ends, ...troubles]).difference(happened), new Set());
+  });
+
+  test("live the same story again from the same seed", async () => {
+    for (const seed of [7, 8, 9]) assert.deepEqual(await runWorld(seed), await runWorld(seed));
+  });
+
+  test("2,000 agents take a bad rollout back at its first step, and finish a good one", async () => {
+    const outcome = await runWorld(1, { agents: 2_000, script: goodAndBadRollout });
+    assertLawsHold(1, outcome);
+    const counts = ["bad change taken back", "good change applied", "step"].map((what) =>
+      outcome.counts.get(what),
+    );
+    assert.deepEqual(counts, [1, 1, 3], outcome.story.join("\n"));
+  });
+});
