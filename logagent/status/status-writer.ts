@@ -46,6 +46,11 @@ const CONFIRM_MS = 600_000;
 const FLAGS_MS = 10_000;
 /** How often it looks for changes that nobody tells it of. */
 const LOOK_MS = 5_000;
+/**
+ * A flag soon after a change of the config is what the gates of a rollout wait for. So for FLAGS_MS it looks this often, and writes the
+ * first change of the flags at once.
+ */
+const ALERT_LOOK_MS = 1_000;
 /** Between two tries while another agent holds the key, or the store refuses. */
 const RETRY_MS = 5_000;
 
@@ -81,6 +86,7 @@ export class StatusWriter {
   #settledAtMs: number | undefined;
   /** When figures that are due will be written, together with those of other agents. */
   #beatAtMs: number | undefined;
+  #alertUntilMs = 0;
   readonly #rival: RivalKey;
   readonly #budget = new WriteBudget({ burst: BUDGET_BURST, refillMs: BUDGET_REFILL_MS });
 
@@ -143,6 +149,8 @@ export class StatusWriter {
     if (!isNews && !this.#areFiguresDue(next.figures, atMs)) return true;
     if (next.config !== this.#written?.config) this.#budget.fill();
     if (!(await this.#write(encodeStatus(status), lease, signal))) return false;
+    if (next.flags !== this.#written?.flags) this.#alertUntilMs = 0;
+    if (this.#written && next.config !== this.#written.config) this.#alertUntilMs = atMs + FLAGS_MS;
     if (isNews) this.#settledAtMs = atMs + SETTLE_MS;
     const figuresAtMs = atMs + FIGURES_MS * (1 + JITTER * random.next());
     this.#beatAtMs = undefined;
@@ -169,7 +177,8 @@ export class StatusWriter {
   #untilNextLookMs(): number {
     const { clock } = this.#deps;
     const beatMs = Math.ceil((this.#beatAtMs ?? Number.POSITIVE_INFINITY) - clock.monotonicMs());
-    return Math.max(0, Math.min(untilGridMs(clock, LOOK_MS), this.#untilSettledMs(), beatMs));
+    const lookMs = clock.monotonicMs() < this.#alertUntilMs ? ALERT_LOOK_MS : LOOK_MS;
+    return Math.max(0, Math.min(untilGridMs(clock, lookMs), this.#untilSettledMs(), beatMs));
   }
 
   #untilSettledMs(): number {
@@ -179,7 +188,7 @@ export class StatusWriter {
   #isNews(next: Pick<Written, "lease" | "config" | "flags">, atMs: number): boolean {
     const written = this.#written;
     if (written === undefined || next.lease !== written.lease || next.config !== written.config) return true;
-    return next.flags !== written.flags && atMs - written.atMs >= FLAGS_MS;
+    return next.flags !== written.flags && (atMs < this.#alertUntilMs || atMs - written.atMs >= FLAGS_MS);
   }
 
   async #write(value: Buffer, lease: bigint, signal: AbortSignal): Promise<boolean> {

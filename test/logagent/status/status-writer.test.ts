@@ -315,6 +315,19 @@ suite("StatusWriter", () => {
       assert.equal(store.status().flags.includes("checkpoints-not-written"), view.flags);
     }));
 
+  test("writes the first flag after a change of the config within a second, and the next one at the usual pace", () =>
+    withWriter(async ({ store, clock, writer, view }) => {
+      view.config = { ...APPLIED, applied: { revision: 8, entries: 1, origin: "store" } };
+      writer.changed();
+      await clock.advance(2_500);
+      for (const flags of [true, false]) {
+        view.flags = flags;
+        await clock.advance(1_000);
+        assert.deepEqual(store.status().flags, ["checkpoints-not-written"]);
+        await clock.advance(1_000);
+      }
+    }));
+
   test("writes again under a new lease", () =>
     withWriter(async ({ store, clock, writer, lease }) => {
       lease.id = 0xbn;
