@@ -6,17 +6,14 @@ export interface FleetOptions {
   readonly keeps: boolean;
   /** Absent: the default folder. */
   readonly folder: string | undefined;
-  /** For `logctl apply --bake`. */
-  readonly bake: string;
 }
 
 /** The story needs hosts that a first step does not reach. Each whole agent costs CPU time while it looks at its files. */
 const AGENTS = { min: 4, max: 2_000 } as const;
 
-export const USAGE = `Usage: npm run fleet [-- [--agents N] [--keep] [--bake TIME] [--folder DIR]]
+export const USAGE = `Usage: npm run fleet [-- [--agents N] [--keep] [--folder DIR]]
   --agents N     how many agents, ${AGENTS.min} to ${AGENTS.max} (200)
   --keep         leaves all of it running after the story, until Ctrl-C
-  --bake TIME    how long each step of a rollout is watched (2s)
   --folder DIR   a new or empty folder for all files; without it: .fleet, emptied at each start
 `;
 
@@ -29,7 +26,6 @@ export function readFleetOptions(
       options: {
         agents: { type: "string", default: "200" },
         keep: { type: "boolean", default: false },
-        bake: { type: "string", default: "2s" },
         folder: { type: "string" },
         help: { type: "boolean", short: "h", default: false },
       },
@@ -39,7 +35,7 @@ export function readFleetOptions(
     if (!Number.isInteger(agents) || agents < AGENTS.min || agents > AGENTS.max)
       return { problem: `--agents is "${values.agents}", expected ${AGENTS.min} to ${AGENTS.max}` };
     if (values.folder === "") return { problem: "--folder is empty, expected a path" };
-    return { agents, keeps: values.keep, folder: values.folder, bake: values.bake };
+    return { agents, keeps: values.keep, folder: values.folder };
   } catch (error) {
     return { problem: errorMessage(error) };
   }

@@ -47,7 +47,7 @@ async function run(
   const hosts = hostsOf(folder, options.agents);
   using writer = new LogWriter(hosts);
   const signal = AbortSignal.any([stop, fleet.failed]);
-  const stage = { fleet, hosts, writer, bake: options.bake, signal };
+  const stage = { fleet, hosts, writer, signal };
   try {
     await tellStory(stage);
   } catch (error) {

@@ -14,12 +14,13 @@ export interface Stage {
   readonly fleet: LocalFleet;
   readonly hosts: readonly Host[];
   readonly writer: LogWriter;
-  readonly bake: string;
   readonly signal: AbortSignal;
 }
 
 const FILE = "fleet.yaml";
 const STEPS = "1%,10%,50%,100%";
+/** Short, for the story's sake. A bad topic shows only when a line is there for it. */
+const BAKE = { good: "2s", bad: "6s" } as const;
 const TYPO = "acess";
 const GOOD = { access: "access", error: "error" } as const;
 const WAIT_LIMIT_MS = 300_000;
@@ -49,13 +50,13 @@ export async function tellStory(stage: Stage): Promise<void> {
   await takeBack(stage);
   if ((await digestOfAll(stage, live)) !== good)
     throw new Error("The hosts do not run the list from before the typo.");
-  say("Each host runs the list from before again. The others never saw the typo.");
+  say("All hosts run the list from before the typo.");
   await logctl(stage, ["rollout", "history", "web"]);
   await account(stage);
 }
 
 /** What a person may try while the fleet stays up. */
-export function invite({ fleet, hosts, bake }: Stage): void {
+export function invite({ fleet, hosts }: Stage): void {
   heading("All of it stays up until Ctrl-C. In another terminal:");
   const file = join(shown(fleet), FILE);
   showCommand(["export", `ETCDCTL_ENDPOINTS=${fleet.endpoint}`]);
@@ -64,7 +65,7 @@ export function invite({ fleet, hosts, bake }: Stage): void {
     ["explain", hosts[0]?.ip ?? ""],
     ["rollout", "undo", "web", "--wait"],
     ["plan", "-f", file],
-    ["apply", "-f", file, "--steps", STEPS, "--bake", bake],
+    ["apply", "-f", file, "--steps", STEPS, "--bake", BAKE.bad],
   ])
     showCommand(["npx", "logctl", ...words]);
 }
@@ -82,7 +83,7 @@ async function changeInSteps(stage: Stage): Promise<void> {
   await writeFleetFile(stage, GOOD);
   say(`${FILE} gets a second entry. The plan asks some agents what it matches.`);
   await logctl(stage, ["plan", "-f", FILE]);
-  await logctl(stage, inSteps(stage, "ship the error logs too"));
+  await logctl(stage, inSteps({ bake: BAKE.good, message: "ship the error logs too" }));
 }
 
 async function takeBack(stage: Stage): Promise<void> {
@@ -93,7 +94,7 @@ async function takeBack(stage: Stage): Promise<void> {
     `A topic is now "${TYPO}". The list is valid, so no plan can see the typo. Kafka would not have that topic.`,
   );
   say("Here a folder stands where the sink would write its file.");
-  await logctl(stage, inSteps(stage, "tidy up the topics"), { code: 1 });
+  await logctl(stage, inSteps({ bake: BAKE.bad, message: "tidy up the topics" }), { code: 1 });
   await writeFleetFile(stage, GOOD);
 }
 
@@ -112,7 +113,7 @@ async function account({ writer, signal }: Stage): Promise<void> {
   }
 }
 
-function inSteps({ bake }: Stage, message: string): readonly string[] {
+function inSteps({ bake, message }: Readonly<Record<"bake" | "message", string>>): readonly string[] {
   return ["apply", "-f", FILE, "--steps", STEPS, "--bake", bake, "--message", message];
 }
 
