@@ -29,7 +29,7 @@ type Range = ReturnType<typeof keyRange>;
 
 /**
  * What logagent/identity/session.ts asks of the store, without the rest of an agent: one connection, a stream and a read for its own
- * keys and those of the group `all`, the same for rivals, a lease that is renewed on a new stream each time, and a status under that
+ * keys and those of the group `all`, the same for rivals, a lease that is renewed on a third stream, and a status under that
  * lease. It does not read again after an event: `fleet-apply` measures that, with the agent's own code.
  */
 export class SimulatedAgent implements Disposable {
@@ -41,6 +41,8 @@ export class SimulatedAgent implements Disposable {
   readonly #ranges: readonly Range[];
   #client: LeanClient | undefined;
   #lease = 0n;
+  #renewals = 0;
+  #onRenewed: () => void = () => undefined;
   #renewing: NodeJS.Timeout | undefined;
 
   constructor(number: number) {
@@ -55,6 +57,7 @@ export class SimulatedAgent implements Disposable {
   /** Resolves when it is served in full. An agent that comes back keeps its lease. */
   async join(target: Target): Promise<void> {
     this.#client = await LeanClient.connect(target);
+    this.#renewals = this.#openRenewals();
     await Promise.all([this.#followConfig(), this.#followRivals(), this.#showStatus()]);
     this.#renewing = setInterval(() => void this.#renew(), RENEW_MS * (1 - JITTER * Math.random())).unref();
   }
@@ -128,18 +131,21 @@ export class SimulatedAgent implements Disposable {
     this.hasLostLease ||= !succeeded;
   }
 
-  /** A renewal that fails is left to the next one. */
-  #renew(): Promise<unknown> {
-    const store = this.#store;
+  /** The stream lasts as long as the connection. */
+  #openRenewals(): number {
+    return this.#store.open("Lease/LeaseKeepAlive", {
+      onMessage: (message) => {
+        this.hasLostLease ||= LeaseKeepAliveResponse.decode(message).TTL <= 0;
+        this.#onRenewed();
+      },
+      onEnd: () => this.#onRenewed(),
+    });
+  }
+
+  #renew(): Promise<void> {
     return new Promise((resolve) => {
-      const stream = store.open("Lease/LeaseKeepAlive", {
-        onMessage: (message) => {
-          this.hasLostLease ||= LeaseKeepAliveResponse.decode(message).TTL <= 0;
-          resolve(store.cancel(stream));
-        },
-        onEnd: resolve,
-      });
-      store.send(stream, LeaseKeepAliveRequest.encode({ ID: this.#lease }).finish());
+      this.#onRenewed = resolve;
+      this.#store.send(this.#renewals, LeaseKeepAliveRequest.encode({ ID: this.#lease }).finish());
     });
   }
 }

@@ -24,7 +24,7 @@ import {
 import { deleteRequest, isReadOnly, putRequest, rangeRequest, txnRequest } from "./encode-operations.ts";
 import { type EndpointDefaults, parseEndpoint } from "./endpoint.ts";
 import { toBuffer } from "./key-range.ts";
-import { keepAliveOnce } from "./lease-keep-alive.ts";
+import { type KeepAliveOptions, keepAliveOnce } from "./lease-keep-alive.ts";
 import { METHODS, type Method } from "./method.ts";
 import type {
   Bytes,
@@ -163,7 +163,7 @@ export class StoreClient implements Disposable {
   }
 
   /** Renews once. {@link LeaseKeeper} does it for as long as it takes. */
-  leaseKeepAlive(id: bigint, options: CallOptions): Promise<LeaseKeepAliveResult> {
+  leaseKeepAlive(id: bigint, options: KeepAliveOptions): Promise<LeaseKeepAliveResult> {
     return keepAliveOnce(this.#context, id, options);
   }
 

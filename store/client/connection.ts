@@ -53,7 +53,7 @@ export class Connection {
   readonly #options: ConnectionOptions;
   #opening: Promise<Client> | undefined;
   #client: Client | undefined;
-  #closed = false;
+  readonly #closing = new AbortController();
   readonly #silent = new AbortController();
   #hasConnected = false;
   /** Those that were opened before it first connected. */
@@ -66,7 +66,12 @@ export class Connection {
 
   /** Closed by {@link close}, or never usable again. */
   get closed(): boolean {
-    return this.#closed;
+    return this.#closing.signal.aborted;
+  }
+
+  /** Aborted by {@link close}. A stream that stands open without work would keep the socket. */
+  get closing(): AbortSignal {
+    return this.#closing.signal;
   }
 
   /** Aborted by {@link giveUp}. A stream that would wait for ever has to end then. */
@@ -105,7 +110,7 @@ export class Connection {
       }, timeoutMs);
       signal.addEventListener("abort", onAbort, { once: true });
       const look = () => {
-        const state = this.#closed ? connectivityState.SHUTDOWN : this.#dial();
+        const state = this.closed ? connectivityState.SHUTDOWN : this.#dial();
         if (state === connectivityState.READY) this.#hasConnected = true;
         if (state === connectivityState.IDLE || state === connectivityState.CONNECTING) {
           channel.watchConnectivityState(state, Number.POSITIVE_INFINITY, look);
@@ -121,9 +126,9 @@ export class Connection {
   /** Calls `listener` once, when a connection that stands breaks or is closed by the other side. */
   onBroken(listener: () => void): void {
     const channel = this.#settledClient.getChannel();
-    if (this.#closed || channel.getConnectivityState(false) !== connectivityState.READY) return;
+    if (this.closed || channel.getConnectivityState(false) !== connectivityState.READY) return;
     channel.watchConnectivityState(connectivityState.READY, Number.POSITIVE_INFINITY, () => {
-      if (!this.#closed) listener();
+      if (!this.closed) listener();
     });
   }
 
@@ -170,8 +175,8 @@ export class Connection {
 
   /** Calls under way go on to their end; new ones do not start. Idempotent. */
   close(): void {
-    if (this.#closed) return;
-    this.#closed = true;
+    if (this.closed) return;
+    this.#closing.abort("closed");
     if (!this.hasConnected) for (const socket of this.#dialSockets) socket.destroy();
     this.#client?.close();
   }
@@ -187,7 +192,7 @@ export class Connection {
     const onSocket = (socket: Socket) => {
       if (this.#hasConnected) return;
       // The library may dial after the close. Node tells of a socket before `connect`, which would revive a destroyed one.
-      if (this.#closed) process.nextTick(() => socket.destroy());
+      if (this.closed) process.nextTick(() => socket.destroy());
       this.#dialSockets.add(socket);
       socket.once("close", () => this.#dialSockets.delete(socket));
     };
@@ -205,7 +210,7 @@ export class Connection {
       await this.#credentials(),
       channelOptions(this.#options),
     );
-    if (this.#closed) client.close();
+    if (this.closed) client.close();
     this.#client = client;
     return client;
   }

@@ -1,48 +1,111 @@
+import type { ClientDuplexStream } from "@grpc/grpc-js";
+import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../proto/gen/rpc.ts";
 import { type CallContext, callWithRetries, type Try } from "./call.ts";
+import type { Connection } from "./connection.ts";
 import { headerOf } from "./decode-results.ts";
 import { TransportTrouble } from "./failure.ts";
 import { METHODS } from "./method.ts";
 import type { CallOptions } from "./operations.ts";
 import type { LeaseKeepAliveResult } from "./results.ts";
 
-/**
- * Renews a lease once, on a stream of its own: a renewal every TTL/3 is too rare to be worth a stream that stands, and
- * this way each one may go to another endpoint. Throws ClientError, or the signal's reason.
- */
+export interface KeepAliveOptions extends CallOptions {
+  /** The stream stays open for the next renewal, which then costs the store less. It keeps the process alive until the client is closed. */
+  readonly keepsStream?: boolean | undefined;
+}
+
+/** For each connection at most one, on which no renewal is under way. */
+const spares = new WeakMap<Connection, RenewalStream>();
+
+/** Renews a lease once. Each renewal may go to another endpoint. Throws ClientError, or the signal's reason. */
 export function keepAliveOnce(
   context: CallContext,
   id: bigint,
-  options: CallOptions,
+  options: KeepAliveOptions,
 ): Promise<LeaseKeepAliveResult> {
   const plan = { what: `renew lease ${id.toString(16)}`, repeatable: true, signal: options.signal };
-  return callWithRetries(context, plan, (attempt) => renew(attempt, id));
+  return callWithRetries(context, plan, async (attempt) => {
+    const { connection } = attempt;
+    const stream = takeSpare(attempt) ?? new RenewalStream(attempt);
+    try {
+      const answer = await stream.renew(id, attempt);
+      if (options.keepsStream && !connection.closed && !spares.has(connection))
+        spares.set(connection, stream);
+      return { header: headerOf(answer), id: answer.ID, ttlSeconds: answer.TTL };
+    } finally {
+      if (spares.get(connection) !== stream) stream.close();
+    }
+  });
 }
 
-function renew(attempt: Try, id: bigint): Promise<LeaseKeepAliveResult> {
-  const { connection, metadata, signal, timeoutMs } = attempt;
-  return new Promise((resolve, reject) => {
-    const call = connection.stream(METHODS.leaseKeepAlive, metadata);
-    const onAbort = () => finish(() => reject(signal.reason));
-    const timer = setTimeout(
-      () => finish(() => reject(noAnswer(`no answer within ${Math.round(timeoutMs)} ms`))),
-      timeoutMs,
-    );
-    const finish = (act: () => void) => {
+/** A stream goes by the token that it was opened with. */
+function takeSpare(attempt: Try): RenewalStream | undefined {
+  const spare = spares.get(attempt.connection);
+  spares.delete(attempt.connection);
+  if (spare?.isOpen && spare.token === tokenOf(attempt)) return spare;
+  spare?.close();
+  return undefined;
+}
+
+/** One renewal at a time. Our side stays open: etcd's grpc-proxy drops the renewals of a stream that has ended. */
+class RenewalStream {
+  readonly token: string;
+  readonly #call: ClientDuplexStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
+  readonly #closing: AbortSignal;
+  #answer: PromiseWithResolvers<LeaseKeepAliveResponse> | undefined;
+  #isOpen = true;
+
+  constructor(attempt: Try) {
+    this.token = tokenOf(attempt);
+    this.#closing = attempt.connection.closing;
+    this.#call = attempt.connection.stream(METHODS.leaseKeepAlive, attempt.metadata);
+    this.#call.on("data", (answer) => this.#answer?.resolve(answer));
+    this.#call.on("error", (error) => this.#fail(error));
+    this.#call.on("end", () => this.#fail(noAnswer("the store ended the stream without an answer")));
+    this.#closing.addEventListener("abort", this.#closeIfSpare);
+  }
+
+  get isOpen(): boolean {
+    return this.#isOpen;
+  }
+
+  async renew(id: bigint, { signal, timeoutMs }: Try): Promise<LeaseKeepAliveResponse> {
+    this.#answer = Promise.withResolvers();
+    const onAbort = () => this.#fail(signal.reason);
+    const onTime = () => this.#fail(noAnswer(`no answer within ${Math.round(timeoutMs)} ms`));
+    const timer = setTimeout(onTime, timeoutMs);
+    signal.addEventListener("abort", onAbort, { once: true });
+    try {
+      this.#call.write({ ID: id });
+      return await this.#answer.promise;
+    } finally {
+      this.#answer = undefined;
       clearTimeout(timer);
       signal.removeEventListener("abort", onAbort);
-      act();
-      call.end();
-      call.cancel();
-    };
-    signal.addEventListener("abort", onAbort, { once: true });
-    call.on("data", (answer) => {
-      finish(() => resolve({ header: headerOf(answer), id: answer.ID, ttlSeconds: answer.TTL }));
-    });
-    call.on("error", (error) => finish(() => reject(error)));
-    call.on("end", () => finish(() => reject(noAnswer("the store ended the stream without an answer"))));
-    // Our side stays open until the answer is here: etcd's grpc-proxy drops the renewals of a stream that has ended.
-    call.write({ ID: id });
-  });
+    }
+  }
+
+  /** Idempotent. */
+  close(): void {
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
+    this.#closing.removeEventListener("abort", this.#closeIfSpare);
+    this.#call.end();
+    this.#call.cancel();
+  }
+
+  /** A renewal that is under way goes on to its end, as other calls do. */
+  readonly #closeIfSpare = (): void => {
+    if (this.#answer === undefined) this.close();
+  };
+
+  #fail(error: unknown): void {
+    this.#answer?.reject(error);
+    this.close();
+  }
+}
+
+function tokenOf({ metadata }: Try): string {
+  return metadata.get("token").join();
 }
 
 function noAnswer(message: string): TransportTrouble {

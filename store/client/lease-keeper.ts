@@ -15,7 +15,7 @@ export type LeaseState =
 export interface LeaseKeeperOptions {
   readonly client: Pick<StoreClient, "leaseGrant" | "leaseKeepAlive" | "leaseRevoke">;
   readonly ttlSeconds: number;
-  /** For one of thousands, with a TTL of many seconds: it renews after about half of it, on the beat of beat.ts. */
+  /** For one of thousands, with a TTL of many seconds: it renews after about half of it, on the beat of beat.ts, on one stream. */
   readonly isOfFleet?: boolean;
   readonly clock?: Clock;
   readonly random?: Random;
@@ -136,13 +136,14 @@ export class LeaseKeeper implements AsyncDisposable {
     readonly signal: AbortSignal;
   }): Promise<string> {
     const either = AbortSignal.any([lease.signal, this.#gone.signal]);
+    const keepsStream = this.#options.isOfFleet;
     try {
       for (;;) {
         const thirdMs = (lease.ttlSeconds * 1000) / 3;
         await this.#clock.sleep(this.#untilRenewalMs(lease.ttlSeconds * 1000), { signal: either });
         const answer = await this.#persist(
           either,
-          () => this.#options.client.leaseKeepAlive(lease.id, { signal: either }),
+          () => this.#options.client.leaseKeepAlive(lease.id, { signal: either, keepsStream }),
           thirdMs,
         );
         if (answer.ttlSeconds <= 0) return "the store has no such lease: it ran out or was revoked";

@@ -18,7 +18,9 @@ function processesIn(folder: string): readonly string[] {
       return ""; // it has ended, or is no process
     }
   };
-  return readdirSync("/proc").map(commandOf).filter((command) => command.includes(folder));
+  return readdirSync("/proc")
+    .map(commandOf)
+    .filter((command) => command.includes(folder));
 }
 
 suite("npm run fleet", () => {

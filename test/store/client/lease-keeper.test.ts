@@ -23,6 +23,21 @@ for (const { name, start } of STORES) {
       await store[Symbol.asyncDispose]();
     });
 
+    test("renews on a stream that is kept, also side by side and after a cut, and lets go of it at the close", async () => {
+      await using proxy = await TcpProxy.start(store.endpoint);
+      using own = StoreClient.create({ endpoints: [proxy.endpoint], limits: LIMITS });
+      const { id } = await client.leaseGrant(600, { signal });
+      const renew = async (lease: bigint) =>
+        (await own.leaseKeepAlive(lease, { signal, keepsStream: true })).ttlSeconds;
+      assert.deepEqual([await renew(id), await renew(id + 1n), await renew(id)], [600, 0, 600]);
+      assert.deepEqual(await Promise.all([id, id + 1n, id].map(renew)), [600, 0, 600]);
+      proxy.cut();
+      assert.equal(await renew(id), 600);
+      const closed = proxy.closedByClient;
+      own.close();
+      await eventually(() => assert.equal(proxy.closedByClient, closed + 1));
+    });
+
     test("keeps a lease beyond its TTL, and revokes it when it is closed", async () => {
       const states: LeaseState[] = [];
       const keeper = LeaseKeeper.start({ client, ttlSeconds: 2, onState: (state) => states.push(state) });
