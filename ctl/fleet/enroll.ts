@@ -61,7 +61,12 @@ async function ensureRole(
     const isGranted = granted.some((one) => isSameRange(one, right) && one.type === right.type);
     if (!isGranted) await auth.roleGrantPermission(role, right, options);
   }
-  return granted.some((one) => !needed.some((right) => isSameRange(one, right)));
+  return granted.some((one) => !needed.some((right) => isSameRange(one, right) || isPartOf(one, right)));
+}
+
+/** A role from before groups has one key where a prefix is granted now. */
+function isPartOf(one: Permission, right: Permission): boolean {
+  return one.rangeEnd.length === 0 && one.key.equals(right.key) && one.type === right.type;
 }
 
 function isSameRange(one: Permission, other: Permission): boolean {

@@ -113,6 +113,15 @@ for (const { name, start } of STORES) {
       await agent.get("/logagent/twice/collect_config", { signal });
     });
 
+    test("a role from before groups gets the new rights, and no warning", async () => {
+      await asRoot("role", "add", "logagent-older");
+      await asRoot("role", "grant-permission", "logagent-older", "read", "/logagent/older/collect_config");
+      const { stdout, stderr } = await enroll("--ip=older");
+      assert.equal(stderr, "");
+      using agent = clientOf(stdout);
+      assert.equal((await agent.get("/logagent/groups/web/collect_config", { signal })).kv, undefined);
+    });
+
     test("it mends what is missing, and names what is too much", async () => {
       await enroll("--ip=mended");
       const whole = (await asRoot("user", "get", "logagent-mended", "--detail")).stdout;
