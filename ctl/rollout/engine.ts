@@ -71,7 +71,7 @@ export async function applyChanges(given: Ports, request: ChangeRequest): Promis
   await using seat = new Seat(ports, { id, seen });
   const state: RolloutState = { change, phase: "staging", pace, reaches: [] };
   const begun = await seat.write({ state, compare: [unchanged(recordKey(prefix, id), 0)] });
-  if (begun !== undefined) ports.report(`Rollout ${id} begins: ${change.what}`);
+  if (begun) ports.report(`Rollout ${id} begins: ${change.what}`);
   const batches = [...inBatches([...parts.map(unguarded), ...stagingWrites(id, edits)])];
   return await steer({ ports, seat, id, staging: { edits, batches } });
 }
@@ -115,7 +115,7 @@ export async function undoRollout(given: Ports, message: string): Promise<Ending
     }
     await using seat = new Seat(ports, { id, seen });
     const isOpen = state.phase === "staging" || state.phase === "stepping";
-    if ((await seat.write(isOpen ? sweepingBegins(ports.prefix, state, why) : {})) !== undefined)
+    if (await seat.write(isOpen ? sweepingBegins(ports.prefix, state, why) : {}))
       return await steer({ ports, seat, id });
   }
   throw busyError(seen);

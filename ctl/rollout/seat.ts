@@ -1,6 +1,7 @@
 import { CodedError, errorCode } from "../../base/errors.ts";
 import { ClientError } from "../../store/client/client-error.ts";
 import type { Operation } from "../../store/client/operations.ts";
+import type { OperationResult } from "../../store/client/results.ts";
 import type { KeyValue } from "../../store/client/types.ts";
 import { KeptLease } from "../concurrency/kept-lease.ts";
 import { setKey, unchanged, type Writes } from "./batches.ts";
@@ -34,9 +35,7 @@ export async function readStanding({ client, prefix, signal }: Ports): Promise<S
   const keys = rolloutKeys(prefix);
   const success = [keys.state, keys.lock].map((key) => ({ kind: "range" as const, key }));
   const { header, responses } = await client.txn({ success }, { signal });
-  const [state, lock] = responses.map((one): KeyValue | undefined =>
-    one.kind === "range" ? one.kvs[0] : undefined,
-  );
+  const [state, lock] = responses.map(keyIn);
   return {
     revision: header.revision,
     state: state && parseState(state),
@@ -60,6 +59,7 @@ export class Seat implements AsyncDisposable {
   /** A lease that was given up for lost may still hold the lock. */
   readonly #leaseIds = new Set<bigint | undefined>();
   #note = "";
+  #writes = 0;
 
   /** The first write takes the lock, from whoever has it in `seen`. */
   constructor(ports: Ports, { id, seen }: { readonly id: string; readonly seen: Standing }) {
@@ -78,34 +78,41 @@ export class Seat implements AsyncDisposable {
       if (lease !== undefined && !this.#leaseIds.has(lease)) return undefined;
       this.#seen = standing;
       const isHeld = lease !== undefined && lease === this.#lease?.id && !this.#lease.lost.aborted;
-      if (isHeld || (await this.write({})) !== undefined) return state;
+      if (isHeld || (await this.write({}))) return state;
     }
   }
 
-  /** Resolves with the revision. Undefined: a compare has failed, perhaps after a first try that was done. {@link look} tells. */
-  async write({ compare = [], success = [], state }: SeatWrite): Promise<number | undefined> {
+  /** False: a compare has failed, and {@link look} tells why. It also tells of a last write whose answer was lost. */
+  async write({ compare = [], success = [], state }: SeatWrite): Promise<boolean> {
     const { client, prefix, user, signal } = this.#ports;
     const keys = rolloutKeys(prefix);
     const { stateRevision, lockRevision } = this.#seen;
-    const steerer: Steerer = { user, since: this.#since, note: this.#note };
     const lease = await this.#leaseId();
-    const lock: Operation = { kind: "put", key: keys.lock, value: JSON.stringify(steerer), lease };
-    const own = [
-      state === null ? setKey(keys.lock, null) : lock,
+    this.#writes += 1;
+    const steerer: Steerer = { user, since: this.#since, note: this.#note };
+    const value = JSON.stringify({ ...steerer, write: this.#writes });
+    const own: Operation[] = [
+      state === null ? setKey(keys.lock, null) : { kind: "put", key: keys.lock, value, lease },
       ...(state === undefined ? [] : [setKey(keys.state, state && JSON.stringify(state))]),
     ];
-    const guards = [unchanged(keys.state, stateRevision), unchanged(keys.lock, lockRevision)];
+    const transaction = {
+      compare: [unchanged(keys.state, stateRevision), unchanged(keys.lock, lockRevision), ...compare],
+      success: [...own, ...success],
+      failure: [{ kind: "range" as const, key: keys.lock }],
+    };
     try {
-      const transaction = { compare: [...guards, ...compare], success: [...own, ...success] };
-      const { succeeded, header } = await client.txn(transaction, { signal });
-      if (!succeeded) return undefined;
-      const { revision } = header;
+      const { succeeded, header, responses } = await client.txn(transaction, { signal });
+      const lock = keyIn(responses[0]);
+      // The lock shows whether an earlier try was done.
+      const earlier = lock?.lease === lease && String(lock.value) === value ? lock.modRevision : undefined;
+      const revision = succeeded ? header.revision : earlier;
+      if (revision === undefined) return false;
       this.#seen = { lockRevision: revision, stateRevision: state === undefined ? stateRevision : revision };
-      return revision;
+      return true;
     } catch (error) {
       if (errorCode(error) !== "LeaseNotFound") throw error;
       await this.#release();
-      return undefined;
+      return false;
     }
   }
 
@@ -153,4 +160,8 @@ export function busyError({ state, steerer }: Standing): CodedError<"EBUSY"> {
       ? "nobody steers it. logctl rollout resume goes on with it, and logctl rollout undo takes it back"
       : `${steerer.user} steers it. Wait for its end, or take it back with logctl rollout undo`;
   return new CodedError("EBUSY", `${rollout}, and ${next}`);
+}
+
+function keyIn(result: OperationResult | undefined): KeyValue | undefined {
+  return result?.kind === "range" ? result.kvs[0] : undefined;
 }

@@ -73,7 +73,7 @@ async function stage({ ports, seat, id, staging }: Ride, state: RolloutState): P
     return takeBack("its terminal ended while the values were staged; no host has run them");
   const { edits, batches } = staging;
   try {
-    while (batches[0] !== undefined && (await seat.write(batches[0])) !== undefined) batches.shift();
+    while (batches[0] !== undefined && (await seat.write(batches[0]))) batches.shift();
   } catch (error) {
     if (!(error instanceof ClientError) || isUnanswered(error)) throw error;
     return takeBack(`the store refused a write: ${error.detail}`);
@@ -111,6 +111,6 @@ async function end({ ports, seat }: Ride, writes: readonly Writes[], record: Cha
   const batches = inBatches([...writes, closing]);
   for (const batch of batches) {
     const write = batch === batches.at(-1) ? { ...batch, state: null } : batch;
-    if ((await seat.write(write)) === undefined) return;
+    if (!(await seat.write(write))) return;
   }
 }

@@ -130,7 +130,7 @@ class Stepper {
     const { step, percent } = move;
     const reaches = [...state.reaches, { step, percent, revision: fleet.revision, at: timeNow(ports) }];
     const success = [setSwitch(ports.prefix, { id: state.change.id, percent })];
-    if ((await seat.write({ state: { ...state, reaches }, success })) === undefined) return;
+    if (!(await seat.write({ state: { ...state, reaches }, success }))) return;
     const old = hosts.flatMap(({ ip, kind }) => (kind === "at the end" ? ip : []));
     if (reaches.length === 1 && old.length > 0)
       ports.report(
