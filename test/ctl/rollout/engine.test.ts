@@ -1,0 +1,313 @@
+import assert from "node:assert/strict";
+import { after, before, suite, test } from "node:test";
+import {
+  applyChanges,
+  finishLeftovers,
+  pauseRollout,
+  resumeRollout,
+  undoRollout,
+} from "../../../ctl/rollout/engine.ts";
+import { HISTORY_CHANGES_MAX, putRecord, readHistory } from "../../../ctl/rollout/history.ts";
+import { readStanding, Seat } from "../../../ctl/rollout/seat.ts";
+import { readRolloutStatus, statusText } from "../../../ctl/rollout/status.ts";
+import type { StoreClient } from "../../../store/client/client.ts";
+import { ClientError } from "../../../store/client/client-error.ts";
+import { openClient, STORES } from "../../support/scene.ts";
+import { statusOf } from "../fleet-keys.ts";
+import { Bed, HOUR_MS, list, paceOf, signal } from "./bed.ts";
+
+const ALL = "groups/all/collect_config";
+const WEB = "groups/web/collect_config";
+
+const hosts = (count: number) => Array.from({ length: count }, (_, index) => `h${index}`);
+const ownLists = (count: number, topic: string) =>
+  Object.fromEntries(hosts(count).map((ip) => [`${ip}/collect_config`, list(topic)]));
+
+for (const [name, start] of Object.entries(STORES)) {
+  suite(`the engine of rollouts, on ${name}`, () => {
+    const stack = new AsyncDisposableStack();
+    let client: StoreClient;
+    before(async () => {
+      client = stack.use(openClient(stack.use(await start()).endpoint));
+    });
+    after(() => stack.disposeAsync());
+
+    /** One living host, and a rollout of `all` from "old" to "new" that bakes its first step for an hour. */
+    async function baking(pace = paceOf([50, 100], HOUR_MS)) {
+      const bed = new Bed(client);
+      await bed.put(ALL, list("old"));
+      await bed.answer("one");
+      const stop = new AbortController();
+      const ending = applyChanges(
+        bed.ports({ signal: stop.signal }),
+        await bed.request({ [ALL]: list("new") }, { pace }),
+      );
+      ending.catch(() => undefined);
+      await bed.says(/reaches 1 of 1 living host: one/);
+      await bed.answer("one");
+      await bed.says(/baking/);
+      const interrupt = async () => {
+        stop.abort(new Error("Ctrl-C"));
+        await assert.rejects(ending, /Ctrl-C/);
+      };
+      return { bed, ending, interrupt };
+    }
+
+    test("a small change is one transaction with its record", async () => {
+      const bed = new Bed(client);
+      await bed.put(WEB, list("old"));
+      const request = await bed.request(
+        { [WEB]: undefined, ...ownLists(120, "new") },
+        { message: "why not" },
+      );
+      const { revision } = await applyChanges(bed.ports(), request);
+      assert.equal(revision, request.fleet.revision + 1);
+      assert.deepEqual(await bed.values(), ownLists(120, "new"));
+      const [change] = (await readHistory(bed.ports())).changes;
+      assert.partialDeepStrictEqual(change, {
+        revision,
+        user: "ann",
+        message: "why not",
+        what: "group web; 120 hosts",
+      });
+    });
+
+    test("10,000 keys change together", async () => {
+      const bed = new Bed(client);
+      const ending = await applyChanges(bed.ports(), await bed.request(ownLists(10_000, "new")));
+      assert.equal(ending.outcome, "applied");
+      assert.deepEqual(await bed.values(), ownLists(10_000, "new"));
+      assert.equal((await readHistory(bed.ports())).changes[0]?.edits.length, 10_000);
+    });
+
+    test("lists that are too large for one request change together, and one that is too large for any changes nothing", async () => {
+      const bed = new Bed(client);
+      const large = ownLists(3, "x".repeat(600_000));
+      assert.equal((await applyChanges(bed.ports(), await bed.request(large))).outcome, "applied");
+      const ending = await applyChanges(
+        bed.ports(),
+        await bed.request({ [ALL]: list("a"), [WEB]: "x".repeat(1_700_000) }),
+      );
+      assert.match(ending.why ?? "", /the store refused a write: .*too large/);
+      assert.deepEqual(await bed.values(), large);
+      await bed.assertOnlyHistoryIsLeft();
+    });
+
+    test("a key that changes between the read and the write stops the whole change", async () => {
+      const bed = new Bed(client);
+      const [small, large] = [await bed.request(ownLists(2, "new")), await bed.request(ownLists(200, "new"))];
+      const revision = await bed.put("h1/collect_config", list("hand"));
+      const message = new RegExp(`h1/collect_config \\(revision ${revision}\\) meanwhile`);
+      await assert.rejects(applyChanges(bed.ports(), small), { code: "ECHANGED", message });
+      assert.match((await applyChanges(bed.ports(), large)).why ?? "", message);
+      assert.deepEqual(await bed.values(), { "h1/collect_config": list("hand") });
+      await bed.assertOnlyHistoryIsLeft();
+    });
+
+    test("after a death at any write, hosts run all or nothing, and the next terminal ends it", async () => {
+      const outcomes = new Set<string | undefined>();
+      for (let dying = 1; ; dying += 1) {
+        const bed = new Bed(client);
+        const dead = bed.intercepted(async (send, count) => (count > dying ? assert.fail("dead") : send()));
+        const request = await bed.request(ownLists(130, "new"));
+        if (await applyChanges(bed.ports({ client: dead }), request).catch(() => undefined)) break;
+        const running = new Set(await bed.ownLists(hosts(130)));
+        assert.equal(running.size, 1);
+        assert.match(
+          statusText(await readRolloutStatus(bed.ports())),
+          /Nobody steers it\. The next logctl apply/,
+        );
+        const ending = await [finishLeftovers, resumeRollout, () => undoRollout(bed.ports(), "")][
+          dying % 3
+        ]?.(bed.ports());
+        assert.equal(ending?.outcome, running.has(undefined) ? "taken back" : "applied");
+        assert.deepEqual(await bed.values(), running.has(undefined) ? {} : ownLists(130, "new"));
+        await bed.assertOnlyHistoryIsLeft();
+        outcomes.add(ending?.outcome);
+      }
+      assert.deepEqual([...outcomes], ["taken back", "applied"]);
+    });
+
+    test("a write whose answer is lost is done once, and told as done", async () => {
+      for (const count of [1, 130]) {
+        const bed = new Bed(client);
+        const lossy = bed.intercepted(async (send) => {
+          const result = await send();
+          if (!result.succeeded) return result;
+          throw new ClientError("DeadlineExceeded", "no answer", { detail: "no answer", retryable: false });
+        });
+        const ending = await applyChanges(
+          bed.ports({ client: lossy }),
+          await bed.request(ownLists(count, "new")),
+        );
+        assert.equal(ending.outcome, "applied");
+        assert.deepEqual(await bed.values(), ownLists(count, "new"));
+        assert.equal((await readHistory(bed.ports())).changes.length, 1);
+        await bed.assertOnlyHistoryIsLeft();
+      }
+    });
+
+    test("a put while the values move into the plain keys stays", async () => {
+      const bed = new Bed(client);
+      let hasPut = false;
+      const raced = bed.intercepted(async (send, _, { success = [] }) => {
+        const settles = success.some(
+          (one) => one.kind === "put" && String(one.key).endsWith("/h7/collect_config"),
+        );
+        if (settles && !hasPut) hasPut = (await bed.put("h7/collect_config", list("hand"))) > 0;
+        return send();
+      });
+      const ending = await applyChanges(
+        bed.ports({ client: raced }),
+        await bed.request(ownLists(130, "new")),
+      );
+      assert.match(ending.why ?? "", /stays: .*h7\/collect_config/);
+      assert.deepEqual(await bed.values(), { ...ownLists(130, "new"), "h7/collect_config": list("hand") });
+    });
+
+    test("what was put or deleted by hand is overwritten only by who has seen it", async () => {
+      const bed = new Bed(client);
+      const apply = async (topic: string, more = {}) =>
+        applyChanges(bed.ports(), await bed.request({ [WEB]: list(topic) }, more));
+      const first = await bed.put(WEB, list("before any history"));
+      await assert.rejects(apply("a", { seenRevision: first - 1 }), /by hand/);
+      const { revision } = await apply("a");
+      await apply("b", { seenRevision: first });
+      const put = await bed.put(WEB, list("hand"));
+      const message = new RegExp(`web/collect_config \\(revision ${put}\\) by hand.*--overwrite`);
+      await assert.rejects(apply("c"), { code: "ECHANGED", message });
+      await assert.rejects(apply("c", { seenRevision: revision }), { message });
+      await apply("c", { seenRevision: put });
+      const stillThere = await bed.put("other", "");
+      const deleted = await bed.delete(WEB);
+      await assert.rejects(apply("d", { seenRevision: stillThere }), /\(deleted\) by hand/);
+      await apply("d", { seenRevision: deleted });
+      await bed.put(WEB, list("hand"));
+      await apply("e", { overwrite: true });
+    });
+
+    test("the history drops its oldest changes, and outlives a compaction", async () => {
+      const bed = new Bed(client);
+      const oldest = await applyChanges(bed.ports(), await bed.request({ [WEB]: list("a") }));
+      const records = hosts(HISTORY_CHANGES_MAX - 1).map((id) => putRecord(bed.prefix, { ...oldest, id }));
+      for (const success of [records.slice(0, 100), records.slice(100)])
+        await client.txn({ success }, { signal });
+      const { revision } = await applyChanges(bed.ports(), await bed.request({ [WEB]: list("b") }));
+      await client.compact(revision, { signal });
+      const { changes, isTrimmed } = await readHistory(bed.ports());
+      assert.deepEqual([changes.length, isTrimmed], [HISTORY_CHANGES_MAX, true]);
+      assert.ok(changes.every(({ id }) => id !== oldest.id));
+      assert.partialDeepStrictEqual(changes.at(-1)?.edits, [{ before: list("a"), after: list("b") }]);
+      await bed.assertOnlyHistoryIsLeft();
+    });
+
+    test("a step waits for a living host that reads staged keys, and older agents get their key at the end", async () => {
+      const bed = new Bed(client);
+      await bed.put("h0/status", JSON.stringify(statusOf({ ip: "h0" })));
+      const ending = applyChanges(
+        bed.ports(),
+        await bed.request(ownLists(2, "new"), { pace: paceOf([0.0001, 100]) }),
+      );
+      await bed.says(/waiting for a living host/);
+      await bed.answer("h1");
+      await bed.says(
+        /Too old for steps.*h0\n.*reaches 1 of 1 living host: h1\n.*waiting for the reached hosts/,
+      );
+      await bed.answer("h1");
+      assert.equal((await ending).outcome, "applied");
+      assert.deepEqual(await bed.values(), ownLists(2, "new"));
+      await bed.assertOnlyHistoryIsLeft();
+    });
+
+    test("a put in the middle of a rollout takes it back, and stays", async () => {
+      const { bed, ending } = await baking();
+      const revision = await bed.put(ALL, list("hand"));
+      assert.match(
+        (await ending).why ?? "",
+        new RegExp(`all/collect_config \\(revision ${revision}\\) meanwhile`),
+      );
+      assert.deepEqual(await bed.values(), { [ALL]: list("hand") });
+      await bed.assertOnlyHistoryIsLeft();
+    });
+
+    test("a switch that is deleted by hand takes the rollout back", async () => {
+      const { bed, ending } = await baking();
+      await bed.delete("groups/all/rollout");
+      assert.match((await ending).why ?? "", /deleted or replaced .*all\/rollout/);
+      await bed.assertOnlyHistoryIsLeft();
+    });
+
+    test("a second operator may change other keys, pause, resume and undo", async () => {
+      const { bed, ending } = await baking();
+      const bob = bed.ports({ user: "bob" });
+      const busy = { code: "EBUSY", message: /of ann runs since 20.*group all.*ann steers it/ };
+      await assert.rejects(applyChanges(bob, await bed.request({ [ALL]: list("bob") })), busy);
+      await assert.rejects(
+        applyChanges(bob, await bed.request({ [WEB]: list("bob") }, { pace: paceOf([100]) })),
+        busy,
+      );
+      await applyChanges(bob, await bed.request({ [WEB]: list("bob") }));
+      await pauseRollout(bob);
+      await bed.says(/paused by bob/);
+      assert.equal(await resumeRollout(bob), undefined);
+      assert.equal((await undoRollout(bob, "not today")).outcome, "taken back");
+      assert.equal((await ending).why, "undone by bob: not today");
+      assert.deepEqual(await bed.values(), { [ALL]: list("old"), [WEB]: list("bob") });
+      await bed.assertOnlyHistoryIsLeft();
+    });
+
+    test("who has lost the lease writes nothing, and takes the lock again only if it is free", async () => {
+      const { bed, interrupt } = await baking();
+      await interrupt();
+      const seatOf = async (user: string) => {
+        const seen = await readStanding(bed.ports());
+        return new Seat(bed.ports({ user }), { id: seen.state?.change.id ?? "", seen });
+      };
+      const loseLease = async () =>
+        client.leaseRevoke((await readStanding(bed.ports())).lease ?? 0n, { signal });
+      const write = { success: [{ kind: "delete" as const, key: `${bed.prefix}/${ALL}` }] };
+      await using ann = await seatOf("ann");
+      assert.ok(await ann.look());
+      await loseLease();
+      assert.equal(await ann.write(write), false);
+      assert.ok(await ann.look());
+      await loseLease();
+      await using bob = await seatOf("bob");
+      assert.ok(await bob.look());
+      assert.deepEqual([await ann.write(write), await ann.look()], [false, undefined]);
+      assert.equal((await bed.values())[ALL], list("old"));
+    });
+
+    /** The rollout's terminal ends while it waits for the host. */
+    async function abandoned() {
+      const bed = new Bed(client);
+      await bed.answer("one");
+      const stop = new AbortController();
+      const request = await bed.request({ [ALL]: list("new") }, { pace: paceOf([100]) });
+      const ending = applyChanges(bed.ports({ signal: stop.signal }), request);
+      await bed.says(/waiting for the reached hosts/);
+      stop.abort(new Error("Ctrl-C"));
+      await assert.rejects(ending, /Ctrl-C/);
+      return bed;
+    }
+
+    test("the next terminal sees what went wrong while nobody steered", async () => {
+      const bed = await abandoned();
+      await bed.answer("one", { totals: { ...statusOf().totals, bytesLost: 5_000 } });
+      assert.match(
+        (await resumeRollout(bed.ports()))?.why ?? "",
+        /at 100%, 1 of 1 reached host lost bytes: one\. one: 5\.0 kB/,
+      );
+      assert.deepEqual(await bed.values(), {});
+      await bed.assertOnlyHistoryIsLeft();
+    });
+
+    test("after a compaction the gates go on without the earlier statuses", async () => {
+      const bed = await abandoned();
+      await bed.answer("one", { flags: ["topic-waiting:new"] });
+      await client.compact(await bed.put("other", ""), { signal });
+      assert.match((await resumeRollout(bed.ports()))?.why ?? "", /topic new takes nothing/);
+      await bed.says(/compacted/);
+    });
+  });
+}

@@ -1,0 +1,143 @@
+import assert from "node:assert/strict";
+import { hostname } from "node:os";
+import { after, before, test } from "node:test";
+import type { StoreClient } from "../../../store/client/client.ts";
+import { openClient, type SceneStore, startLogstore } from "../../support/scene.ts";
+import { logctl } from "../run-logctl.ts";
+import { Bed, list } from "./bed.ts";
+
+const WEB = "groups/web/collect_config";
+
+let store: SceneStore;
+let client: StoreClient;
+before(async () => {
+  store = await startLogstore();
+  client = openClient(store.endpoint);
+});
+after(async () => {
+  client.close();
+  await store[Symbol.asyncDispose]();
+});
+
+function newFleet() {
+  const bed = new Bed(client);
+  const run = async (words: string, stdin = "") => {
+    const { code, stdout, stderr } = await logctl([...words.split(" "), "--prefix", bed.prefix], {
+      endpoint: store.endpoint,
+      stdin,
+    });
+    return { code, text: String(stdout) + stderr };
+  };
+  const ok = async (words: string, stdin = "") => {
+    const { code, text } = await run(words, stdin);
+    assert.equal(code, 0, text);
+    return text;
+  };
+  const apply = async (groups: object, flags = "") =>
+    Number(
+      /Revision (\d+) is applied/.exec(
+        await ok(`apply -f - ${flags}`.trim(), JSON.stringify({ groups })),
+      )?.[1],
+    );
+  return { bed, run, ok, apply };
+}
+
+function group(topic: string, members: readonly string[] = []) {
+  return { members, collect: JSON.parse(list(topic)) };
+}
+
+test("rollout history has revision, time, user and reason of each change, and what was put by hand", async () => {
+  const { bed, ok, apply } = newFleet();
+  const first = await apply({ web: group("a", ["h1"]) }, "--message=first\x1b[2J");
+  const hand = await bed.put(WEB, list("hand"));
+  await apply({ eu: group("a") });
+  const third = await apply({ web: group("b", ["h1"]) }, "--overwrite");
+  await bed.delete(WEB);
+  const changes = JSON.parse(await ok("rollout history web -w json"));
+  assert.partialDeepStrictEqual(changes, [
+    { revision: first, outcome: "applied", reason: "first\x1b[2J", what: "group web; host h1" },
+    { revision: hand, outcome: "by hand", user: null },
+    { revision: third, outcome: "applied", keys: [`${bed.prefix}/${WEB}`] },
+    { revision: null, outcome: "by hand" },
+  ]);
+  assert.equal(changes.length, 4);
+  assert.ok(changes[0].user.endsWith(`@${hostname()}`));
+  assert.match(
+    await ok("rollout history"),
+    /^REVISION +TIME.*\n\d+ +20\S+Z .* applied +group web; host h1 +first\\u001b\[2J\n(.*\n){4}$/,
+  );
+  assert.equal(JSON.parse(await ok("rollout history --host h1 -w json")).length, 1);
+  assert.partialDeepStrictEqual(JSON.parse(await ok("rollout status -w json")), {
+    rollout: null,
+    last: { revision: third },
+  });
+});
+
+test("rollout undo takes a group's list and members back, and leaves their other groups", async () => {
+  const { bed, ok, apply } = newFleet();
+  const first = await apply({ web: group("a", ["h1"]) });
+  await apply({ web: group("b", ["h1"]) });
+  await apply({ web: group("c", ["h2"]), eu: { members: ["h1", "h2"] } });
+  assert.equal(
+    await ok(`rollout diff web --to ${first}`),
+    `From revision ${first} to now:\ngroup web\n    ~ /var/log/a.log\n        ~ topic: "a" → "c"\ngroups of h1\n    - web\ngroups of h2\n    + web\n`,
+  );
+  await ok("rollout undo web -m oops");
+  assert.deepEqual(await bed.values(), {
+    [WEB]: list("b"),
+    "h1/groups": '["web","eu"]',
+    "h2/groups": '["eu"]',
+  });
+  assert.match(await ok("rollout history web"), /undo to before revision \d+: oops\n$/);
+  await ok(`rollout undo web --to ${first}`);
+  assert.equal((await bed.values())[WEB], list("a"));
+  assert.match(await ok(`rollout undo web --to ${first}`), /^Nothing to undo/);
+});
+
+test("rollout undo takes back a put by hand, and can return to it", async () => {
+  const { bed, ok } = newFleet();
+  await ok("apply -f -", `hosts: {h1: {collect: ${list("a")}}}`);
+  const hand = await bed.put("h1/collect_config", list("hand"));
+  await ok("rollout undo --host h1");
+  assert.deepEqual(await bed.values(), { "h1/collect_config": list("a") });
+  await ok(`rollout undo --host h1 --to ${hand}`);
+  assert.deepEqual(await bed.values(), { "h1/collect_config": list("hand") });
+});
+
+test("apply stops at a refusal of the plan unless it is forced, and --wait names a host that is away", async () => {
+  const { bed, run } = newFleet();
+  const file = "groups: {web: {members: [h1], collect: [{path: /var/log/a.log}]}}";
+  const refused = await run("apply -f -", file);
+  assert.equal(refused.code, 1);
+  assert.match(refused.text, /Refused: .*topic.*nothing is changed/s);
+  assert.deepEqual(await bed.values(), {});
+  const forced = await run("apply -f - --force --wait", file);
+  assert.equal(forced.code, 1);
+  assert.match(forced.text, /is applied.*away: h1/s);
+});
+
+test("apply and rollout say what is wrong with a command", async () => {
+  const { run, apply } = newFleet();
+  await apply({ web: group("a") });
+  for (const [words, code, expected] of [
+    ["apply -f - --steps 10%,5%", 2, /rising percentages/],
+    ["apply -f - --steps 0%", 2, /rising percentages/],
+    ["apply -f - --steps 10", 2, /rising percentages/],
+    ["apply -f - --steps 1% --max-dead 101%", 2, /a number of hosts, or a share/],
+    ["apply -f - --bake 2m", 2, /need --steps/],
+    ["apply -f - --timeout 2m", 2, /needs --wait/],
+    ["apply -f - -w json", 2, /not supported/],
+    ["rollout undo --to 3", 2, /need a group/],
+    ["rollout diff", 2, /needs a group/],
+    ["rollout history web --host h1", 2, /exclude each other/],
+    ["rollout undo web --to 1", 1, /revision 1 is no applied change of group web, expected one of \d+/],
+    ["rollout undo wep", 1, /no applied change of group wep/],
+    ["rollout undo", 1, /no rollout is running/],
+    ["rollout pause", 1, /no rollout is running/],
+    ["rollout resume", 1, /no rollout is running/],
+  ] as const) {
+    const result = await run(words);
+    assert.equal(result.code, code, words);
+    assert.match(result.text, expected);
+  }
+});
