@@ -1,3 +1,4 @@
+import { CodedError } from "../../base/errors.ts";
 import { type Host, rolloutAt, sourceOf } from "../../conf/fleet/host-lists.ts";
 import { seenKey, stagedKey } from "../../conf/fleet/keys.ts";
 import { readStaged } from "../../conf/fleet/staging.ts";
@@ -44,8 +45,8 @@ export async function markSeen(
 
 /**
  * Of the keys that an agent has kept, those that the store lacks without proof that it once had them. In doubt the tasks go on: lines
- * that nobody wants do less harm than lines that are missing. Throws when the store does not answer, or no longer has
- * the revision of the read.
+ * that nobody wants do less harm than lines that are missing. Throws when the store does not answer, or when the read
+ * turns out to be of no use any more.
  */
 export async function lostKeys(
   store: Store,
@@ -64,6 +65,12 @@ export async function lostKeys(
       sourceOf(source.key, now) !== undefined;
     if (isKnown || !read.covers(source.key) || /^\s*\[\s*\]\s*$/.test(source.value)) continue;
     if (!(await wasDeleted(store, source, { ...options, revision: read.revision }))) lost.push(source);
+    // The proof may be of a store that was restored since the read. The tasks of a key that it has must not stop.
+    else if ((await store.get(source.key, options)).kv !== undefined)
+      throw new CodedError(
+        "ECHANGED",
+        `Cannot use the keys that were read: ${source.key} has come back since`,
+      );
   }
   return lost;
 }

@@ -35,4 +35,11 @@ suite("lostKeys()", () => {
   test("takes no key for lost on the word of a store that has replaced the one of the read", async () => {
     await assert.rejects(lostIn(new History(), 90), { code: "FutureRev" });
   });
+
+  test("takes no key for deleted that a restore has brought back since the read", async () => {
+    const restored = new History();
+    restored.put(KEPT.key, KEPT.value);
+    restored.put(seenKey(KEPT.key), "");
+    await assert.rejects(lostIn(restored, restored.header.revision), { code: "ECHANGED" });
+  });
 });
