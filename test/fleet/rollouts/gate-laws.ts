@@ -18,6 +18,8 @@ export class GateLaws {
   isHarmed = false;
   readonly #world: World;
   readonly #goneAtMs = new Map<string, number>();
+  /** The gates hold a host against its own past, so an earlier rollout's harm can hide this one's. */
+  #harmedEarlier: ReadonlySet<Host> = new Set();
   #stepAtMs = 0;
   /** When a setting was last changed past the rollout that stands. */
   #besideAtMs = Number.NEGATIVE_INFINITY;
@@ -38,6 +40,7 @@ export class GateLaws {
   stepped(intent: Intent, { from, to }: Record<"from" | "to", Switch | undefined>): void {
     const { hosts, store, now } = this.#world;
     if (from !== undefined && intent.fault !== undefined) this.#checkUnseen(intent, from);
+    if (from === undefined) this.#harmedEarlier = new Set(hosts.filter(({ wasHarmed }) => wasHarmed));
     if (to === undefined) return;
     const lives = (key: string) =>
       store.get(key) !== undefined || (this.#goneAtMs.get(key) ?? Number.NaN) > now.atMs - LOOK_AGE_MS_MAX;
@@ -54,6 +57,8 @@ export class GateLaws {
     const isExplained =
       fault !== undefined ||
       this.isHarmed ||
+      // A host that keeps a lost list never runs just what the keys say.
+      this.#world.hasLostStore ||
       Math.max(this.#besideAtMs, this.#badStepAtMs) > this.#stepAtMs - AFTERMATH_MS ||
       hosts.some((host) => this.#isDisturbed(host) || listOf(host, keysAt(now)) === REFUSED);
     this.#world.count(fault === undefined ? "good change stopped" : `gate stopped a change that is ${fault}`);
@@ -74,9 +79,11 @@ export class GateLaws {
     const before: Keys = (key) => (key === SWITCH_KEY ? undefined : after(key));
     const isBad = (line: string) => (fault === "refused" ? line === REFUSED : line.includes(`>${fault}`));
     const reached = hosts.filter((host) => isReached(host, step));
-    const showing = reached.filter(
-      (host) => !this.#isDisturbed(host) && isBad(listOf(host, after)) && listOf(host, before) !== REFUSED,
-    );
+    const showing = reached
+      .filter((host) => !this.#harmedEarlier.has(host))
+      .filter(
+        (host) => !this.#isDisturbed(host) && isBad(listOf(host, after)) && listOf(host, before) !== REFUSED,
+      );
     hold(
       "a bad change never passes the first step that shows it",
       showing.length <= reached.length / 100,

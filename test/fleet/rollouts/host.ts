@@ -37,6 +37,7 @@ export interface Surroundings {
   /** Each moment at which a setting has changed, the oldest first. */
   readonly moments: readonly Moment[];
   readonly now: Moment;
+  readonly isMended: boolean;
   delayMs(): number;
   losesAnswer(): boolean;
   failed(error: unknown): void;
@@ -59,6 +60,8 @@ export class Host implements Reader {
   isOld: boolean;
   /** When the last outage that an event has brought ends. */
   troubleAtMs = Number.NEGATIVE_INFINITY;
+  /** It has run a harmful entry at some time. */
+  wasHarmed = false;
   readonly #world: Surroundings;
   readonly #disk = new MemoryDisk();
   #agent: Agent | undefined;
@@ -185,10 +188,11 @@ export class Host implements Reader {
         if (harm === "losing") task.status = { ...task.status, bytesLost: ms };
         if (harm === "lagging")
           task.status = { ...task.status, bytesBehind: ms * 1e4, oldestUnackedAgeMs: ms };
-        if (harm === "deadly" && ms >= DEATH_MS) return this.#crash();
+        if (harm === "deadly" && ms >= DEATH_MS && !this.#world.isMended) return this.#crash();
       }
     };
     this.laws.starting(entry);
+    this.wasHarmed ||= harm !== undefined;
     if (harm !== undefined) doHarm().catch(() => undefined);
     return task;
   }

@@ -112,6 +112,7 @@ async function endRollouts(world: World): Promise<void> {
 
 async function mendAll(world: World): Promise<void> {
   world.tell("all hosts come back");
+  world.isMended = true;
   world.takeStoreAway(false);
   for (const host of world.hosts) {
     host.cutOff(false);

@@ -30,6 +30,8 @@ export class World implements Surroundings {
   backup = new History();
   /** No message is slow or lost any more. */
   isCalm = false;
+  /** All hosts are back, and no entry kills an agent any more. */
+  isMended = false;
   hasLostStore = false;
   /** When the store was last lost, or its last outage ends. */
   storeTroubleAtMs = Number.NEGATIVE_INFINITY;
