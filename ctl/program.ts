@@ -31,6 +31,7 @@ const VERBS: Readonly<Record<string, () => Promise<AddVerb>>> = {
   role: async () => (await import("./commands/role.ts")).addRole,
   "make-mirror": async () => (await import("./commands/make-mirror.ts")).addMakeMirror,
   agents: async () => (await import("./commands/agents.ts")).addAgents,
+  explain: async () => (await import("./commands/explain.ts")).addExplain,
   plan: async () => (await import("./commands/plan.ts")).addPlan,
   apply: async () => (await import("./commands/apply.ts")).addApply,
   rollout: async () => (await import("./commands/rollout.ts")).addRollout,

@@ -5,6 +5,7 @@ import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { Wakeable } from "../../base/wakeable.ts";
 import type { AgentStatus } from "../../conf/agent-status.ts";
+import { untilBeatMs } from "../../store/client/beat.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ignoreRefusal } from "../../store/client/client-error.ts";
 import type { LeaseKeeper } from "../../store/client/lease-keeper.ts";
@@ -45,6 +46,11 @@ const CONFIRM_MS = 600_000;
 const FLAGS_MS = 10_000;
 /** How often it looks for changes that nobody tells it of. */
 const LOOK_MS = 5_000;
+/**
+ * A flag soon after a change of the config is what the gates of a rollout wait for. So for FLAGS_MS it looks this often, and writes the
+ * first change of the flags at once.
+ */
+const ALERT_LOOK_MS = 1_000;
 /** Between two tries while another agent holds the key, or the store refuses. */
 const RETRY_MS = 5_000;
 
@@ -78,6 +84,9 @@ export class StatusWriter {
   #troubled = false;
   /** When the last change will have settled; undefined: its figures are written. */
   #settledAtMs: number | undefined;
+  /** When figures that are due will be written, together with those of other agents. */
+  #beatAtMs: number | undefined;
+  #alertUntilMs = 0;
   readonly #rival: RivalKey;
   readonly #budget = new WriteBudget({ burst: BUDGET_BURST, refillMs: BUDGET_REFILL_MS });
 
@@ -140,25 +149,36 @@ export class StatusWriter {
     if (!isNews && !this.#areFiguresDue(next.figures, atMs)) return true;
     if (next.config !== this.#written?.config) this.#budget.fill();
     if (!(await this.#write(encodeStatus(status), lease, signal))) return false;
+    if (next.flags !== this.#written?.flags) this.#alertUntilMs = 0;
+    if (this.#written && next.config !== this.#written.config) this.#alertUntilMs = atMs + FLAGS_MS;
     if (isNews) this.#settledAtMs = atMs + SETTLE_MS;
     const figuresAtMs = atMs + FIGURES_MS * (1 + JITTER * random.next());
-
+    this.#beatAtMs = undefined;
     this.#written = { ...next, atMs, figuresAtMs };
     return true;
   }
 
   #areFiguresDue(figures: string, atMs: number): boolean {
     const written = this.#written;
-    if (written === undefined || atMs >= written.atMs + CONFIRM_MS) return true;
+    if (written === undefined) return true;
     const hasSettled = this.#untilSettledMs() <= 0;
     if (hasSettled) this.#settledAtMs = undefined;
-    if (figures === written.figures) return false;
-    return hasSettled || (atMs >= written.figuresAtMs && this.#budget.tryTake(atMs));
+    const haveChanged = figures !== written.figures;
+    if (hasSettled && haveChanged) return true;
+    if (this.#beatAtMs === undefined) {
+      const isOld = atMs >= written.atMs + CONFIRM_MS;
+      if (!isOld && !(haveChanged && atMs >= written.figuresAtMs && this.#budget.tryTake(atMs))) return false;
+      this.#beatAtMs = atMs + untilBeatMs(this.#deps.clock);
+    }
+    return atMs >= this.#beatAtMs;
   }
 
   /** A write that took long may end when what it told of has settled already. */
   #untilNextLookMs(): number {
-    return Math.max(0, Math.min(untilGridMs(this.#deps.clock, LOOK_MS), this.#untilSettledMs()));
+    const { clock } = this.#deps;
+    const beatMs = Math.ceil((this.#beatAtMs ?? Number.POSITIVE_INFINITY) - clock.monotonicMs());
+    const lookMs = clock.monotonicMs() < this.#alertUntilMs ? ALERT_LOOK_MS : LOOK_MS;
+    return Math.max(0, Math.min(untilGridMs(clock, lookMs), this.#untilSettledMs(), beatMs));
   }
 
   #untilSettledMs(): number {
@@ -168,7 +188,7 @@ export class StatusWriter {
   #isNews(next: Pick<Written, "lease" | "config" | "flags">, atMs: number): boolean {
     const written = this.#written;
     if (written === undefined || next.lease !== written.lease || next.config !== written.config) return true;
-    return next.flags !== written.flags && atMs - written.atMs >= FLAGS_MS;
+    return next.flags !== written.flags && (atMs < this.#alertUntilMs || atMs - written.atMs >= FLAGS_MS);
   }
 
   async #write(value: Buffer, lease: bigint, signal: AbortSignal): Promise<boolean> {

@@ -293,6 +293,16 @@ suite("StatusWriter", () => {
       assert.ok(puts >= 20 && puts <= 20 + 6, `${puts} writes in twenty minutes`);
     }));
 
+  test("writes figures at whole seconds of the wall clock, where a fleet's writes share a sync", () =>
+    withWriter(async ({ store, clock, view }) => {
+      await clock.advance(MINUTE_MS);
+      const wallMs = clock.wallMs.bind(clock);
+      clock.wallMs = () => wallMs() + 300;
+      view.bytes += 1;
+      await clock.advance(6_000);
+      assert.equal(store.status().asOf, "2030-01-01T00:01:06.000Z");
+    }));
+
   test("writes a flag soon, also one that comes and goes, but not at each change", () =>
     withWriter(async ({ store, clock, view }) => {
       for (let second = 0; second < 60; second += 1) {
@@ -303,6 +313,19 @@ suite("StatusWriter", () => {
       view.flags = !store.status().flags.includes("checkpoints-not-written");
       await clock.advance(15_000);
       assert.equal(store.status().flags.includes("checkpoints-not-written"), view.flags);
+    }));
+
+  test("writes the first flag after a change of the config within a second, and the next one at the usual pace", () =>
+    withWriter(async ({ store, clock, writer, view }) => {
+      view.config = { ...APPLIED, applied: { revision: 8, entries: 1, origin: "store" } };
+      writer.changed();
+      await clock.advance(2_500);
+      for (const flags of [true, false]) {
+        view.flags = flags;
+        await clock.advance(1_000);
+        assert.deepEqual(store.status().flags, ["checkpoints-not-written"]);
+        await clock.advance(1_000);
+      }
     }));
 
   test("writes again under a new lease", () =>
