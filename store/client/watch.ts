@@ -76,6 +76,8 @@ interface StreamOptions {
 async function* watchStream(context: CallContext, stream: StreamOptions): AsyncGenerator<WatchItem, void> {
   const { connection, cursor, options } = stream;
   const { signal } = options;
+  // The listener below would not hear of it.
+  signal.throwIfAborted();
   cursor.restart();
   const metadata = callMetadata(stream.token);
   // A member cut off from the leader then ends the stream, instead of leaving it silent.

@@ -238,6 +238,17 @@ for (const { name, start } of STORES) {
       await watch.end();
     });
 
+    test("ends when its signal is aborted while the stream is being opened", async () => {
+      await direct.get("a", { signal });
+      for (let turns = 0; turns < 10; turns += 1) {
+        const stopping = new AbortController();
+        const first = direct.watch({ key: "a", signal: stopping.signal })[Symbol.asyncIterator]().next();
+        for (let turn = 0; turn < turns; turn += 1) await undefined;
+        stopping.abort(new Error("enough"));
+        await assert.rejects(first, /enough/);
+      }
+    });
+
     test("ends with the signal's reason, and with the client", async () => {
       const stopping = new AbortController();
       const reason = new Error("enough");
