@@ -22,14 +22,21 @@ import { type Ending, newChange, readRecord, recordKey } from "./history.ts";
 import { refuseOverwriting } from "./overwriting.ts";
 import { type PatientPorts, type Ports, patiently, timeNow } from "./ports.ts";
 import { type Pace, type RolloutState, rolloutKeys } from "./records.ts";
-import { busyError, LOCK_TTL_SECONDS, readStanding, Seat, type Standing, TRIES_MAX } from "./seat.ts";
+import {
+  busyError,
+  LOCK_LOOK_MS,
+  LOCK_TTL_SECONDS,
+  readStanding,
+  Seat,
+  type Standing,
+  TRIES_MAX,
+} from "./seat.ts";
 import { stagingWrites } from "./staged-keys.ts";
 import { steer } from "./steer.ts";
 import { sweepingBegins } from "./turns.ts";
 
 /** The store may take a moment to notice that a lease has run out. */
 const LOCK_WAIT_MS = (LOCK_TTL_SECONDS + 3) * 1000;
-const LOCK_LOOK_MS = 250;
 
 export interface ChangeRequest {
   /** The keys from which the changes were made. */

@@ -71,22 +71,15 @@ const GATES: readonly Gate[] = [
   { name: "lag", says: "fell behind", trouble: lag },
 ];
 
-/** The gates that fail. Trouble counts only if it is more than twice as common among the reached hosts as among the others. */
 export function failedGates(hosts: readonly Observed[], gates: Gates): readonly Failure[] {
-  const reached = hosts.filter(({ isReached }) => isReached);
-  const others = hosts.filter(({ isReached }) => !isReached);
-  return GATES.flatMap(({ name, says, trouble }) => {
-    const troubled = reached.flatMap((host) => {
-      const detail = trouble(host, gates);
-      return detail === undefined ? [] : [{ ip: host.ip, detail }];
-    });
-    if (troubled.length <= allowed(gates[name], reached.length)) return [];
-    const alike = others.filter((host) => trouble(host, gates) !== undefined).length;
-    if (alike > 0 && 2 * (alike / others.length) >= troubled.length / reached.length) return [];
-    const share = `${troubled.length} of ${counted(reached.length, "reached host")}`;
-    const named = someOf(troubled.map(({ ip }) => ip));
-    return [{ gate: name, why: `${share} ${says}: ${named}. ${troubled[0]?.ip}: ${troubled[0]?.detail}` }];
-  });
+  return findings(hosts, gates).flatMap(({ excuse, ...failure }) => (excuse === undefined ? [failure] : []));
+}
+
+/** Sentences about new trouble of reached hosts for which no gate fails. */
+export function toleratedTrouble(hosts: readonly Observed[], gates: Gates): readonly string[] {
+  return findings(hosts, gates).flatMap(({ excuse, why }) =>
+    excuse === undefined ? [] : `${excuse}: ${why}`,
+  );
 }
 
 /** The trend with one more status. */
@@ -97,6 +90,31 @@ export function trendWith(trend: Trend | undefined, status: AgentStatus): Trend 
   if (trend.status.asOf === status.asOf) return trend;
   const rises = bytesBehind > trend.status.totals.bytesBehind ? trend.rises + 1 : 0;
   return { status, rises, fromBytes: rises <= 1 ? bytesBehind : trend.fromBytes };
+}
+
+/** Trouble counts only if it is more than twice as common among the reached hosts as among the others. */
+function findings(
+  hosts: readonly Observed[],
+  gates: Gates,
+): readonly (Failure & { readonly excuse?: string })[] {
+  const reached = hosts.filter(({ isReached }) => isReached);
+  const others = hosts.filter(({ isReached }) => !isReached);
+  return GATES.flatMap(({ name, says, trouble }) => {
+    const troubled = reached.flatMap((host) => {
+      const detail = trouble(host, gates);
+      return detail === undefined ? [] : [{ ip: host.ip, detail }];
+    });
+    const [first] = troubled;
+    if (first === undefined) return [];
+    const share = `${troubled.length} of ${counted(reached.length, "reached host")}`;
+    const why = `${share} ${says}: ${someOf(troubled.map(({ ip }) => ip))}. ${first.ip}: ${first.detail}`;
+    const failure = { gate: name, why };
+    if (troubled.length <= allowed(gates[name], reached.length))
+      return { ...failure, excuse: "within the limit" };
+    const alike = others.filter((host) => trouble(host, gates) !== undefined).length;
+    const isCommon = alike > 0 && 2 * (alike / others.length) >= troubled.length / reached.length;
+    return isCommon ? { ...failure, excuse: "as on hosts that are not reached" } : failure;
+  });
 }
 
 function allowed(limit: HostLimit, hosts: number): number {

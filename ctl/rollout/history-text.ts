@@ -3,7 +3,7 @@ import { settingOfKey } from "../../conf/fleet/keys.ts";
 import { readEntries } from "../../conf/parse-collect-config.ts";
 import { diffEntries, type FieldDiff } from "../plan/diff-entries.ts";
 import { orProblem } from "../plan/entries.ts";
-import { printable, someOf } from "../plan/words.ts";
+import { byName, printable, someOf } from "../plan/words.ts";
 import { hostOf, namesIn, whatOf } from "./edits.ts";
 import type { Edit } from "./records.ts";
 import type { Moment } from "./timeline.ts";
@@ -49,7 +49,10 @@ export function historyJson(prefix: string, moments: readonly Moment[]): string 
 
 /** Hosts at which the same happens share a paragraph. */
 export function differenceText(prefix: string, differences: readonly Difference[]): string {
-  const paragraphs = Map.groupBy(differences, (one) => {
+  const isOfHost = (one: Difference) => Number(hostOf(prefix, one) !== undefined);
+  const listsOfGroupsFirst = (a: Difference, b: Difference) =>
+    isOfHost(a) - isOfHost(b) || byName(a.key, b.key);
+  const paragraphs = Map.groupBy(differences.toSorted(listsOfGroupsFirst), (one) => {
     const setting = settingOfKey(prefix, one.key);
     const isMembership = setting?.kind === "host groups";
     const title =

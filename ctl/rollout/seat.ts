@@ -10,6 +10,8 @@ import { parseState, parseSteerer, type RolloutState, rolloutKeys, type Steerer 
 
 /** So long the lock of a dead terminal stays. */
 export const LOCK_TTL_SECONDS = 10;
+/** Between two looks at a lock that another terminal holds. */
+export const LOCK_LOOK_MS = 250;
 /** Of a write that loses against other terminals. */
 export const TRIES_MAX = 20;
 
@@ -116,7 +118,7 @@ export class Seat implements AsyncDisposable {
     }
   }
 
-  /** Tells other terminals what this one waits for. False: they know it already. */
+  /** Tells other terminals what this one waits for. False: it has told them already. */
   async note(note: string): Promise<boolean> {
     if (note === this.#note) return false;
     this.#note = note;

@@ -7,7 +7,7 @@ import { digestOrNull } from "./edits.ts";
 import { type Ending, putRecord, readEdits, readRecord, trimHistory } from "./history.ts";
 import { isUnanswered, type PatientPorts, readFleetNow } from "./ports.ts";
 import type { ChangeRecord, Edit, RolloutState } from "./records.ts";
-import { busyError, readStanding, type Seat } from "./seat.ts";
+import { busyError, LOCK_LOOK_MS, readStanding, type Seat } from "./seat.ts";
 import {
   changedMeanwhile,
   disturbance,
@@ -37,16 +37,19 @@ interface Ride {
 /** Throws CodedError "EBUSY" when somebody else steers on. */
 export async function steer(ride: Ride): Promise<Ending> {
   const { ports, seat, id } = ride;
-  for (let state = await seat.look(); state !== undefined; state = await seat.look())
-    await advance(ride, state);
-  const standing = await readStanding(ports);
-  const { state, revision } = standing;
-  if (state?.change.id === id && state.phase === "sweeping")
-    return { ...state.change, outcome: "taken back", why: state.why, revision };
-  const record = await readRecord(ports, id);
-  if (record === undefined) throw busyError(standing);
-  await trimHistory(ports);
-  return record;
+  for (;;) {
+    for (let state = await seat.look(); state !== undefined; state = await seat.look())
+      await advance(ride, state);
+    const standing = await readStanding(ports);
+    const record = await readRecord(ports, id);
+    if (record !== undefined) {
+      await trimHistory(ports);
+      return record;
+    }
+    if (standing.state?.change.id !== id || standing.state.phase !== "sweeping") throw busyError(standing);
+    // Another terminal takes it back. That one ends it, or its lease runs out.
+    await ports.clock.sleep(LOCK_LOOK_MS, ports);
+  }
 }
 
 /** Stops at a write that fails. The next look tells why. */

@@ -4,15 +4,15 @@ import { readSwitch } from "../../conf/fleet/staging.ts";
 import { ignoreRefusal } from "../../store/client/client-error.ts";
 import type { FleetKeys } from "../fleet/fleet-keys.ts";
 import { LiveKeys } from "../fleet/live-keys.ts";
-import { counted, someOf } from "../plan/words.ts";
+import { someOf } from "../plan/words.ts";
+import { toleratedTrouble } from "./gates.ts";
 import { readEdits } from "./history.ts";
 import { Lookout } from "./lookout.ts";
 import { type Move, nextMove, reachText, type Subject, type Timers } from "./next-move.ts";
 import { type PatientPorts, type Ports, readFleetNow, timeNow } from "./ports.ts";
 import type { Pace, RolloutState } from "./records.ts";
 import type { Seat } from "./seat.ts";
-import { setSwitch } from "./staged-keys.ts";
-import { settlingBegins, sweepingBegins } from "./turns.ts";
+import { settlingBegins, stepBegins, sweepingBegins } from "./turns.ts";
 
 /** Between two looks; a large fleet takes longer to look at, and is looked at more seldom. */
 const LOOK_MS_MIN = 250;
@@ -22,6 +22,11 @@ interface Steering {
   readonly ports: PatientPorts;
   readonly seat: Seat;
   readonly pace: Pace;
+}
+
+interface Decision {
+  readonly move: Move;
+  readonly hosts: readonly Subject[];
 }
 
 /** Resolves when the rollout is in another phase, or somebody else steers. */
@@ -59,9 +64,7 @@ class Stepper {
     // A watch may be behind without a sign. What is written rests on a read.
     const fleet = await readFleetNow(ports);
     this.#read = fleet;
-    const { move, hosts } = this.#decide(state, fleet);
-    if (move.kind === "wait") return this.#wait(state, { move, hosts });
-    return this.#act(state, { move, hosts, fleet });
+    return this.#act(state, { ...this.#decide(state, fleet), fleet });
   }
 
   /** The statuses before a step are in the store's own history, so they outlive a terminal. */
@@ -81,10 +84,7 @@ class Stepper {
     this.#read = await readFleetNow(ports);
   }
 
-  #decide(
-    state: RolloutState,
-    fleet: FleetKeys,
-  ): { readonly move: Move; readonly hosts: readonly Subject[] } {
+  #decide(state: RolloutState, fleet: FleetKeys): Decision {
     const { ports, pace } = this.#steering;
     const nowMs = ports.clock.monotonicMs();
     if (ports.outages() !== this.#outages) {
@@ -112,31 +112,27 @@ class Stepper {
 
   async #act(
     state: RolloutState,
-    facts: {
-      readonly move: Exclude<Move, { kind: "wait" }>;
-      readonly hosts: readonly Subject[];
-      readonly fleet: FleetKeys;
-    },
+    { move, hosts, fleet }: Decision & { readonly fleet: FleetKeys },
   ): Promise<void> {
     const { ports, seat, pace } = this.#steering;
-    const { move, hosts, fleet } = facts;
-    if (move.kind !== "step") {
-      const { prefix } = ports;
-      await seat.write(
-        move.kind === "finish" ? settlingBegins(prefix, state) : sweepingBegins(prefix, state, move.why),
-      );
-      return;
-    }
-    const { step, percent } = move;
-    const reaches = [...state.reaches, { step, percent, revision: fleet.revision, at: timeNow(ports) }];
-    const success = [setSwitch(ports.prefix, { id: state.change.id, percent })];
-    if (!(await seat.write({ state: { ...state, reaches }, success }))) return;
+    const { prefix, report } = ports;
+    if (move.kind === "wait") return this.#wait(state, { move, hosts });
+    if (move.kind === "take back") return void (await seat.write(sweepingBegins(prefix, state, move.why)));
+    const reach = move.kind === "step" && {
+      step: move.step,
+      percent: move.percent,
+      revision: fleet.revision,
+    };
+    const write = reach
+      ? stepBegins(prefix, state, { ...reach, at: timeNow(ports) })
+      : settlingBegins(prefix, state);
+    if (!(await seat.write(write))) return;
+    for (const trouble of toleratedTrouble(hosts, pace.gates)) report(`Passed over, ${trouble}`);
+    if (!reach) return;
     const old = hosts.flatMap(({ ip, kind }) => (kind === "at the end" ? ip : []));
-    if (reaches.length === 1 && old.length > 0)
-      ports.report(
-        `Too old for steps, and changed only at the end, past the gates: ${counted(old.length, "host")}: ${someOf(old)}`,
-      );
-    ports.report(`${stepName(pace, step)}: reaches ${reachText(hosts, percent)}`);
+    if (state.reaches.length === 0 && old.length > 0)
+      report(`Too old for steps, so they get their own list only at the end, past the gates: ${someOf(old)}`);
+    report(`${stepName(pace, reach.step)}: reaches ${reachText(hosts, reach.percent)}`);
   }
 }
 

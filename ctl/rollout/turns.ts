@@ -1,7 +1,13 @@
-/** The two writes that decide a rollout. The state and the switch change together, so they never disagree. */
-import type { RolloutState } from "./records.ts";
+/** The writes that change what hosts run. The state and the switch change together, so they never disagree. */
+import type { Reach, RolloutState } from "./records.ts";
 import type { SeatWrite } from "./seat.ts";
 import { setSwitch } from "./staged-keys.ts";
+
+/** The change counts for more hosts. */
+export function stepBegins(prefix: string, state: RolloutState, reach: Reach): SeatWrite {
+  const success = [setSwitch(prefix, { id: state.change.id, percent: reach.percent })];
+  return { state: { ...state, reaches: [...state.reaches, reach] }, success };
+}
 
 /** The change counts for all hosts, and for good. */
 export function settlingBegins(prefix: string, { paused: _, ...state }: RolloutState): SeatWrite {

@@ -31,7 +31,7 @@ export function wayBack(moments: readonly Moment[], { owner, to }: Wish, fleet: 
   }
   const undone = done.slice(at + 1).flatMap(({ edits }) => edits);
   const earliest = new Map(undone.toReversed().map(({ key, before }) => [key, before]));
-  const changes = [...earliest].toReversed().flatMap(([key, old]) => {
+  const changes = [...earliest].flatMap(([key, old]) => {
     const before = fleet.keys.get(key);
     const now = textOf(before);
     const isMembership = "group" in owner && hostOf(fleet.prefix, { key }) !== undefined;

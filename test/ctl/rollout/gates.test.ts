@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AgentStatus } from "../../../conf/agent-status.ts";
-import { DEFAULT_GATES, failedGates, type Trend, trendWith } from "../../../ctl/rollout/gates.ts";
+import {
+  DEFAULT_GATES,
+  failedGates,
+  type Trend,
+  toleratedTrouble,
+  trendWith,
+} from "../../../ctl/rollout/gates.ts";
 import {
   type Move,
   nextMove,
@@ -129,6 +135,17 @@ test("failedGates() names the hosts, and takes limits in hosts", () => {
   const why = "7 of 8 reached hosts died or restarted: a0, a1, a2, a3, a4 and 2 more. a0: its status is gone";
   assert.deepEqual(failedGates(hosts, { ...DEFAULT_GATES, dead: { hosts: 6 } }), [{ gate: "dead", why }]);
   assert.deepEqual(failedGates(hosts, { ...DEFAULT_GATES, dead: { hosts: 7 } }), []);
+});
+
+test("toleratedTrouble() tells what passes, and why", () => {
+  assert.deepEqual(toleratedTrouble([host(GONE), ...many(99, host())], DEFAULT_GATES), [
+    "within the limit: 1 of 100 reached hosts died or restarted: a. a: its status is gone",
+  ]);
+  assert.match(
+    toleratedTrouble([host(GONE), other(GONE)], DEFAULT_GATES).join(),
+    /^as on hosts that are not reached/,
+  );
+  assert.deepEqual(toleratedTrouble([host(GONE), other()], DEFAULT_GATES), []);
 });
 
 const BAKE_MS = 120_000;
