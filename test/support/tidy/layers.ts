@@ -67,6 +67,8 @@ const PURE = [
   "base/generation-name.ts",
   "conf/fleet/",
   "conf/list-checks.ts",
+  "ctl/rollout/gates.ts",
+  "ctl/rollout/next-move.ts",
   "store/http2/connection.ts",
   "store/http2/frame-reader.ts",
   "store/http2/hpack-decoder.ts",
