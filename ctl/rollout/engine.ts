@@ -22,14 +22,21 @@ import { type Ending, newChange, readRecord, recordKey } from "./history.ts";
 import { refuseOverwriting } from "./overwriting.ts";
 import { type PatientPorts, type Ports, patiently, timeNow } from "./ports.ts";
 import { type Pace, type RolloutState, rolloutKeys } from "./records.ts";
-import { busyError, LOCK_TTL_SECONDS, readStanding, Seat, type Standing, TRIES_MAX } from "./seat.ts";
+import {
+  busyError,
+  LOCK_LOOK_MS,
+  LOCK_TTL_SECONDS,
+  readStanding,
+  Seat,
+  type Standing,
+  TRIES_MAX,
+} from "./seat.ts";
 import { stagingWrites } from "./staged-keys.ts";
 import { steer } from "./steer.ts";
 import { sweepingBegins } from "./turns.ts";
 
 /** The store may take a moment to notice that a lease has run out. */
 const LOCK_WAIT_MS = (LOCK_TTL_SECONDS + 3) * 1000;
-const LOCK_LOOK_MS = 250;
 
 export interface ChangeRequest {
   /** The keys from which the changes were made. */
@@ -71,7 +78,7 @@ export async function applyChanges(given: Ports, request: ChangeRequest): Promis
   await using seat = new Seat(ports, { id, seen });
   const state: RolloutState = { change, phase: "staging", pace, reaches: [] };
   const begun = await seat.write({ state, compare: [unchanged(recordKey(prefix, id), 0)] });
-  if (begun !== undefined) ports.report(`Rollout ${id} begins: ${change.what}`);
+  if (begun) ports.report(`Rollout ${id} begins: ${change.what}`);
   const batches = [...inBatches([...parts.map(unguarded), ...stagingWrites(id, edits)])];
   return await steer({ ports, seat, id, staging: { edits, batches } });
 }
@@ -115,7 +122,7 @@ export async function undoRollout(given: Ports, message: string): Promise<Ending
     }
     await using seat = new Seat(ports, { id, seen });
     const isOpen = state.phase === "staging" || state.phase === "stepping";
-    if ((await seat.write(isOpen ? sweepingBegins(ports.prefix, state, why) : {})) !== undefined)
+    if (await seat.write(isOpen ? sweepingBegins(ports.prefix, state, why) : {}))
       return await steer({ ports, seat, id });
   }
   throw busyError(seen);
