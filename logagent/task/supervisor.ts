@@ -148,7 +148,8 @@ export class Supervisor {
     } catch (error) {
       log.error({ path: task.entry.path, reason: errorMessage(error) }, "task stopped with an error");
     } finally {
-      stopped.abort();
+      // Without a reason it would make an error, with a stack trace.
+      stopped.abort("stopped");
       await timer;
     }
   }
