@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ALL, groupListKey } from "../conf/fleet/keys.ts";
 import { StoreClient } from "../store/client/client.ts";
 import { startProcess } from "../test/support/process.ts";
-import { Crowds, endpointOf, entryOf, LOG_NAMES, PREFIX } from "./fleet/crowds.ts";
+import { Crowds, endpointOf, entriesOf, PREFIX } from "./fleet/crowds.ts";
 import type { Benchmark, Row, Setting } from "./runner/row.ts";
 import { inTurns } from "./runner/turns.ts";
 import { usageOf } from "./runner/usage.ts";
@@ -42,7 +42,7 @@ async function measure(cluster: Cluster, setting: Setting) {
   const endpoint = endpointOf(cluster);
   using client = StoreClient.create({ endpoints: [endpoint] });
   const call = { signal: new AbortController().signal };
-  const list = LOG_NAMES.map((name) => entryOf(cluster, name));
+  const list = entriesOf(cluster, "light");
   await client.put(groupListKey(PREFIX, ALL), JSON.stringify(list), call);
   await using crowds = await Crowds.start(cluster, { kind: "light", size });
   await crowds.ready(size);

@@ -26,6 +26,7 @@ export function withoutVariables(text: string): string {
  * filled in once more by others (`isPartial`), who find no variable in the values of these.
  */
 export function fillIn(text: string, variables: Variables, { isPartial = false } = {}): string {
+  if (!text.includes("${")) return text;
   return text.replace(MARK, (written: string, name: string | undefined) => {
     if (name === undefined) return isPartial ? written : "${";
     const value = variables.get(name.toLowerCase());

@@ -11,7 +11,7 @@ import { run } from "../../test/support/process.ts";
 import type { Setting } from "../runner/row.ts";
 import { median } from "../runner/turns.ts";
 import type { Cluster } from "../store/cluster.ts";
-import { Crowds, endpointOf, entryOf, type Fleet, LOG_NAMES, PREFIX } from "./crowds.ts";
+import { Crowds, endpointOf, entriesOf, type Fleet, PREFIX } from "./crowds.ts";
 
 const CHANGES = 5;
 /** The statuses and files of one change are written by then. */
@@ -24,7 +24,7 @@ export async function runApplies(cluster: Cluster, fleet: Fleet, setting: Settin
   const [node, ...logctl] = await setting.command("logctl");
   const file = join(cluster.folder, "fleet.yaml");
   const members = hostsOf(cluster.folder, fleet.size).map(({ ip }) => ip);
-  const [ofAll, changing, ...others] = LOG_NAMES.map((name) => entryOf(cluster, name));
+  const [ofAll, changing, ...others] = entriesOf(cluster, fleet.kind);
   using client = StoreClient.create({ endpoints: [endpoint] });
   await using commits = await Commits.follow(client);
   await client.put(groupListKey(PREFIX, ALL), JSON.stringify([ofAll]), { signal: commits.signal });

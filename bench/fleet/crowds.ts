@@ -9,13 +9,15 @@ import type { Cluster } from "../store/cluster.ts";
 
 export const PREFIX = "/logagent";
 /** The files of each host. */
-export const LOG_NAMES = ["access", "error", "app", "audit"] as const;
+const LOG_NAMES = ["access", "error", "app", "audit"] as const;
 const SCRIPTS = {
   light: join(import.meta.dirname, "light-crowd.ts"),
   whole: join(import.meta.dirname, "../../deploy/fleet/crowd.ts"),
 };
 /** Each agent has a socket, and a whole one has a dozen files open too. */
 const AGENTS_PER_PROCESS_MAX = 2_500;
+/** Characters of its log, for a process that ends by itself. */
+const SHOWN_MAX = 4_000;
 
 export interface Fleet {
   readonly kind: keyof typeof SCRIPTS;
@@ -25,9 +27,15 @@ export interface Fleet {
 /** The agents of a benchmark, in a process for each core or more. Their folders lie in that of the cluster. */
 export class Crowds implements AsyncDisposable {
   readonly #processes: readonly RunningProcess[];
+  #isClosed = false;
 
   private constructor(processes: readonly RunningProcess[]) {
     this.#processes = processes;
+    for (const one of processes)
+      void one.exited.then((exit) => {
+        if (!this.#isClosed)
+          console.error("A process of agents has ended:", exit, one.output().slice(-SHOWN_MAX));
+      });
   }
 
   static async start(cluster: Cluster, { kind, size }: Fleet): Promise<Crowds> {
@@ -62,6 +70,7 @@ export class Crowds implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#isClosed = true;
     await Promise.all(this.#processes.map((one) => one.kill()));
   }
 }
@@ -70,6 +79,10 @@ export function endpointOf(cluster: Cluster): string {
   return `http://127.0.0.1:${cluster.members[0]?.port}`;
 }
 
-export function entryOf(cluster: Cluster, name: string): { readonly path: string; readonly topic: string } {
-  return { path: logOnEachHost(cluster.folder, `${name}.log`), topic: `${name}_log` };
+/** An entry for each log. An agent without files gets the paths that a server would have. */
+export function entriesOf({ folder }: Cluster, kind: Fleet["kind"]) {
+  return LOG_NAMES.map((name) => ({
+    path: kind === "whole" ? logOnEachHost(folder, `${name}.log`) : `/var/log/shop/${name}.log`,
+    topic: `${name}_log`,
+  }));
 }

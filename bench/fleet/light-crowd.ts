@@ -38,7 +38,7 @@ for (let at = Number(from); at < hosts.length; at += STARTING_MAX)
 
 /** Resolves when it runs its first list. */
 async function start(host: Host, log: Logger): Promise<void> {
-  const config = agentConfigSchema.parse(agentConfigOf(host, endpoint));
+  const config = agentConfigSchema.parse({ ...agentConfigOf(host, endpoint), allow: ["/var/log/**"] });
   mkdirSync(config.dataDir, { recursive: true });
   const clock = ownClock();
   const nothing = () => undefined;
