@@ -44,7 +44,7 @@ export class Crowds implements AsyncDisposable {
       mkdirSync(logs, { recursive: true });
       for (const name of LOG_NAMES) writeFileSync(join(logs, `${name}.log`), "a first line\n");
     }
-    const count = Math.max(availableParallelism(), Math.ceil(size / AGENTS_PER_PROCESS_MAX));
+    const count = Math.max(Math.min(size, availableParallelism()), Math.ceil(size / AGENTS_PER_PROCESS_MAX));
     const edge = (i: number) => String(Math.floor((size * i) / count));
     const start = (_: unknown, i: number) =>
       startProcess(process.execPath, [SCRIPTS[kind], folder, endpointOf(cluster), edge(i), edge(i + 1)]);

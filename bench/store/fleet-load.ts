@@ -58,7 +58,7 @@ async function deliveryMs(
   return (await untilAborted(promise, { signal: AbortSignal.timeout(EVENT_TIMEOUT_MS) })) - startMs;
 }
 
-async function fewAtATime(
+export async function fewAtATime(
   agents: readonly SimulatedAgent[],
   act: (agent: SimulatedAgent) => Promise<unknown>,
 ): Promise<void> {

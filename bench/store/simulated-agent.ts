@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ALL, groupListKey, hostKeys, switchKey } from "../../conf/fleet/keys.ts";
+import { systemClock } from "../../base/clock.ts";
+import { ALL, groupListKey, hostKeys, seenKey, switchKey } from "../../conf/fleet/keys.ts";
+import { untilBeatMs } from "../../store/client/beat.ts";
 import { keyRange } from "../../store/client/key-range.ts";
 import {
   Compare_CompareTarget,
@@ -21,6 +23,8 @@ export const SHARED_KEY = groupListKey(PREFIX, ALL);
 const LEASE_TTL_SECONDS = 30;
 const RENEW_MS = 15_000;
 const JITTER = 0.2;
+/** As in status-writer.ts, session.ts and store-client.ts. */
+const PACE = { statusMs: 60_000, readAgainMs: 300_000, pingMs: 600_000 } as const;
 const RETRY_MS = 250;
 const TRIES_MAX = 10;
 const STATUS = Buffer.alloc(1_200, "s");
@@ -43,7 +47,9 @@ export class SimulatedAgent implements Disposable {
   #lease = 0n;
   #renewals = 0;
   #onRenewed: () => void = () => undefined;
-  #renewing: NodeJS.Timeout | undefined;
+  #status: Buffer = STATUS;
+  readonly #timers = new Set<NodeJS.Timeout>();
+  readonly #watches: number[] = [];
 
   constructor(number: number) {
     const ip = `10.0.${number >> 8}.${number & 0xff}`;
@@ -59,7 +65,30 @@ export class SimulatedAgent implements Disposable {
     this.#client = await LeanClient.connect(target);
     this.#renewals = this.#openRenewals();
     await Promise.all([this.#followConfig(), this.#followRivals(), this.#showStatus()]);
-    this.#renewing = setInterval(() => void this.#renew(), RENEW_MS * (1 - JITTER * Math.random())).unref();
+    this.#repeat(
+      () => this.#renew(),
+      () => RENEW_MS * (1 - JITTER * Math.random()),
+    );
+  }
+
+  /** From now on it does all that an agent does whose figures always change, and has done so for long. A renewal stands for a ping. */
+  async stayBusy(status: Buffer): Promise<void> {
+    this.#status = status;
+    await this.#putStatus(this.#lease);
+    // The wait for the beat makes it a whole minute.
+    this.#repeat(
+      () => this.#putStatus(this.#lease),
+      () => PACE.statusMs - 500,
+    );
+    this.#repeat(
+      () => this.#readAgain(),
+      () => PACE.readAgainMs * (1 - Math.random() / 2),
+    );
+    this.#repeat(
+      () => this.#renew(),
+      () => PACE.pingMs,
+      { isOnBeat: false },
+    );
   }
 
   /** In a crowd the kernel may reset a connection, and the store may refuse a write. Then the agent tries again. */
@@ -77,12 +106,34 @@ export class SimulatedAgent implements Disposable {
 
   /** It may join again. */
   [Symbol.dispose](): void {
-    clearInterval(this.#renewing);
+    for (const timer of this.#timers) clearTimeout(timer);
+    this.#timers.clear();
+    this.#watches.length = 0;
     this.#client?.[Symbol.dispose]();
   }
 
   get #store(): LeanClient {
     return this.#client ?? assert.fail("the agent has not joined");
+  }
+
+  /** It begins anywhere in an interval. A failure is left to the next time. */
+  #repeat(act: () => Promise<unknown>, intervalMs: () => number, { isOnBeat = true } = {}): void {
+    const after = (ms: number) => {
+      const onTime = () => {
+        this.#timers.delete(timer);
+        after(intervalMs());
+        act().catch(() => undefined);
+      };
+      const timer = setTimeout(onTime, isOnBeat ? untilBeatMs(systemClock, ms) : ms).unref();
+      this.#timers.add(timer);
+    };
+    after(intervalMs() * Math.random());
+  }
+
+  async #readAgain(): Promise<void> {
+    for (const stream of this.#watches.splice(0)) this.#store.cancel(stream);
+    await Promise.all([this.#followConfig(), this.#followRivals()]);
+    await this.#store.call("KV/Range", rangeOf(keyRange(seenKey(SHARED_KEY), {})));
   }
 
   async #followConfig(): Promise<void> {
@@ -105,6 +156,7 @@ export class SimulatedAgent implements Disposable {
       onMessage: (message) => (uncreated === 0 ? this.onEvent() : --uncreated === 0 && resolve(message)),
       onEnd: () => uncreated > 0 && reject(new Error("the store has ended a watch")),
     });
+    this.#watches.push(stream);
     for (const range of ranges) {
       const request = WatchRequest.fromPartial({
         requestUnion: { $case: "createRequest", value: { ...range, fragment: true } },
@@ -120,10 +172,17 @@ export class SimulatedAgent implements Disposable {
       const grant = LeaseGrantRequest.encode({ ID: 0n, TTL: LEASE_TTL_SECONDS }).finish();
       this.#lease = LeaseGrantResponse.decode(await this.#store.call("Lease/LeaseGrant", grant)).ID;
     } else await this.#renew();
+    await this.#putStatus(before);
+  }
+
+  /** `before`: the lease that the key has. */
+  async #putStatus(before: bigint): Promise<void> {
     const key = Buffer.from(this.#statusKey);
     const txn = TxnRequest.fromPartial({
       compare: [{ key, target: Compare_CompareTarget.LEASE, targetUnion: { $case: "lease", value: before } }],
-      success: [{ request: { $case: "requestPut", value: { key, value: STATUS, lease: this.#lease } } }],
+      success: [
+        { request: { $case: "requestPut", value: { key, value: this.#status, lease: this.#lease } } },
+      ],
     });
     const { succeeded } = TxnResponse.decode(
       await this.#store.call("KV/Txn", TxnRequest.encode(txn).finish()),

@@ -1,0 +1,89 @@
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import { StoreClient } from "../../store/client/client.ts";
+import { eventually, startProcess } from "../../test/support/process.ts";
+import type { Setting } from "../runner/row.ts";
+import { usageOf } from "../runner/usage.ts";
+import type { Cluster } from "../store/cluster.ts";
+import { fewAtATime } from "../store/fleet-load.ts";
+import { SHARED_KEY, SimulatedAgent } from "../store/simulated-agent.ts";
+import { Crowds, endpointOf, entriesOf, PREFIX } from "./crowds.ts";
+
+/**
+ * A window holds one status of each agent. After `settleMs` a real agent has spent its first burst of statuses, and its periodic reads
+ * have begun. After `warmMs` the store has collected the garbage of the joins, or `logctl` has read all keys.
+ */
+const FULL = { size: 10_000, windowMs: 60_000, settleMs: 150_000, warmMs: 20_000 };
+const QUICK = { size: 200, windowMs: 5_000, settleMs: 1_000, warmMs: 2_000 };
+const CALL = { signal: new AbortController().signal };
+
+export function scaleOf({ isQuick }: Setting): typeof FULL {
+  return isQuick ? QUICK : FULL;
+}
+
+/** Lean clients send the traffic of busy agents, and leave the cores to the store, as agents on other machines do. */
+export async function runLeanAgents(cluster: Cluster, setting: Setting) {
+  const { size, windowMs, warmMs } = scaleOf(setting);
+  const endpoint = endpointOf(cluster);
+  using client = await clientWithList(cluster);
+  const status = await realStatus(cluster, client);
+  const member = await cluster.leader();
+  using stack = new DisposableStack();
+  const agents = Array.from({ length: size }, (_, i) => stack.use(new SimulatedAgent(i)));
+  await fewAtATime(agents, (agent) => agent.join(member).then(() => agent.stayBusy(status)));
+  await sleep(warmMs);
+
+  const revision = async () => (await client.get(SHARED_KEY, CALL)).header.revision;
+  const first = await revision();
+  const percent = await percentOf(() => cluster.cpuSeconds, windowMs);
+  const statuses = ((await revision()) - first) / (windowMs / 1000);
+
+  const [node, ...logctl] = await setting.command("logctl");
+  await using watcher = await startProcess(node, [...logctl, "--endpoints", endpoint, "agents", "--watch"]);
+  await sleep(warmMs);
+  const [watchedPercent, logctlPercent] = await Promise.all([
+    percentOf(() => cluster.cpuSeconds, windowMs),
+    percentOf(() => usageOf(watcher.pid).cpuSeconds, windowMs),
+  ]);
+  assert.ok(!agents.some(({ hasLostLease }) => hasLostLease), "each agent still has its status");
+  return { percent, watchedPercent, logctlPercent, statuses, statusBytes: status.length };
+}
+
+/** The agent's own code makes the traffic, and competes with the store for the cores and their caches. */
+export async function runLightAgents(cluster: Cluster, setting: Setting) {
+  const { size, windowMs, settleMs } = scaleOf(setting);
+  using client = await clientWithList(cluster);
+  await using crowds = await Crowds.start(cluster, { kind: "light", size });
+  await crowds.ready(size);
+  await sleep(settleMs);
+  const percent = await percentOf(() => cluster.cpuSeconds, windowMs);
+  const { count } = await client.range(`${PREFIX}/10.`, { prefix: true, countOnly: true, ...CALL });
+  assert.equal(count, size, "each agent still has its status");
+  return { percent };
+}
+
+async function clientWithList(cluster: Cluster): Promise<StoreClient> {
+  const client = StoreClient.create({ endpoints: [endpointOf(cluster)] });
+  await client.put(SHARED_KEY, JSON.stringify(entriesOf(cluster, "light")), CALL);
+  return client;
+}
+
+/** Of an agent that runs the list. The agent is gone afterwards, and so is its key. */
+async function realStatus(cluster: Cluster, client: StoreClient): Promise<Buffer> {
+  await using crowds = await Crowds.start(cluster, { kind: "light", size: 1 });
+  await crowds.ready(1);
+  const { value, lease } = await eventually(async () => {
+    const { kv } = await client.get(`${PREFIX}/10.0.0.1/status`, CALL);
+    assert.ok(kv?.value.includes('"digest"'));
+    return kv ?? assert.fail();
+  });
+  await crowds[Symbol.asyncDispose]();
+  await client.leaseRevoke(lease, CALL);
+  return value;
+}
+
+async function percentOf(cpuSeconds: () => number, windowMs: number): Promise<number> {
+  const before = cpuSeconds();
+  await sleep(windowMs);
+  return (100 * (cpuSeconds() - before)) / (windowMs / 1000);
+}
