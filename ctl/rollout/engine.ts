@@ -117,8 +117,9 @@ export async function undoRollout(given: Ports, message: string): Promise<Ending
     const { state } = seen;
     if (state?.change.id !== id) return endingOf(ports, id);
     if (state.phase === "settling" && seen.steerer !== undefined) {
-      await waitForLock(ports, seen);
-      continue;
+      if ((await waitForLock(ports, seen)).steerer === undefined) continue;
+      const next = "logctl rollout undo GROUP makes a new change when it has ended";
+      throw new CodedError("ETOOLATE", `rollout ${id} counts for all hosts already. ${next}`);
     }
     await using seat = new Seat(ports, { id, seen });
     const isOpen = state.phase === "staging" || state.phase === "stepping";

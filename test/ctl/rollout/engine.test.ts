@@ -165,6 +165,21 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.deepEqual(await bed.values(), { ...ownLists(130, "new"), "h7/collect_config": list("hand") });
     });
 
+    test("an undo while the values move into the plain keys is too late, and disturbs nothing", async () => {
+      const bed = new Bed(client);
+      let undo: Promise<unknown> | undefined;
+      const slow = bed.intercepted(async (send) => {
+        if ((await readStanding(bed.ports())).state?.phase !== "settling") return send();
+        if (undo !== undefined) return undo.then(send);
+        undo = undoRollout(bed.ports({ user: "bob" }), "").catch((error) => error);
+        await bed.says(/ann holds the lock/);
+        return send();
+      });
+      const ending = await applyChanges(bed.ports({ client: slow }), await bed.request(ownLists(130, "new")));
+      assert.equal(ending.outcome, "applied");
+      assert.partialDeepStrictEqual(await undo, { code: "ETOOLATE" });
+    });
+
     test("what was put or deleted by hand is overwritten only by who has seen it", async () => {
       const bed = new Bed(client);
       const apply = async (topic: string, more = {}) =>

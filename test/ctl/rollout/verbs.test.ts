@@ -141,3 +141,14 @@ test("apply and rollout say what is wrong with a command", async () => {
     assert.match(result.text, expected);
   }
 });
+
+// The last test, because the store asks for a login afterwards.
+test("the history has the store's login as the user", async () => {
+  for (const words of ["user add root:secret", "auth enable"])
+    assert.equal((await logctl(words.split(" "), { endpoint: store.endpoint })).code, 0);
+  const { ok, apply } = newFleet();
+  await apply({ web: group("a") }, "--user=root:secret");
+  assert.partialDeepStrictEqual(JSON.parse(await ok("rollout history -w json --user=root:secret")), [
+    { user: "root" },
+  ]);
+});
