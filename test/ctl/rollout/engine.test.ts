@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
+import { errorCode } from "../../../base/errors.ts";
 import {
   applyChanges,
   finishLeftovers,
@@ -171,13 +172,13 @@ for (const [name, start] of Object.entries(STORES)) {
       const slow = bed.intercepted(async (send) => {
         if ((await readStanding(bed.ports())).state?.phase !== "settling") return send();
         if (undo !== undefined) return undo.then(send);
-        undo = undoRollout(bed.ports({ user: "bob" }), "").catch((error) => error);
+        undo = undoRollout(bed.ports({ user: "bob" }), "").catch(errorCode);
         await bed.says(/ann holds the lock/);
         return send();
       });
       const ending = await applyChanges(bed.ports({ client: slow }), await bed.request(ownLists(130, "new")));
       assert.equal(ending.outcome, "applied");
-      assert.partialDeepStrictEqual(await undo, { code: "ETOOLATE" });
+      assert.equal(await undo, "ETOOLATE");
     });
 
     test("what was put or deleted by hand is overwritten only by who has seen it", async () => {
