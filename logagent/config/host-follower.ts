@@ -139,7 +139,13 @@ export class HostFollower {
     this.#isReached = reaches(keys.get(switchKey(host.keys.prefix)), host);
     if (!this.#isOwnOnly) this.#denial = undefined;
     const covers = (key: string) => ranges.some((range) => range.key === key);
-    const read = { revision: header.revision, keys, deleted: deletedKeys(events), yieldMs, covers };
+    const read = {
+      revision: header.revision,
+      keys,
+      deleted: deletedKeys(events, header.revision),
+      yieldMs,
+      covers,
+    };
     await onRead({ ...read, isFirst: events.length === 0 }, signal);
     return header.revision;
   }
@@ -172,6 +178,8 @@ function isStagedKey(key: string, { keys }: Host): boolean {
   return key === stagedKey(keys.list) || settingOfKey(keys.prefix, key)?.isStaged === true;
 }
 
-function deletedKeys(events: readonly WatchEvent[]): ReadonlySet<string> {
-  return new Set(events.flatMap(({ type, kv }) => (type === "delete" ? kv.key.toString("utf8") : [])));
+/** A deletion that lies ahead of the read was told by another store than the one that has answered. */
+function deletedKeys(events: readonly WatchEvent[], readRevision: number): ReadonlySet<string> {
+  const deletions = events.filter(({ type, kv }) => type === "delete" && kv.modRevision <= readRevision);
+  return new Set(deletions.map(({ kv }) => kv.key.toString("utf8")));
 }
