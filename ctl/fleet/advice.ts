@@ -78,7 +78,7 @@ const ADVICE: readonly Row[] = [
   [
     /^groups-not-readable$/,
     "warning",
-    "run logctl fleet enroll for it again, and restart it; until then it follows its own list alone",
+    "run logctl fleet enroll for it again; it then takes up its groups within five minutes",
   ],
   [/^own-config-unused$/, "warning", "delete one of the two configs"],
   [/^address-missing$/, "warning", "look at its network, or set ip: in its config"],

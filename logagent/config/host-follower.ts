@@ -1,4 +1,3 @@
-import { errorMessage } from "../../base/errors.ts";
 import type { Host } from "../../conf/fleet/host-lists.ts";
 import {
   ALL,
@@ -55,7 +54,7 @@ export class HostFollower {
   readonly #deps: HostFollowerDeps;
   readonly #follower: KeyFollower;
   #groups: readonly string[];
-  #denial: string | undefined;
+  #isDenied = false;
   /** The next stream asks for the own list alone. The one after it tries all keys again. */
   #isOwnNext = false;
   #isOwnOnly = false;
@@ -81,9 +80,9 @@ export class HostFollower {
     return this.#follower.isFailing;
   }
 
-  /** Why the agent follows its own list alone, though its fleet may have groups. */
-  get denial(): string | undefined {
-    return this.#denial;
+  /** The store lets the agent read its own list, and not the keys of groups. */
+  get isDeniedGroups(): boolean {
+    return this.#isDenied;
   }
 
   startOver(): void {
@@ -137,7 +136,7 @@ export class HostFollower {
     const keys = new Map(kvs.map((kv) => [kv.key.toString("utf8"), kv]));
     this.#hasStaged = [...keys.keys()].some((key) => isStagedKey(key, host));
     this.#isReached = reaches(keys.get(switchKey(host.keys.prefix)), host);
-    if (!this.#isOwnOnly) this.#denial = undefined;
+    this.#isDenied = this.#isOwnOnly && host.hasFleet;
     const covers = (key: string) => ranges.some((range) => range.key === key);
     const read = {
       revision: header.revision,
@@ -163,7 +162,6 @@ export class HostFollower {
       this.#deps.onFailure(error);
       return;
     }
-    this.#denial = errorMessage(error);
     this.#isOwnNext = true;
     this.startOver();
   }

@@ -93,9 +93,9 @@ export class RemoteConfig {
 
   get state(): ConfigState {
     const storeAway = this.#contact.away;
-    const { denial } = this.#follower;
+    const { isDeniedGroups } = this.#follower;
     const { hasFleet, groups } = this.#deps.host;
-    const ofGroups = denial === undefined ? hasFleet && { groups } : { groupsDenial: denial };
+    const ofGroups = isDeniedGroups ? { isDeniedGroups } : hasFleet && { groups };
     return { ...this.#state, ...ofGroups, ...(storeAway && { storeAway }) };
   }
 

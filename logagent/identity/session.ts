@@ -71,7 +71,7 @@ export class Session {
     const conditions: Condition[] = [];
     if (this.#hasRivals && !this.status.hasConflict)
       conditions.push({ flag: "identity-contested", detail: `Another agent also goes by ${this.ip}` });
-    if (this.config.state.groupsDenial !== undefined)
+    if (this.config.state.isDeniedGroups)
       conditions.push({ flag: "groups-not-readable", detail: "Its login may not read the keys of groups" });
     return conditions;
   }

@@ -37,8 +37,8 @@ export interface ConfigState {
     | undefined;
   /** Those in the agent's own file. Absent: it follows no groups. */
   readonly groups?: readonly string[];
-  /** Why the store does not let it read the keys of groups. */
-  readonly groupsDenial?: string;
+  /** The store does not let it read the keys of groups. */
+  readonly isDeniedGroups?: true;
   /** The store has no config, and no proof that somebody deleted it: it lost its history, or is another store. */
   readonly storeIsOlder: boolean;
   /** Why the last good config on disk is behind the applied one; undefined: it is not, as far as is known. */

@@ -24,6 +24,7 @@ export async function typeReadmeCommands(shell: UserShell): Promise<void> {
   const output = bash.output();
   assert.match(output, /^a first line$/m);
   assert.match(output, /web1 │ alive/);
+  assert.match(output, /applied.*ship the shop/);
   await eventually(
     () => {
       assert.match(bash.output(), /"daemon":"logstore","msg":"stopped"/);
@@ -35,11 +36,12 @@ export async function typeReadmeCommands(shell: UserShell): Promise<void> {
 
 function commandsOfReadme(): string {
   const section = readFileSync(README, "utf8").split("\n## Use it\n")[1] ?? "";
-  const block = [...section.matchAll(/^```sh\n(.*?)^```$/gms)].find(([, text]) =>
-    text?.includes("npx logstore"),
+  const blocks = [...section.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, text = ""]) => text);
+  const [first, fleet = ""] = ["npx logstore", "npx logctl plan"].map((command) =>
+    blocks.find((text) => text.includes(command)),
   );
-  assert.ok(block?.[1], "README.md has the commands to type under Use it");
-  return block[1];
+  assert.ok(first && fleet, "README.md has the commands to type under Use it");
+  return `${first}set -e\n${fleet}`;
 }
 
 function withWait(line: string): readonly string[] {
