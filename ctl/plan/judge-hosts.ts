@@ -1,4 +1,5 @@
 /** What would a change do to one host? Thousands of hosts have the same lists and the same rules, and are judged once. */
+import type { StatusAccepts } from "../../conf/agent-status.ts";
 import { shownValue } from "../../conf/field-issues.ts";
 import type { HostLists } from "../../conf/fleet/host-lists.ts";
 import {
@@ -13,6 +14,7 @@ import { fillIn, type Variables, variablesIn } from "../../conf/variables-in-tex
 import { checkConfig } from "../fleet/check-config.ts";
 import type { FleetHost } from "../fleet/hosts.ts";
 import { isSection, orProblem } from "./entries.ts";
+import { withStandIns } from "./stand-ins.ts";
 
 export interface Verdict {
   /** Why it would refuse its lists, but for what it refuses today too. Sentences that name the list and the entry. */
@@ -43,6 +45,8 @@ interface Rules {
   readonly kind: number;
   readonly status: FleetHost["status"];
   readonly variables: Variables;
+  /** Values that many hosts share, and the entries that are taken with them, by their ids. */
+  readonly alike: { readonly accepts: StatusAccepts; readonly taken: Map<number, boolean> } | undefined;
 }
 
 export class HostJudge {
@@ -52,6 +56,7 @@ export class HostJudge {
   readonly #entries = new Map<unknown, { readonly id: number; readonly variables: readonly string[] }>();
   readonly #ids = new Map<string, number>();
   readonly #reasons = new Map<string, string | undefined>();
+  readonly #taken = new Map<string, Map<number, boolean>>();
 
   /** Of a host that is away, only the lists themselves are judged. */
   verdictOf({ status }: FleetHost, lists: Record<"before" | "after", HostLists>): Verdict {
@@ -111,13 +116,19 @@ export class HostJudge {
   }
 
   #reasonOf({ written, isOff }: PlacedEntry, rules: Rules): string | undefined {
-    const { status } = rules;
+    const { status, alike } = rules;
     if (isOff) return unknownField({ off: true }, status);
     const { id, variables } = this.#entry(written);
-    return remembered(
-      this.#reasons,
-      `${id} ${inputsOf(rules, variables)}`,
-      () => unknownField(written, status) ?? refusalOf(written, status),
+    const reasonWith = (accepts?: StatusAccepts) =>
+      unknownField(written, status) ?? refusalOf(written, accepts);
+    if (
+      alike &&
+      variables.length > 0 &&
+      remembered(alike.taken, id, () => reasonWith(alike.accepts) === undefined)
+    )
+      return undefined;
+    return remembered(this.#reasons, `${id} ${inputsOf(rules, variables)}`, () =>
+      reasonWith(status?.accepts),
     );
   }
 
@@ -141,9 +152,15 @@ export class HostJudge {
     const { accepts, knownFields, version } = status ?? {};
     const all = Object.entries(accepts?.variables ?? {});
     const inputs = JSON.stringify([version, knownFields, accepts?.allow, all.map(([name]) => name)]);
+    const kind = remembered(this.#kinds, inputs, () => this.#kinds.size);
+    const shared = accepts && withStandIns(accepts);
     return {
-      kind: remembered(this.#kinds, inputs, () => this.#kinds.size),
+      kind,
       status,
+      alike: shared && {
+        accepts: shared,
+        taken: remembered(this.#taken, JSON.stringify([kind, shared.variables]), () => new Map()),
+      },
       variables: new Map(all.flatMap(([name, value]) => (value === null ? [] : [[name, value]]))),
     };
   }
@@ -171,9 +188,9 @@ function unknownField(written: unknown, status: FleetHost["status"]): string | u
 }
 
 /** As a clause without the entry's number, which changes when another entry comes or goes. */
-function refusalOf(written: unknown, status: FleetHost["status"]): string | undefined {
+function refusalOf(written: unknown, accepts: StatusAccepts | undefined): string | undefined {
   const list = Buffer.from(JSON.stringify([withWordEdges(written).entry]));
-  const checked = orProblem(() => checkConfig(list, status?.accepts));
+  const checked = orProblem(() => checkConfig(list, accepts));
   return "problem" in checked
     ? checked.problem.replace(/(^|; )entry 1(?: \(".*?["…]\))?: /g, "$1")
     : undefined;
