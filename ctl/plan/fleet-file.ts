@@ -14,6 +14,8 @@ export const FILE_BYTES_MAX = 16 * 1024 * 1024;
 const VALUES_MAX = 5_000_000;
 /** Mistakes that one message names; the rest is counted. */
 const SHOWN_ISSUES_MAX = 10;
+/** Templates end each document with `---`. */
+const EMPTY_LAST_DOCUMENT = /\n---\s*$/;
 
 /** What an agent takes as its `ip`. */
 export const identityField = z
@@ -60,8 +62,11 @@ export interface FleetFile {
 export function parseFleetFile(name: string, bytes: Uint8Array): FleetFile {
   const decoded = decodeText(bytes);
   if ("problem" in decoded) throw badFile(name, [decoded.problem]);
-  const yaml = readYaml(decoded.text, { keepsSpelling: true, valuesMax: VALUES_MAX });
-  if ("problem" in yaml) throw badFile(name, [yaml.problem]);
+  const yaml = readYaml(decoded.text.replace(EMPTY_LAST_DOCUMENT, "\n"), {
+    keepsSpelling: true,
+    valuesMax: VALUES_MAX,
+  });
+  if ("problem" in yaml) throw badFile(name, [mergeMark(decoded.text) ?? yaml.problem]);
   const value = yaml.value ?? {};
   if (!isSection(value))
     throw badFile(name, [`it holds ${shownValue(value)}, expected the fields "groups:" and "hosts:"`]);
@@ -82,6 +87,13 @@ export function parseFleetFile(name: string, bytes: Uint8Array): FleetFile {
 export function badFile(name: string, problems: readonly string[]): CommandFailed {
   const lead = problems.length === 1 ? " " : "\n  ";
   return new CommandFailed(`Cannot use ${name}:${problems.map((one) => lead + printable(one)).join("")}`);
+}
+
+function mergeMark(text: string): string | undefined {
+  const index = text.split("\n").findIndex((line) => line.startsWith("<<<<<<< "));
+  return index === -1
+    ? undefined
+    : `line ${index + 1}: a conflict of a merge begins here (<<<<<<<): settle it first`;
 }
 
 /** A field `x-…` is a place for anchors. A heading with nothing below it is null in YAML. An alias of a list stands for its items. */

@@ -101,3 +101,12 @@ suite("parseFleetFile()", () => {
   for (const [what, text, message] of mistakes)
     test(`names ${what}`, () => assert.throws(() => parse(text), { name: "CommandFailed", message }));
 });
+
+test("parseFleetFile() takes a last --- with nothing behind it, and names the mark of a merge", () => {
+  const parse = (text: string) => parseFleetFile("fleet.yaml", Buffer.from(text));
+  assert.deepEqual([...parse("---\r\ngroups: {web: {}}\r\n---\r\n\r\n").groups.keys()], ["web"]);
+  assert.throws(
+    () => parse("groups:\n<<<<<<< HEAD\n  web: {}\n=======\n  eu: {}\n>>>>>>> b\n"),
+    /line 2: a conflict of a merge/,
+  );
+});
