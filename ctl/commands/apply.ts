@@ -1,30 +1,30 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { fleetHosts } from "../fleet/hosts.ts";
+import { planJson } from "../plan/plan-json.ts";
 import { planText } from "../plan/plan-text.ts";
 import { readPlan } from "../plan/read-plan.ts";
 import { printable } from "../plan/words.ts";
+import { foresee } from "../rollout/foresee.ts";
 import {
+  addFileOptions,
   addMessageOption,
   addPaceOptions,
-  addPrefixOption,
   addWaitOptions,
   checkWaitFlags,
+  type FileFlags,
   type PaceFlags,
   paceOf,
   type WaitFlags,
 } from "../rollout/options.ts";
-import { busyError, readStanding } from "../rollout/seat.ts";
-import { clearLeftovers, makeChange, portsOf, waitIfAsked } from "../rollout/terminal.ts";
+import { changingVerb, type Run } from "../rollout/run.ts";
+import { clearLeftovers, makeChange, waitIfAsked } from "../rollout/terminal.ts";
 import type { Session } from "../session.ts";
-import { CommandFailed } from "../usage-error.ts";
+import { CommandFailed, UsageError } from "../usage-error.ts";
 
-interface Flags extends WaitFlags, PaceFlags {
-  readonly file: string;
-  readonly prefix: string;
+interface Flags extends FileFlags, WaitFlags, PaceFlags {
   readonly message: string;
-  readonly prune: boolean;
   readonly force: boolean;
-  readonly overwrite: boolean;
+  readonly dryRun?: string | true;
 }
 
 /** `apply -f FILE`: makes the store say what the file says, all or nothing. */
@@ -33,34 +33,41 @@ export function addApply(program: Command, session: Session): void {
     .command("apply")
     .description(
       "Changes the fleet to what a fleet.yaml says: all or nothing, at once or in steps that stop by themselves",
-    )
-    .requiredOption("-f, --file <path>", "the fleet's file, or - for standard input")
-    .option("--prune", "also delete the groups and own lists that the file does not name", false)
+    );
+  addFileOptions(command)
     .option("--force", "go on although the plan would be refused", false)
-    .option("--overwrite", "go on although a key was changed by hand after the file's revision", false);
-  for (const add of [addPrefixOption, addMessageOption, addWaitOptions, addPaceOptions]) add(command);
-  command.action(() => apply(session, command.opts<Flags>()));
+    .addOption(new Option("--dry-run [how]").hideHelp());
+  for (const add of [addMessageOption, addWaitOptions, addPaceOptions]) add(command);
+  command.action(() => {
+    const flags = command.opts<Flags>();
+    if (flags.dryRun !== undefined)
+      throw new UsageError("apply has no --dry-run: logctl plan -f FILE shows what it would do");
+    return changingVerb(session, flags, apply);
+  });
 }
 
-async function apply(session: Session, flags: Flags): Promise<void> {
+async function apply(run: Run, flags: Flags): Promise<void> {
+  const { session, ports } = run;
   const { file, prune, message, overwrite } = flags;
   const pace = paceOf(flags);
   checkWaitFlags(flags);
-  const ports = await portsOf(session, flags);
   await clearLeftovers(ports);
   // A password may come first on standard input.
-  const plan = await readPlan({ ...ports, file, prune, io: { input: session.input } });
+  const read = await readPlan({ ...ports, file, prune, io: { input: session.input } });
+  const {
+    refusals: [obstacle],
+    warnings,
+  } = await foresee(ports, read, flags);
+  const plan = { ...read, warnings: [...read.warnings, ...warnings] };
   const { fleet, changes, seenRevision } = plan;
-  session.io.out(planText(plan));
+  if (session.formatName === "json") run.result.plan = planJson(plan);
+  run.io.out(planText(plan));
   if (plan.refusals.length > 0 && !flags.force)
     throw new CommandFailed(
       "nothing is changed, because the plan is refused. Mend the file, or go on with --force",
     );
-  if (changes.length === 0) {
-    // While a rollout stands, the hosts may run something else than the file says, now or at its end.
-    const standing = await readStanding(ports);
-    if (standing.state !== undefined) throw new CommandFailed(printable(busyError(standing).message));
-  } else await makeChange(session, ports, { fleet, changes, message, pace, seenRevision, overwrite });
+  if (obstacle !== undefined) throw new CommandFailed(printable(`nothing is changed: ${obstacle}`));
+  if (changes.length > 0) await makeChange(run, { fleet, changes, message, pace, seenRevision, overwrite });
   const hosts = changes.length === 0 ? fleetHosts(fleet) : plan.affected;
-  await waitIfAsked(session, { ports, flags }, { ips: hosts.map(({ ip }) => ip) });
+  await waitIfAsked(run, flags, { ips: hosts.map(({ ip }) => ip) });
 }

@@ -1,7 +1,9 @@
 import type { Command } from "commander";
 import { explain } from "../explain/explanation.ts";
 import { explanationText } from "../explain/explanation-text.ts";
-import { noSuchAgent, readIdentity } from "../fleet/read-fleet.ts";
+import { readFleetKeys } from "../fleet/fleet-keys.ts";
+import { hostHint, namesOf } from "../fleet/known-names.ts";
+import { noSuchAgent, readIdentity, unlessDenied } from "../fleet/read-fleet.ts";
 import { readRunningLists } from "../fleet/running-lists.ts";
 import type { Session } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
@@ -23,7 +25,10 @@ export function addExplain(program: Command, session: Session): void {
     const { fleet, reports } = await readIdentity(source, ip);
     // Of agents that share the identity, the one that holds its status key.
     const [report] = reports;
-    if (report === undefined) throw noSuchAgent({ prefix, ip });
+    if (report === undefined) {
+      const all = await unlessDenied(readFleetKeys(source));
+      throw noSuchAgent({ prefix, ip, hint: all && hostHint(ip, namesOf(all)) });
+    }
     const { status } = report;
     const running = status && (await readRunningLists(source, { host: { ip, status }, fleet }));
     const explanation = explain(report, { fleet, running });

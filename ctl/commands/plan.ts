@@ -1,5 +1,4 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { systemClock } from "../../base/clock.ts";
 import { parseGoDuration } from "../../conf/go-duration.ts";
 import { answerLines } from "../plan/answers-text.ts";
 import { askHosts } from "../plan/ask-hosts.ts";
@@ -7,13 +6,12 @@ import { chooseQuestions, DEFAULT_SAMPLE, type Sample } from "../plan/choose-que
 import { planJson } from "../plan/plan-json.ts";
 import { planText } from "../plan/plan-text.ts";
 import { readPlan } from "../plan/read-plan.ts";
+import { foresee } from "../rollout/foresee.ts";
+import { addFileOptions, type FileFlags } from "../rollout/options.ts";
+import { fleetVerb, type Run } from "../rollout/run.ts";
 import type { Session } from "../session.ts";
-import { UsageError } from "../usage-error.ts";
 
-interface Options {
-  readonly file: string;
-  readonly prefix: string;
-  readonly prune: boolean;
+interface Options extends FileFlags {
   readonly exitCode: boolean;
   readonly ask?: Sample;
   readonly askTimeout?: number;
@@ -28,10 +26,8 @@ export function addPlan(program: Command, session: Session): void {
     .command("plan")
     .description(
       "Shows what a fleet.yaml would change, on which hosts, which files match there, and what would be refused",
-    )
-    .requiredOption("-f, --file <path>", "the fleet's file, or - for standard input")
-    .option("--prefix <key>", "where the agents' keys are", "/logagent")
-    .option("--prune", "also delete the groups and own lists that the file does not name", false)
+    );
+  addFileOptions(command)
     .option("--exit-code", "exit with 1 if there are changes, as git diff does", false)
     .option(
       "--ask <hosts>",
@@ -43,23 +39,27 @@ export function addPlan(program: Command, session: Session): void {
       `how long to wait for their answers (default: ${ASK_TIMEOUT_DEFAULT_MS / 1000}s)`,
       timeoutOption,
     );
-  command.action(() => showPlan(session, command.opts<Options>()));
+  command.action(() => fleetVerb(session, command.opts<Options>(), showPlan));
 }
 
-async function showPlan(session: Session, options: Options): Promise<void> {
-  const { io, formatName, signal } = session;
-  if (formatName !== "simple" && formatName !== "json")
-    throw new UsageError(`${formatName} not supported as output format`);
-  session.promptsOnStderr = true;
+async function showPlan({ session, ports }: Run, options: Options): Promise<void> {
+  const { io, formatName } = session;
   const { file, prune, ask = DEFAULT_SAMPLE, askTimeout = ASK_TIMEOUT_DEFAULT_MS } = options;
-  const store = { client: await session.client(), prefix: options.prefix.replace(/\/+$/, ""), signal };
   // A password may come first on standard input.
-  const plan = await readPlan({ ...store, file, prune, io: { input: session.input } });
-  const asker = { ...store, timeoutMs: askTimeout, clock: systemClock };
+  const read = await readPlan({ ...ports, file, prune, io: { input: session.input } });
+  const { refusals, warnings } = await foresee(ports, read, options);
+  const plan = {
+    ...read,
+    refusals: [...read.refusals, ...refusals],
+    warnings: [...read.warnings, ...warnings],
+  };
+  const asker = { ...ports, timeoutMs: askTimeout };
   const answers =
     ask.hostsPerEntry === 0 ? undefined : await askHosts(chooseQuestions(plan.affected, ask), asker);
   io.out(
-    formatName === "json" ? `${planJson(plan, answers)}\n` : planText(plan, answers && answerLines(answers)),
+    formatName === "json"
+      ? `${JSON.stringify(planJson(plan, answers))}\n`
+      : planText(plan, answers && answerLines(answers)),
   );
   if (plan.refusals.length > 0 || (options.exitCode && plan.changes.length > 0)) session.exitCode = 1;
 }

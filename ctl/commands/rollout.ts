@@ -1,9 +1,16 @@
 import type { Command } from "commander";
 import { countOption } from "../count-option.ts";
+import { printable } from "../plan/words.ts";
 import { editOf, textOf } from "../rollout/edits.ts";
 import { pauseRollout, resumeRollout, undoRollout } from "../rollout/engine.ts";
 import { readHistory } from "../rollout/history.ts";
-import { differenceText, historyJson, historyText } from "../rollout/history-text.ts";
+import {
+  type Difference,
+  differenceJson,
+  differenceText,
+  historyJson,
+  historyText,
+} from "../rollout/history-text.ts";
 import {
   addMessageOption,
   addPaceOptions,
@@ -14,14 +21,16 @@ import {
   paceOf,
   type WaitFlags,
 } from "../rollout/options.ts";
+import { expectKnown, expectRolloutOf, rolloutOf, runningWords } from "../rollout/owners.ts";
 import { type Ports, readFleetNow } from "../rollout/ports.ts";
+import { changingVerb, fleetVerb, type Run } from "../rollout/run.ts";
 import { readRolloutStatus, statusJson, statusText } from "../rollout/status.ts";
 import {
   clearLeftovers,
   endingLine,
   expectApplied,
   makeChange,
-  portsOf,
+  noteEnding,
   waitIfAsked,
   writing,
 } from "../rollout/terminal.ts";
@@ -38,7 +47,7 @@ interface Flags extends WaitFlags, PaceFlags {
   readonly owner: Owner | undefined;
 }
 
-type Verb = (session: Session, flags: Flags) => Promise<void>;
+type Verb = (run: Run, flags: Flags) => Promise<void>;
 
 /** `rollout status|pause|resume|undo|history|diff` */
 export function addRollout(program: Command, session: Session): void {
@@ -47,17 +56,21 @@ export function addRollout(program: Command, session: Session): void {
     .description("Steers the running rollout, and shows or undoes earlier changes");
   const add = (usage: string, description: string, verb: Verb): Command => {
     const command = addPrefixOption(rollout.command(usage).description(description));
-    if (usage.endsWith("[group]"))
-      command.option("--host <ip>", "a host's own list and groups, in place of a group");
+    command.option("--host <ip>", "a host's own list and groups, in place of a group");
     return command.action(() => {
       const { host, ...flags } = command.opts<Flags & { readonly host?: string }>();
-      return verb(session, { ...flags, owner: ownerOf({ group: command.args[0], host }) });
+      const owner = ownerOf({ group: command.args[0], host });
+      return ([pause, resume, undo].includes(verb) ? changingVerb : fleetVerb)(
+        session,
+        { ...flags, owner },
+        verb,
+      );
     });
   };
-  add("status", "Shows where the running rollout stands, and who steers it", status);
-  add("pause", "Lets the running rollout take no further step", pause);
+  add("status [group]", "Shows where the running rollout stands, and who steers it", status);
+  add("pause [group]", "Lets the running rollout take no further step", pause);
   addWaitOptions(
-    add("resume", "Ends a pause, and steers the rollout to its end if nobody else does", resume),
+    add("resume [group]", "Ends a pause, and steers the rollout to its end if nobody else does", resume),
   );
   const undoing = add("undo [group]", "Takes back the running rollout; with a group, its last change", undo);
   undoing.option("--to <revision>", "go back to this revision of the group's history", countOption);
@@ -66,45 +79,60 @@ export function addRollout(program: Command, session: Session): void {
     "history [group]",
     "Lists the changes of the fleet or of a group: revision, time, user, outcome, reason",
     history,
-  );
+  ).option("--to <revision>", "leave out what is later than this revision", countOption);
   const diffing = add("diff [group]", "Shows what the last change of a group has changed", diff);
   diffing.option("--to <revision>", "compare to this revision of the group's history", countOption);
 }
 
-async function status(session: Session, flags: Flags): Promise<void> {
-  const found = await readRolloutStatus(await portsOf(session, { ...flags, hasJson: true }));
+async function status({ session, ports }: Run, { owner }: Flags): Promise<void> {
+  const found = await readRolloutStatus(ports);
+  if (owner !== undefined && (await rolloutOf(ports, owner)) === undefined) {
+    const { moments } = await readMoments(ports, owner);
+    const last = moments.findLast((moment) => moment.outcome !== "by hand");
+    const own = { state: undefined, steerer: undefined, hosts: undefined, last };
+    return session.io.out(
+      session.formatName === "json" ? statusJson(own) : statusText(own, ownerName(owner)),
+    );
+  }
   session.io.out(session.formatName === "json" ? statusJson(found) : statusText(found));
 }
 
-async function pause(session: Session, flags: Flags): Promise<void> {
-  const ports = await portsOf(session, flags);
-  const { change } = await writing(session, () => pauseRollout(ports));
-  ports.report(
+async function pause(run: Run, { owner }: Flags): Promise<void> {
+  await expectRolloutOf(run.ports, owner);
+  const { change } = await writing(run, pauseRollout);
+  Object.assign(run.result, { outcome: "paused", id: change.id });
+  run.ports.report(
     `Rollout ${change.id} is paused. The hosts that it has reached keep the new lists; logctl rollout resume goes on`,
   );
 }
 
-async function resume(session: Session, flags: Flags): Promise<void> {
+async function resume(run: Run, flags: Flags): Promise<void> {
   checkWaitFlags(flags);
-  const ports = await portsOf(session, flags);
-  const ending = await writing(session, () => resumeRollout(ports));
-  if (ending !== undefined)
-    return waitIfAsked(session, { ports, flags }, { ending: expectApplied(ports, ending) });
-  ports.report("The pause is over, and the terminal that steers the rollout goes on");
+  await expectRolloutOf(run.ports, flags.owner);
+  const ending = await writing(run, resumeRollout);
+  if (ending !== undefined) return waitIfAsked(run, flags, { ending: expectApplied(run, ending) });
+  run.result.outcome = "resumed";
+  run.ports.report("The pause is over, and the terminal that steers the rollout goes on");
   if (flags.wait) throw new CommandFailed("--wait cannot wait for a rollout that another terminal steers");
 }
 
-async function undo(session: Session, flags: Flags): Promise<void> {
+async function undo(run: Run, flags: Flags): Promise<void> {
+  const { ports } = run;
   const { owner, to } = flags;
   const pace = paceOf(flags);
   checkWaitFlags(flags);
   if (owner === undefined) {
     if (to !== undefined || pace !== undefined)
       throw new UsageError("--to and --steps need a group, or --host");
-    return undoRunning(session, flags);
+    return undoRunning(run, flags);
   }
-  const ports = await portsOf(session, flags);
   await clearLeftovers(ports);
+  // Who types this means the rollout, and would be shown the way back from the change before it.
+  const running = await rolloutOf(ports, owner);
+  if (running !== undefined) {
+    const next = `logctl rollout undo, without ${"group" in owner ? "a group" : "--host"}, takes it back`;
+    throw new CommandFailed(printable(`nothing is changed: ${runningWords(running, owner)}. ${next}`));
+  }
   const { fleet, moments } = await readMoments(ports, owner);
   const { goal, changes } = wayBack(moments, { owner, to }, fleet);
   if (changes.length === 0)
@@ -112,52 +140,67 @@ async function undo(session: Session, flags: Flags): Promise<void> {
       `Nothing to undo: ${ownerName(owner)} is the same as ${to === undefined ? goal : `at ${goal}`}`,
     );
   ports.report(`Going back to ${goal}:`);
-  session.io.out(differenceText(ports.prefix, changes.map(editOf)));
+  run.io.out(differenceText(ports.prefix, changes.map(editOf)));
   const message = `undo to ${goal}${flags.message && `: ${flags.message}`}`;
   // What was put by hand is in the history that the person has chosen from.
-  const ending = await makeChange(session, ports, { fleet, changes, message, pace, overwrite: true });
-  await waitIfAsked(session, { ports, flags }, { ending });
+  const ending = await makeChange(run, { fleet, changes, message, pace, overwrite: true });
+  await waitIfAsked(run, flags, { ending });
 }
 
-async function undoRunning(session: Session, flags: Flags): Promise<void> {
-  const ports = await portsOf(session, flags);
-  const ending = await writing(session, () => undoRollout(ports, flags.message));
-  ports.report(endingLine(ending));
+async function undoRunning(run: Run, flags: Flags): Promise<void> {
+  const ending = await writing(run, (ports) => undoRollout(ports, flags.message));
+  noteEnding(run, ending);
+  run.ports.report(endingLine(ending));
   if (ending.outcome === "applied")
     throw new CommandFailed(
       "it was too late to take the rollout back. logctl rollout undo GROUP makes a new change",
     );
-  await waitIfAsked(session, { ports, flags }, { ending });
+  await waitIfAsked(run, flags, { ending });
 }
 
-async function history(session: Session, flags: Flags): Promise<void> {
-  const { io } = session;
-  const ports = await portsOf(session, { ...flags, hasJson: true });
-  const { moments } = await readMoments(ports, flags.owner);
-  if (session.formatName === "json") io.out(historyJson(ports.prefix, moments));
-  else if (moments.length > 0) io.out(historyText(ports.prefix, moments));
-  else
-    ports.report(`The history has no change of ${flags.owner ? ownerName(flags.owner) : `${ports.prefix}/`}`);
+async function history(run: Run, { owner, to }: Flags): Promise<void> {
+  const { session, ports } = run;
+  await tellRunning(run, owner);
+  const all = (await readMoments(ports, owner)).moments;
+  const moments =
+    to === undefined ? all : all.slice(0, all.findLastIndex(({ revision = Infinity }) => revision <= to) + 1);
+  if (session.formatName === "json") session.io.out(historyJson(ports.prefix, moments));
+  else if (moments.length > 0) session.io.out(historyText(ports.prefix, moments));
+  else {
+    const whose = owner ? ownerName(owner) : `${ports.prefix}/`;
+    ports.report(`The history has no change of ${whose}${to === undefined ? "" : ` up to revision ${to}`}`);
+  }
 }
 
-async function diff(session: Session, flags: Flags): Promise<void> {
-  const { owner, to } = flags;
+async function diff(run: Run, { owner, to }: Flags): Promise<void> {
+  const { session, ports } = run;
   if (owner === undefined) throw new UsageError("rollout diff needs a group, or --host");
-  const ports = await portsOf(session, flags);
+  const show = (title: string, differences: readonly Difference[]) => {
+    if (session.formatName === "json")
+      return session.io.out(`${JSON.stringify(differenceJson(differences))}\n`);
+    ports.report(title);
+    session.io.out(differenceText(ports.prefix, differences));
+  };
+  await tellRunning(run, owner);
   const { fleet, moments } = await readMoments(ports, owner);
   const tried = moments.find(({ outcome, revision }) => outcome === "taken back" && revision === to);
-  if (tried !== undefined) {
-    ports.report(`Revision ${to} was taken back. It would have changed:`);
-    return session.io.out(differenceText(ports.prefix, tried.edits));
-  }
+  if (tried !== undefined) return show(`Revision ${to} was taken back. It would have changed:`, tried.edits);
   const { goal, changes } = wayBack(moments, { owner, to }, fleet);
   const since = changes.map(({ key, before, after }) => ({
     key,
     before: after ?? null,
     after: textOf(before),
   }));
-  ports.report(`From ${goal} to now:${since.length === 0 ? " no change" : ""}`);
-  session.io.out(differenceText(ports.prefix, since));
+  show(`From ${goal} to now:${since.length === 0 ? " no change" : ""}`, since);
+}
+
+/** The history has a rollout only when it has ended. */
+async function tellRunning({ ports, io }: Run, owner: Owner | undefined): Promise<void> {
+  const running = await rolloutOf(ports, owner);
+  if (running !== undefined)
+    io.err(
+      `Note: ${printable(runningWords(running, owner))}, and is not shown here: see logctl rollout status\n`,
+    );
 }
 
 /** The keys first: a change that ends between the two reads is left out, and not taken for a put by hand. */
@@ -168,7 +211,10 @@ async function readMoments(ports: Ports, owner: Owner | undefined) {
     { changes: changes.filter(({ revision }) => revision <= fleet.revision), isTrimmed },
     fleet,
   );
-  return { fleet, moments: owner === undefined ? timeline : momentsOf(ports.prefix, timeline, owner) };
+  if (owner === undefined) return { fleet, moments: timeline };
+  const moments = momentsOf(ports.prefix, timeline, owner);
+  if (moments.length === 0) expectKnown(owner, fleet);
+  return { fleet, moments };
 }
 
 function ownerOf({ group, host }: Record<"group" | "host", string | undefined>): Owner | undefined {

@@ -2,6 +2,7 @@ import { isIP } from "node:net";
 import { groupsFolder } from "../../conf/fleet/keys.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { isDenied } from "../../store/client/client-error.ts";
+import { printable } from "../plan/words.ts";
 import { CommandFailed } from "../usage-error.ts";
 import { agentTasks, listedEntries } from "./agent-tasks.ts";
 import { byKey, type FleetStore, readFolder } from "./fleet-keys.ts";
@@ -65,8 +66,18 @@ export async function readHostKeys(store: FleetStore, id: string): Promise<Known
   return { prefix, keys: byKey([...own.kvs, ...(groups?.kvs ?? [])]), areGroupsHidden: groups === undefined };
 }
 
-export function noSuchAgent({ prefix, ip }: { readonly prefix: string; readonly ip: string }): CommandFailed {
-  return new CommandFailed(`no agent ${ip} under ${prefix}/: it has neither a config nor a status`);
+export function noSuchAgent({
+  prefix,
+  ip,
+  hint = "",
+}: {
+  readonly prefix: string;
+  readonly ip: string;
+  readonly hint?: string | undefined;
+}): CommandFailed {
+  return new CommandFailed(
+    printable(`no agent ${ip} under ${prefix}/: it has neither a config nor a status${hint}`),
+  );
 }
 
 export async function unlessDenied<Result>(reading: Promise<Result>): Promise<Result | undefined> {

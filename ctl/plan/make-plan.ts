@@ -1,5 +1,6 @@
 import { ALL, groupListKey } from "../../conf/fleet/keys.ts";
 import type { FleetKeys } from "../fleet/fleet-keys.ts";
+import { namesOf, otherSpellings } from "../fleet/known-names.ts";
 import { type Change, type Comparison, changesOf, type Unnamed, unnamedIn } from "./changes.ts";
 import { checkChanges } from "./check-changes.ts";
 import { type AffectedHost, effectsOf, noReach, type Reach } from "./effects.ts";
@@ -17,7 +18,7 @@ export interface Plan {
   /** What the file was held against. */
   readonly fleet: FleetKeys;
   readonly changes: readonly PlannedChange[];
-  /** The file's own `revision:`, which export writes. */
+  /** The file's own `revision:`, which export writes. Undefined also if the store has never had it. */
   readonly seenRevision: number | undefined;
   /** Sentences. With one of them, nothing may be written. */
   readonly refusals: readonly string[];
@@ -39,13 +40,22 @@ export function makePlan(file: FleetFile, fleet: FleetKeys, { prune }: { readonl
   const { badKeys, ...ofChanges } = checkChanges(changes, comparison);
   const effects = effectsOf(changes, { ...comparison, badKeys });
   const ofHosts = hostFindings(effects);
+  const isAhead = (file.revision ?? 0) > fleet.revision;
+  const ahead = `the file has "revision: ${file.revision}", and the store is only at ${fleet.revision}, so it does not count. Is it the export of another store?`;
   const isEmpty = file.groups.size + file.hosts.size === 0;
   return {
     fleet,
     changes: changes.map((change) => ({ ...change, reach: effects.reach.get(change.key) ?? noReach() })),
-    seenRevision: file.revision,
+    seenRevision: isAhead ? undefined : file.revision,
     refusals: [...(isEmpty && changes.length > 0 ? [EMPTY] : []), ...ofChanges.refusals, ...ofHosts.refusals],
-    warnings: [rolloutNote ?? [], ofChanges.warnings, groupsOfNoList(comparison), ofHosts.warnings].flat(),
+    warnings: [
+      rolloutNote ?? [],
+      isAhead ? ahead : [],
+      ofChanges.warnings,
+      groupsOfNoList(comparison),
+      misspelled(effects.unknown, fleet),
+      ofHosts.warnings,
+    ].flat(),
     reach: effects.total,
     affected: effects.affected,
     unknownHosts: effects.unknown,
@@ -55,6 +65,17 @@ export function makePlan(file: FleetFile, fleet: FleetKeys, { prune }: { readonl
 
 const EMPTY =
   "the file names no group and no host, so --prune would delete all. Is it the export of another store?";
+
+/** An identity is text: the same address in another spelling is another host. */
+function misspelled(unknown: readonly string[], fleet: FleetKeys): readonly string[] {
+  if (unknown.length === 0) return [];
+  const spelled = otherSpellings(namesOf(fleet).hosts);
+  const pairs = unknown.flatMap((ip) => {
+    const known = spelled(ip);
+    return known === undefined ? [] : `${known} for ${ip}`;
+  });
+  return pairs.length === 0 ? [] : [`a host counts only as its agent spells it: write ${someOf(pairs)}`];
+}
 
 /** Among the groups of a host, a typo makes a group. */
 function groupsOfNoList({ file, fleet, settings, prune }: Comparison): readonly string[] {

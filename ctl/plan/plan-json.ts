@@ -4,9 +4,9 @@ import type { Plan, PlannedChange } from "./make-plan.ts";
 import { actionOf } from "./plan-text.ts";
 
 /** A plan for programs. docs/fleet-file.md lists the fields. */
-export function planJson(plan: Plan, answers: Answers | undefined): string {
+export function planJson(plan: Plan, answers?: Answers): object {
   const { fleet, changes, reach, unnamed, warnings, refusals } = plan;
-  return JSON.stringify({
+  return {
     revision: fleet.revision,
     changes: changes.map(changeJson),
     hosts: reach,
@@ -27,7 +27,7 @@ export function planJson(plan: Plan, answers: Answers | undefined): string {
       silent: answers.silent,
       failure: answers.failure,
     },
-  });
+  };
 }
 
 function changeJson(change: PlannedChange): object {

@@ -103,8 +103,9 @@ function unnamedLines({ unnamed: { groups, hostLists } }: Plan): readonly string
 }
 
 function summary({ changes, reach, refusals }: Plan): string {
-  if (changes.length === 0) return "Plan: no changes.";
+  const refused = refusals.length > 0 ? " It would be refused." : "";
+  if (changes.length === 0) return `Plan: no changes.${refused}`;
   const count = (action: string) => changes.filter((change) => actionOf(change) === action).length;
   const keys = `${counted(count("add"), "key")} to add, ${count("change")} to change, ${count("remove")} to delete`;
-  return `Plan: ${keys}, on ${reachText(reach)}.${refusals.length > 0 ? " It would be refused." : ""}`;
+  return `Plan: ${keys}, on ${reachText(reach)}.${refused}`;
 }

@@ -47,6 +47,11 @@ export function historyJson(prefix: string, moments: readonly Moment[]): string 
   return `${JSON.stringify(changes)}\n`;
 }
 
+/** For each key: the values as they are stored. Null: there is no such key. */
+export function differenceJson(differences: readonly Difference[]): readonly Difference[] {
+  return differences.map(({ key, before, after }) => ({ key, before, after }));
+}
+
 /** Hosts at which the same happens share a paragraph. */
 export function differenceText(prefix: string, differences: readonly Difference[]): string {
   const isOfHost = (one: Difference) => Number(hostOf(prefix, one) !== undefined);

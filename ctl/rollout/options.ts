@@ -1,4 +1,4 @@
-/** The options that `apply` and `rollout` share. */
+/** The options that `plan`, `apply` and `rollout` share. */
 import { type Command, InvalidArgumentError } from "commander";
 import { parseGoDuration } from "../../conf/go-duration.ts";
 import { formatDuration } from "../go-text.ts";
@@ -10,6 +10,13 @@ export const WAIT_TIMEOUT_DEFAULT_MS = 60_000;
 const BAKE_DEFAULT_MS = 120_000;
 const STEPS_MAX = 20;
 const MESSAGE_CHARACTERS_MAX = 500;
+
+export interface FileFlags {
+  readonly file: string;
+  readonly prefix: string;
+  readonly prune: boolean;
+  readonly overwrite: boolean;
+}
 
 export interface WaitFlags {
   readonly wait: boolean;
@@ -34,6 +41,14 @@ const GATE_FLAGS = [
 
 export function addPrefixOption(command: Command): Command {
   return command.option("--prefix <key>", "where the agents' keys are", "/logagent");
+}
+
+/** Those of `plan` and `apply` that say what is wanted. */
+export function addFileOptions(command: Command): Command {
+  return addPrefixOption(command)
+    .requiredOption("-f, --file <path>", "the fleet's file, or - for standard input", fileOption)
+    .option("--prune", "also delete the groups and own lists that the file does not name", false)
+    .option("--overwrite", "go on although a key was changed by hand after the file's revision", false);
 }
 
 export function addMessageOption(command: Command): Command {
@@ -89,8 +104,18 @@ export function checkWaitFlags({ wait, timeout }: WaitFlags): void {
   if (timeout !== undefined && !wait) throw new UsageError("--timeout needs --wait");
 }
 
+/** kubectl takes several. If the last one counted, `--prune` would delete what the others have. */
+function fileOption(text: string, earlier: string | undefined): string {
+  if (earlier !== undefined)
+    throw new InvalidArgumentError(`expected one file, and ${earlier} is named already`);
+  if (text === "") throw new InvalidArgumentError("expected a path, or - for standard input");
+  return text;
+}
+
 /** A last step of 100% goes without saying. */
-function stepsOption(text: string): readonly number[] {
+function stepsOption(text: string, earlier: readonly number[] | undefined): readonly number[] {
+  if (earlier !== undefined)
+    throw new InvalidArgumentError("expected all steps in one list, such as 1%,10%,50%,100%");
   const steps = text.split(",").map((step) => percentOf(step.trim()) ?? Number.NaN);
   if (steps.length <= STEPS_MAX && steps.every((step, index) => step > (steps[index - 1] ?? 0)))
     return steps.at(-1) === 100 ? steps : [...steps, 100];
@@ -117,6 +142,9 @@ function durationOption(text: string): number {
 }
 
 function messageOption(text: string): string {
+  // `-m $REASON --steps=1%` with an empty variable would reach all hosts at once.
+  if (/^--[a-z][a-z-]*(?:=\S*)?$/.test(text))
+    throw new InvalidArgumentError("expected a reason, and this is an option");
   if (text.length <= MESSAGE_CHARACTERS_MAX) return text;
   throw new InvalidArgumentError(
     `it has ${text.length} characters, expected at most ${MESSAGE_CHARACTERS_MAX}`,

@@ -19,17 +19,27 @@ interface Intent {
 
 /** Throws CodedError "ECHANGED" if the edits would overwrite what was done by hand, and their author has not seen. */
 export async function refuseOverwriting(ports: Ports, intent: Intent): Promise<void> {
+  const unseen = await unseenByHand(ports, intent, await readHistory(ports));
+  if (unseen !== undefined) throw new CodedError("ECHANGED", `nothing is changed: ${unseen}`);
+}
+
+/** The same as a sentence. Undefined: nothing of the kind would be overwritten. */
+export async function unseenByHand(
+  ports: Ports,
+  intent: Intent,
+  history: History,
+): Promise<string | undefined> {
   const { client, signal } = ports;
   const { fleet, seenRevision: revision = 0 } = intent;
   const unseen: string[] = [];
-  for (const { key, mayBeSeen } of changedByHand(intent, await readHistory(ports))) {
+  for (const { key, mayBeSeen } of changedByHand(intent, history)) {
     const asks = mayBeSeen && unseen.length === 0;
     const then = asks ? await client.range(key, { revision, signal }).catch(ignoreRefusal) : undefined;
     if (then?.kvs.length !== 0) unseen.push(keyWithRevision(key, fleet.keys));
   }
-  if (unseen.length === 0) return;
-  const next = "Take it into the file (logctl export shows it), or go on with --overwrite";
-  throw new CodedError("ECHANGED", `nothing is changed: somebody changed ${someOf(unseen)} by hand. ${next}`);
+  if (unseen.length === 0) return undefined;
+  const take = `Take it into the file (logctl export shows it) and write "revision: ${fleet.revision}" there`;
+  return `somebody changed ${someOf(unseen)} by hand. ${take}, or go on with --overwrite`;
 }
 
 /** A deletion has no revision. It `mayBeSeen`: that is so if the key was gone at the author's revision. */

@@ -6,6 +6,8 @@ import type { KeyValue } from "../../store/client/types.ts";
 export function rolloutKeys(prefix: string) {
   const root = `/.logagent/rollouts${prefix}`;
   return {
+    /** All of them lie below it. */
+    root: `${root}/`,
     /** Of the one staged rollout: {@link RolloutState}. */
     state: `${root}/state`,
     /** Under the lease of who steers: {@link Steerer}. */

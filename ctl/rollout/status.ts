@@ -52,10 +52,13 @@ export async function readRolloutStatus(ports: Ports): Promise<RolloutStatus> {
   return { state, steerer, hosts, last: (await readRecords(ports)).at(-1) };
 }
 
-export function statusText({ state, steerer, hosts, last }: RolloutStatus): string {
+export function statusText({ state, steerer, hosts, last }: RolloutStatus, whose?: string): string {
   const lines =
     state === undefined
-      ? ["No rollout is running.", ...(last === undefined ? [] : lastLines(last))]
+      ? [
+          `No rollout${whose === undefined ? "" : ` of ${whose}`} is running.`,
+          ...(last === undefined ? [] : lastLines(last)),
+        ]
       : [...stateLines(state), ...(hosts === undefined ? [] : hostLines(hosts)), steererLine(state, steerer)];
   return lines.map((line) => `${printable(line)}\n`).join("");
 }

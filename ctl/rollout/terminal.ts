@@ -1,52 +1,55 @@
 /** Joins the engine to a command line. */
-import { hostname, userInfo } from "node:os";
-import { systemClock } from "../../base/clock.ts";
-import { CodedError, unlessSystemError } from "../../base/errors.ts";
-import { systemRandom } from "../../base/random.ts";
-import { ClientError } from "../../store/client/client-error.ts";
+import { CodedError } from "../../base/errors.ts";
+import { ClientError, isDenied } from "../../store/client/client-error.ts";
+import { isReadOnly } from "../../store/client/encode-operations.ts";
 import { LiveKeys } from "../fleet/live-keys.ts";
 import { waitForHosts } from "../fleet/wait.ts";
 import { formatSeconds } from "../go-text.ts";
 import { printable } from "../plan/words.ts";
-import type { Session } from "../session.ts";
-import { CommandFailed, UsageError } from "../usage-error.ts";
+import { CommandFailed } from "../usage-error.ts";
 import { hostsChangedBy } from "./audience.ts";
 import { applyChanges, type ChangeRequest, finishLeftovers } from "./engine.ts";
 import { type Ending, readEdits } from "./history.ts";
 import { WAIT_TIMEOUT_DEFAULT_MS, type WaitFlags } from "./options.ts";
-import type { Ports } from "./ports.ts";
+import type { Ports, RolloutClient } from "./ports.ts";
+import type { Run } from "./run.ts";
 
 /** The key of a dead agent stays for 30 s, and a busy one may write its figures only once a minute. */
 const SHORT_BAKE_MS = 60_000;
 
-/** Throws UsageError for a format that the verb does not have. */
-export async function portsOf(
-  session: Session,
-  { prefix, hasJson = false }: { readonly prefix: string; readonly hasJson?: boolean },
-): Promise<Ports> {
-  const { io, formatName, signal } = session;
-  if (formatName !== "simple" && !(hasJson && formatName === "json"))
-    throw new UsageError(`${formatName} not supported as output format`);
-  session.promptsOnStderr = true;
-  const { credentials } = await session.clientOptions();
-  return {
-    client: await session.client(),
-    prefix: prefix.replace(/\/+$/, ""),
-    user: credentials !== undefined && "user" in credentials ? credentials.user : localUser(io.env),
-    clock: systemClock,
-    random: systemRandom,
-    report: (line) => io.out(`${printable(line)}\n`),
-    signal,
+/** Runs a call that writes, with the ports that it gets. If it is cut off after a write, the person hears how to go on. */
+export async function writing<Value>(
+  { ports, io, result }: Run,
+  call: (ports: Ports) => Promise<Value>,
+): Promise<Value> {
+  let writes = 0;
+  const txn: RolloutClient["txn"] = async (transaction, options) => {
+    const count = Number(!isReadOnly(transaction));
+    writes += count;
+    try {
+      const answer = await ports.client.txn(transaction, options);
+      if (!answer.succeeded) writes -= count;
+      return answer;
+    } catch (error) {
+      if (isDenied(error)) writes -= count;
+      throw error;
+    }
   };
-}
-
-/** Runs a call that writes. If it is cut off, the person hears how to go on. */
-export async function writing<Result>({ io }: Session, call: () => Promise<Result>): Promise<Result> {
+  const client: RolloutClient = {
+    txn,
+    range: (key, options) => ports.client.range(key, options),
+    watch: (options) => ports.client.watch(options),
+    leaseGrant: (ttlSeconds, options) => ports.client.leaseGrant(ttlSeconds, options),
+    leaseKeepAlive: (id, options) => ports.client.leaseKeepAlive(id, options),
+    leaseRevoke: (id, options) => ports.client.leaseRevoke(id, options),
+  };
   try {
-    return await call();
+    return await call({ ...ports, client });
   } catch (error) {
-    if (error instanceof ClientError || io.signal.aborted) io.err(CUT_OFF);
-    else if (error instanceof CodedError) throw new CommandFailed(printable(error.message));
+    if (writes > 0) result.outcome = "unknown";
+    if (error instanceof ClientError || io.signal.aborted) {
+      if (writes > 0) io.err(CUT_OFF);
+    } else if (error instanceof CodedError) throw new CommandFailed(printable(error.message));
     throw error;
   }
 }
@@ -65,23 +68,28 @@ export async function clearLeftovers(ports: Ports): Promise<void> {
 }
 
 /** Throws CommandFailed unless it is applied. */
-export async function makeChange(session: Session, ports: Ports, request: ChangeRequest): Promise<Ending> {
+export async function makeChange(run: Run, request: ChangeRequest): Promise<Ending> {
   const bakeMs = request.pace?.bakeMs ?? SHORT_BAKE_MS;
   if (bakeMs < SHORT_BAKE_MS) {
     const blind = "may end before a dead agent, a loss or a growing lag shows";
-    session.io.err(`Warning: a bake of ${formatSeconds(bakeMs)} ${blind}; 1m or more sees them\n`);
+    run.io.err(`Warning: a bake of ${formatSeconds(bakeMs)} ${blind}; 1m or more sees them\n`);
   }
-  return expectApplied(ports, await writing(session, () => applyChanges(ports, request)));
+  return expectApplied(run, await writing(run, (ports) => applyChanges(ports, request)));
 }
 
 /** Tells how it has ended. Throws CommandFailed unless it is applied. */
-export function expectApplied({ report }: Ports, ending: Ending): Ending {
+export function expectApplied(run: Run, ending: Ending): Ending {
+  noteEnding(run, ending);
   if (ending.outcome === "taken back")
     throw new CommandFailed(
       printable(`the change is taken back, as revision ${ending.revision}: ${ending.why}`),
     );
-  report(endingLine(ending));
+  run.ports.report(endingLine(ending));
   return ending;
+}
+
+export function noteEnding({ result }: Run, { outcome, revision, id, why }: Ending): void {
+  Object.assign(result, { outcome, revision, id, why: why ?? null });
 }
 
 export function endingLine({ outcome, revision, what, why }: Ending): string {
@@ -90,16 +98,16 @@ export function endingLine({ outcome, revision, what, why }: Ending): string {
 
 /** With `--wait`: for these hosts, or for those that the change touches. Sets the exit code. */
 export async function waitIfAsked(
-  session: Session,
-  { ports, flags }: { readonly ports: Ports; readonly flags: WaitFlags },
+  { session, ports, io, result }: Run,
+  flags: WaitFlags,
   whom: { readonly ips: readonly string[] } | { readonly ending: Ending },
 ): Promise<void> {
   if (!flags.wait) return;
   await using live = await LiveKeys.open(ports);
   const ips = "ips" in whom ? whom.ips : await hostsOf(ports, { ...whom, live });
   const timeoutMs = flags.timeout ?? WAIT_TIMEOUT_DEFAULT_MS;
-  const { applied } = await waitForHosts({ live, ips, timeoutMs, io: session.io, clock: ports.clock });
-  if (applied.length < ips.length) session.exitCode = 1;
+  result.hosts = await waitForHosts({ live, ips, timeoutMs, io, clock: ports.clock });
+  if (result.hosts.applied.length < ips.length) session.exitCode = 1;
 }
 
 async function hostsOf(
@@ -109,9 +117,4 @@ async function hostsOf(
   const edits = await readEdits(ports, ending);
   const other = ending.outcome === "applied" ? edits.map((edit) => ({ ...edit, after: edit.before })) : edits;
   return hostsChangedBy(other, live.current);
-}
-
-/** A container's user may have no name. */
-function localUser(env: Session["io"]["env"]): string {
-  return `${env.SUDO_USER ?? unlessSystemError(() => userInfo().username) ?? "unknown"}@${hostname()}`;
 }

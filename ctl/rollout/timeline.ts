@@ -37,11 +37,15 @@ export function timelineOf(history: History, fleet: FleetKeys): readonly Moment[
 
 /** Those that touch the owner, each with only these edits. */
 export function momentsOf(prefix: string, timeline: readonly Moment[], owner: Owner): readonly Moment[] {
-  const touches = (edit: Edit) =>
-    "group" in owner ? groupsOf(prefix, edit).includes(owner.group) : hostOf(prefix, edit) === owner.host;
   return timeline
-    .map((moment) => ({ ...moment, edits: moment.edits.filter(touches) }))
+    .map((moment) => ({ ...moment, edits: moment.edits.filter((edit) => isOfOwner(prefix, edit, owner)) }))
     .filter(({ edits }) => edits.length > 0);
+}
+
+export function isOfOwner(prefix: string, edit: Edit, owner: Owner): boolean {
+  return "group" in owner
+    ? groupsOf(prefix, edit).includes(owner.group)
+    : hostOf(prefix, edit) === owner.host;
 }
 
 export function ownerName(owner: Owner): string {

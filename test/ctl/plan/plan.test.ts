@@ -91,7 +91,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.equal(code, 0);
       assert.match(
         stdout,
-        /cannot be asked which files match: this login may not write .*\n\nPlan: 2 keys to add/,
+        /cannot be asked which files match: this login may not write .*\n\nWarning: .*\n\nPlan: 2 keys to add/,
       );
     });
 
