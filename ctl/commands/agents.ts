@@ -10,7 +10,7 @@ import { countGroups, countsLine, groupsTable } from "../fleet/counts.ts";
 import { groupHint } from "../fleet/group-findings.ts";
 import { LiveKeys } from "../fleet/live-keys.ts";
 import { oneLine } from "../fleet/one-line.ts";
-import { noSuchAgent, readAgent, readFleet } from "../fleet/read-fleet.ts";
+import { noSuchAgent, readAgent, readFleet, unknownAgent } from "../fleet/read-fleet.ts";
 import type { AgentReport } from "../fleet/report.ts";
 import { canRedraw } from "../fleet/screen.ts";
 import { hasProblem, isInGroup, selectAgents } from "../fleet/selection.ts";
@@ -66,7 +66,11 @@ async function showFleet(session: Session, wanted: Wanted): Promise<void> {
 async function showAgent(session: Session, wanted: Wanted & { readonly ip: string }): Promise<void> {
   const write = agentsWriter(session.formatName, session.formatOptions);
   const agents = await read(session, wanted);
-  if (agents.length === 0) throw nothingFound(wanted);
+  if (agents.length === 0)
+    throw await unknownAgent(
+      { client: await session.client(), prefix: wanted.prefix, signal: session.signal },
+      wanted.ip,
+    );
   const configKey = hostKeys(wanted.prefix, wanted.ip).list;
   const isForPeople = ["simple", "table"].includes(session.formatName);
   if (!isForPeople) write(agents);

@@ -1,9 +1,7 @@
 import type { Command } from "commander";
 import { explain } from "../explain/explanation.ts";
 import { explanationText } from "../explain/explanation-text.ts";
-import { readFleetKeys } from "../fleet/fleet-keys.ts";
-import { hostHint, namesOf } from "../fleet/known-names.ts";
-import { noSuchAgent, readIdentity, unlessDenied } from "../fleet/read-fleet.ts";
+import { readIdentity, unknownAgent } from "../fleet/read-fleet.ts";
 import { readRunningLists } from "../fleet/running-lists.ts";
 import type { Session } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
@@ -25,10 +23,7 @@ export function addExplain(program: Command, session: Session): void {
     const { fleet, reports } = await readIdentity(source, ip);
     // Of agents that share the identity, the one that holds its status key.
     const [report] = reports;
-    if (report === undefined) {
-      const all = await unlessDenied(readFleetKeys(source));
-      throw noSuchAgent({ prefix, ip, hint: all && hostHint(ip, namesOf(all)) });
-    }
+    if (report === undefined) throw await unknownAgent(source, ip);
     const { status } = report;
     const running = status && (await readRunningLists(source, { host: { ip, status }, fleet }));
     const explanation = explain(report, { fleet, running });

@@ -2,6 +2,7 @@ import { STATUS_WORST_TASKS_MAX } from "../../conf/agent-status.ts";
 import { configText } from "../format/agent-rows.ts";
 import { drawTable } from "../format/table.ts";
 import { formatBytes, formatSeconds } from "../go-text.ts";
+import { printable } from "../plan/words.ts";
 import type { AgentTask } from "./agent-tasks.ts";
 import { type Finding, isToActOn } from "./findings.ts";
 import { oneLine } from "./one-line.ts";
@@ -38,12 +39,12 @@ function identityLines(agent: AgentReport, configKey: string): string {
   const groups = agent.groups.length === 0 ? "" : `groups: ${oneLine(agent.groups.join(", "))}\n`;
   const hasMoreKeys =
     groups !== "" || status?.config.sources !== undefined || agent.tasks?.some(({ group }) => group);
-  const keys = hasMoreKeys ? `logctl explain ${oneLine(id)} names its keys` : configKey;
+  const keys = hasMoreKeys ? `logctl explain ${oneLine(id)} names its keys` : printable(configKey);
   return `agent ${oneLine(`${id}: ${state}${where}${since}`)}\n${groups}config: ${config} (${keys})\n${figures}`;
 }
 
 function findingText({ problem, next }: Finding): string {
-  return `${oneLine(problem)}\n    → ${next}`;
+  return `${oneLine(problem)}\n    → ${printable(next)}`;
 }
 
 function lossLines({ status }: AgentReport): string[] {

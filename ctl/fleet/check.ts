@@ -1,4 +1,4 @@
-import { counted } from "../plan/words.ts";
+import { counted, printable } from "../plan/words.ts";
 import type { Finding } from "./findings.ts";
 import { oneLine } from "./one-line.ts";
 import type { AgentReport } from "./report.ts";
@@ -21,7 +21,7 @@ export function checkText(agents: readonly AgentReport[]): string {
   if (failing.length === 0) return `OK: ${all}, none is dead or has refused its config\n`;
   const lines = failing.map((agent) => {
     const reasons = reasonsOf(agent).map(({ problem, next }) => `${oneLine(problem)} (${next})`);
-    return `${agent.id}: ${reasons.join("; ")}\n`;
+    return `${printable(`${agent.id}: ${reasons.join("; ")}`)}\n`;
   });
   const summary = `FAILED: ${failing.length} of ${all} dead, or with a refused config\n`;
   return `${agents.length > 1 ? summary : ""}${lines.join("")}`;

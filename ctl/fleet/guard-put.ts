@@ -8,10 +8,16 @@ import { type NearMiss, nearMiss, nearMissOfConfig, USUAL_PREFIX } from "./near-
 
 /** Keys looked at to see whether a fleet gave its keys names of its own. */
 const SAMPLE_KEYS = 200;
+/** A fleet.yaml has the members under their group, and the store has the groups under their member. */
+const MEMBERS_KEY = new RegExp(`^${groupsFolder(USUAL_PREFIX)}[^/]+/(?:members|hosts)$`);
 
 /** Throws CommandFailed for a key that is nearly an agent's, unless the store holds others of its form: `store.key` may say so. */
 export async function guardKey(guarded: Guarded, key: string): Promise<void> {
   await guardMissed(guarded, key, nearMiss(key));
+  if (MEMBERS_KEY.test(key))
+    guarded.session.io.err(
+      `Warning: no agent reads this key: a host joins a group by ${USUAL_PREFIX}/<ip>/groups\n`,
+    );
 }
 
 /** As {@link guardKey}, for a key that is one only where the value is a collect config. */

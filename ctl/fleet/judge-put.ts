@@ -3,10 +3,12 @@ import { shownValue } from "../../conf/field-issues.ts";
 import { sourceOf } from "../../conf/fleet/host-lists.ts";
 import { ALL, keyOfSetting, type Setting, switchKey } from "../../conf/fleet/keys.ts";
 import { readSwitch } from "../../conf/fleet/staging.ts";
+import { isOneSlipAway } from "../../conf/nearest.ts";
 import { HostJudge, type Verdict } from "../plan/judge-hosts.ts";
 import { counted, namedHosts } from "../plan/words.ts";
 import { conflictText, listlessGroups } from "./group-findings.ts";
 import { fleetHost, fleetHosts, listsMeantFor } from "./hosts.ts";
+import { namesOf } from "./known-names.ts";
 import type { KnownKeys } from "./report.ts";
 import { unfollowedGroups } from "./unfollowed-groups.ts";
 
@@ -31,10 +33,12 @@ export function judgePut(
   const [judge, listless] = [new HostJudge(), listlessGroups(fleet)];
   const refusals: Said[] = [];
   const warnings: Said[] = [];
+  let members = 0;
   for (const host of "ip" in setting ? [fleetHost(fleet, setting.ip)] : fleetHosts(fleet)) {
     const { ip, status } = host;
     const meant = listsMeantFor(host, changed);
     if (setting.kind === "group list" && !meant.groups.includes(setting.group)) continue;
+    members += 1;
     const groups = groupsOfSetting(setting, meant.groups);
     const said = (text: string) => ({ ip, text });
     if (setting.kind === "host groups")
@@ -49,7 +53,11 @@ export function judgePut(
   }
   return {
     refusals: sentences(refusals, " would refuse it"),
-    warnings: [...sentences(warnings, ""), ...overtaken(key, fleet)],
+    warnings: [
+      ...sentences(warnings, ""),
+      ...overtaken(key, fleet),
+      ...(members === 0 ? misspelled(setting, fleet) : []),
+    ],
   };
 }
 
@@ -82,6 +90,16 @@ function sentences(said: readonly Said[], verb: string): string[] {
     .map(([text, same]) => `${namedHosts(same.map(({ ip }) => ip))}${verb}: ${text}`);
   const more = texts.length - shown.length;
   return more > 0 ? [...shown, `and ${counted(more, "more finding")} of this kind`] : shown;
+}
+
+/** A list may come before its members. A new one beside a name that is nearly the same is most likely meant for that. */
+function misspelled(setting: Setting, fleet: KnownKeys): string[] {
+  if (setting.kind !== "group list" || fleet.keys.has(keyOfSetting(fleet.prefix, setting))) return [];
+  const { group } = setting;
+  const meant = namesOf(fleet).groups.find(
+    (name) => name !== group && isOneSlipAway(name.toLowerCase(), group.toLowerCase()),
+  );
+  return meant === undefined ? [] : [`no host is in group ${group}, did you mean ${meant}?`];
 }
 
 /** A staged value counts only as long as the value that it replaces is there. */

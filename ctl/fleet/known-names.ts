@@ -10,7 +10,7 @@ export interface KnownNames {
   readonly groups: readonly string[];
 }
 
-export function namesOf(fleet: FleetKeys): KnownNames {
+export function namesOf(fleet: Omit<FleetKeys, "revision">): KnownNames {
   const hosts = fleetHosts(fleet);
   const listed = [...fleet.keys.keys()].flatMap((key) => {
     const setting = settingOfKey(fleet.prefix, key);

@@ -5,8 +5,9 @@ import { isDenied } from "../../store/client/client-error.ts";
 import { printable } from "../plan/words.ts";
 import { CommandFailed } from "../usage-error.ts";
 import { agentTasks, listedEntries } from "./agent-tasks.ts";
-import { byKey, type FleetStore, readFolder } from "./fleet-keys.ts";
+import { byKey, type FleetStore, readFleetKeys, readFolder } from "./fleet-keys.ts";
 import { listsOf } from "./hosts.ts";
+import { hostHint, namesOf } from "./known-names.ts";
 import { type AgentReport, fleetReport, identityReports, type KnownKeys } from "./report.ts";
 import { type RunningLists, readRunningLists } from "./running-lists.ts";
 
@@ -78,6 +79,12 @@ export function noSuchAgent({
   return new CommandFailed(
     printable(`no agent ${ip} under ${prefix}/: it has neither a config nor a status${hint}`),
   );
+}
+
+/** The same, with what the rest of the fleet tells of that name. */
+export async function unknownAgent(store: FleetStore, ip: string): Promise<CommandFailed> {
+  const fleet = await unlessDenied(readFleetKeys(store));
+  return noSuchAgent({ prefix: store.prefix, ip, hint: fleet && hostHint(ip, namesOf(fleet)) });
 }
 
 export async function unlessDenied<Result>(reading: Promise<Result>): Promise<Result | undefined> {

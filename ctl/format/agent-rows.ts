@@ -3,6 +3,7 @@ import { isToActOn } from "../fleet/findings.ts";
 import { oneLine } from "../fleet/one-line.ts";
 import type { AgentReport } from "../fleet/report.ts";
 import { formatBytes, formatDuration, formatSeconds } from "../go-text.ts";
+import { printable } from "../plan/words.ts";
 import { type Json, omitEmpty } from "./go-json.ts";
 import type { Rows } from "./rows.ts";
 
@@ -29,9 +30,9 @@ export function agentRows(list: readonly AgentReport[], options: { readonly isTe
     rows: list.map((agent) => {
       const totals = agent.status?.totals;
       return [
-        agent.id,
+        printable(agent.id),
         agent.state,
-        agent.status?.version ?? "",
+        printable(agent.status?.version ?? ""),
         configText(agent),
         String(totals?.tasks ?? ""),
         String(totals?.files ?? ""),

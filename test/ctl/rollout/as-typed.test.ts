@@ -110,6 +110,7 @@ test("a slip on the command line changes nothing, and a wrong name gets a hint",
     ["rollout history wbe", 1, /did you mean web\?/],
     ["rollout undo group/web", 1, /did you mean web\?/],
     ["rollout diff h1", 1, /did you mean --host h1\?/],
+    ["agents web", 1, /web is a group/],
     ["explain web", 1, /web is a group/],
     ["explain [2001:DB8:0::7]", 1, /did you mean 2001:db8::7\?/],
   ] as const)
@@ -119,6 +120,26 @@ test("a slip on the command line changes nothing, and a wrong name gets a hint",
     [0, /write 2001:db8::7 for 2001:db8:0::7/],
     "groups: {eu: {members: ['2001:db8:0::7']}}",
   );
+});
+
+test("put warns of a group's keys that reach no host", async () => {
+  const { bed, json } = newFleet();
+  await json("apply -f -", file("a"));
+  const put = async (key: string) => (await logctl(["put", key, "[]"], { endpoint: store.endpoint })).stderr;
+  assert.match(
+    await put(`${bed.prefix}/groups/wbe/collect_config`),
+    /no host is in group wbe, did you mean web/,
+  );
+  assert.equal(await put(`${bed.prefix}/groups/db/collect_config`), "");
+  assert.match(await put("/logagent/groups/web/members"), /Warning: .*<ip>\/groups/);
+});
+
+test("agents escapes the control characters of an identity", async () => {
+  const { bed, says } = newFleet();
+  await bed.put("a\x1b[2Jb/collect_config", "[]");
+  await says("agents", [0, /a\\u001b\[2Jb/]);
+  await says("agents --check", [1, /a\\u001b\[2Jb/]);
+  await says("agents a\x1b[2Jb", [0, /a\\u001b\[2Jb/]);
 });
 
 // The last test, because the store asks for a login afterwards.
