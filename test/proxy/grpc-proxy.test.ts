@@ -3,6 +3,7 @@ import { appendFileSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
+import { agentStatusSchema } from "../../conf/agent-status.ts";
 import { ProtoFields } from "../../store/backup/proto-fields.ts";
 import { Permission_Type } from "../../store/proto/gen/auth.ts";
 import type { LeaseKeepAliveResponse, RangeResponse, WatchResponse } from "../../store/proto/gen/rpc.ts";
@@ -361,7 +362,7 @@ for (const [kind, start] of Object.entries(STORES)) {
       const out = temporaryFolder("out");
       await using agent = await startAgent({ endpoint: proxy.endpoint, sink: { type: "file", path: out } });
       const path = join(agent.logs, "a.log");
-      await direct.put(CONFIG_KEY, JSON.stringify([{ path, topic: "t" }]));
+      const revision = await direct.put(CONFIG_KEY, JSON.stringify([{ path, topic: "t" }]));
       await agent.running().waitForLine(/"origin":"store".*config applied/);
       appendFileSync(path, "line\n");
       await becomes(() => readFileSync(join(out, "t.log"), "utf8"), "line\n");
@@ -370,7 +371,9 @@ for (const [kind, start] of Object.entries(STORES)) {
           key: bytes("/logagent/"),
           rangeEnd: bytes("/logagent0"),
         });
-        assert.ok(kvs.some(({ lease, value }) => lease !== 0n && value.includes("a.log")));
+        const status = kvs.find(({ key, lease }) => lease !== 0n && `${key}`.endsWith("/status"));
+        assert.ok(status !== undefined, "no status under a lease");
+        assert.equal(agentStatusSchema.parse(JSON.parse(`${status.value}`)).config.applied, revision);
       }, PATIENT);
     });
 
