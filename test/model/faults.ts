@@ -109,3 +109,14 @@ export const NEEDED_OPS: Readonly<Record<string, OpKind>> = {
   "a file that is not held because it can't be read": "fail reads",
   "a copy-up that is taken for a new file": "copy up",
 };
+
+/** The search for a fault begins at the seed that showed it last, which saves time. If that shows it no more, all others are tried. */
+export const FIRST_SEEDS: Readonly<Record<string, number>> = {
+  "hashes that are forgotten at a restart": 61,
+  "a successor that ships before its turn": 124,
+  "a deleted file that gives way before it is read": 34,
+  "unread bytes that are seen and forgotten": 663,
+  "an id that is used before it is on disk": 145,
+  "a file that is not held because it can't be read": 1589,
+  "a copy-up that is taken for a new file": 100,
+};

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { syncBuiltinESMExports } from "node:module";
 import { suite, test } from "node:test";
+import { seedsFrom } from "../support/seeds-from.ts";
 import { Violation } from "../support/violation.ts";
-import { FAULTS, NEEDED_OPS } from "./faults.ts";
+import { FAULTS, FIRST_SEEDS, NEEDED_OPS } from "./faults.ts";
 import type { OpKind } from "./plan.ts";
 import { planOf } from "./plan.ts";
 import { runPlan } from "./run-plan.ts";
@@ -14,7 +15,7 @@ suite("the model finds", () => {
   for (const [name, switchOn] of Object.entries(FAULTS)) {
     test(name, async (t) => {
       switchOn(t.mock);
-      const { seed, violation } = await firstViolation(NEEDED_OPS[name]);
+      const { seed, violation } = await firstViolation(NEEDED_OPS[name], FIRST_SEEDS[name]);
       t.mock.reset();
       syncBuiltinESMExports();
       assert.ok(violation instanceof Violation, `seed ${seed}: ${violation}`);
@@ -30,8 +31,9 @@ suite("the model finds", () => {
 
 async function firstViolation(
   needed: OpKind = "step",
+  firstSeed = 1,
 ): Promise<{ readonly seed: number; readonly violation: unknown }> {
-  for (let seed = 1; seed <= SEEDS_MAX; seed += 1) {
+  for (const seed of seedsFrom(firstSeed, SEEDS_MAX)) {
     const plan = planOf(seed);
     if (!plan.ops.some(({ kind }) => kind === needed)) continue;
     const { violation } = await runPlan(plan);

@@ -5,7 +5,8 @@ import { report } from "./report.ts";
 import { runPlan } from "./run-plan.ts";
 import { shrink } from "./shrink.ts";
 
-const SEQUENCES = 2000;
+/** mutations.test.ts also lives, without its fault, each later sequence that a fault needs to show. */
+const SEQUENCES = 600;
 /** A test has its time, on a machine that has much else to do. */
 const SEQUENCES_A_TEST = 200;
 /** `MODEL_SEED=s` begins there. Without it every run is the same; `npm run model` goes where no run has been. */

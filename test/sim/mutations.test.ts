@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { seedsFrom } from "../support/seeds-from.ts";
 import { Violation } from "../support/violation.ts";
 import { outsideOfMicrotasks } from "./drain.ts";
 import { MUTATIONS } from "./mutations.ts";
@@ -9,6 +10,13 @@ import type { Mutation } from "./watchers.ts";
 
 /** A bug that is not found in so many lives would not be found by any run that somebody waits for. */
 const SEEDS_MAX = 1000;
+/** The search begins at the seed that found the bug last, which saves time. If that finds it no more, all others are tried. */
+const FIRST_SEEDS = new Map<Mutation, number>([
+  [MUTATIONS.earlierTermCommitted, 29],
+  [MUTATIONS.walCutTooFar, 11],
+  [MUTATIONS.flushWithinEntry, 21],
+  [MUTATIONS.appliedIndexTooEarly, 21],
+]);
 
 /** What comes of half an entry. */
 const HALVES = [
@@ -62,7 +70,7 @@ async function assertFound(
   laws: readonly string[],
   isOfUse: (plan: Plan) => boolean = () => true,
 ): Promise<void> {
-  for (let seed = 1; seed <= SEEDS_MAX; seed += 1) {
+  for (const seed of seedsFrom(FIRST_SEEDS.get(mutation) ?? 1, SEEDS_MAX)) {
     if (!isOfUse(planOf(seed))) continue;
     const { violation } = await outsideOfMicrotasks(() => runSeed(seed, { mutation }));
     if (violation === undefined) continue;
