@@ -23,6 +23,8 @@ const LINES_A_TICK = 5;
 const LINES_AT_KILL = 500;
 const TICK_MS = 10;
 const CATCH_UP_MS = 90_000;
+/** A broker starts eleven times. On a busy machine that alone may take as long as other tests are allowed to. */
+const TEST_TIMEOUT_MS = 900_000;
 
 interface Victim {
   readonly beforeKill?: () => Promise<void>;
@@ -30,7 +32,9 @@ interface Victim {
   restart(): Promise<void>;
 }
 
-test("kill -9 of agent, store and broker under load loses nothing that was acknowledged", async (t) => {
+test("kill -9 of agent, store and broker under load loses nothing that was acknowledged", {
+  timeout: TEST_TIMEOUT_MS,
+}, async (t) => {
   const seed = Number(process.env.SEED ?? Date.now() % 1_000_000);
   t.diagnostic(`SEED=${seed}`);
   const random = seededRandom(seed);
