@@ -8,7 +8,7 @@ import path from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { librariesIn, unpackPackages } from "./debian-packages.js";
-import { ensurePart, findPart, onPath, PartError, root, translated } from "./part-cache.js";
+import { ensurePart, findPart, GO_BUILD, onPath, PartError, root, translated } from "./part-cache.js";
 import { runWithProgress } from "./progress.js";
 
 export const KAFKA_VERSION = "4.1.0";
@@ -33,10 +33,17 @@ const recipes = path.join(root, "test", "support", "parts");
 
 /** Everything `npm test` needs. A broker named in KAFKA_BROKERS makes our own unnecessary. */
 export async function ensureTestParts() {
+  // A terminal shows the progress of one command at a time.
+  if (process.stderr.isTTY) await ensureEtcd();
+  // Go compiles while the others wait for the network. After a failure the other side still ends its work.
+  for (const outcome of await Promise.allSettled([ensureEtcd(), ensureFetchedParts()]))
+    if (outcome.status === "rejected") throw outcome.reason;
+}
+
+async function ensureFetchedParts() {
   if (!process.env.KAFKA_BROKERS) await ensureKafka();
   // Without Java or Maven only the test of this part fails, and it says what to install.
   if (onPath("java") && onPath("mvn")) await ensureOldestKafka();
-  await ensureEtcd();
   await ensureRaftScripts();
   await ensureLogrotate();
 }
@@ -130,19 +137,12 @@ async function buildEtcd(recipe, target) {
   // Go writes next to go.mod; the recipe stays as it is committed.
   const source = path.join(target, "source");
   await cp(recipe, source, { recursive: true });
-  const env = { ...process.env, CGO_ENABLED: "0", GOFLAGS: "-mod=mod" };
+  const env = { ...process.env, ...GO_BUILD.env, GOFLAGS: "-mod=mod" };
   for (const [program, module] of Object.entries(ETCD_PROGRAMS)) {
     await runWithProgress(
       `etcd ${ETCD_VERSION}: building ${program} with Go`,
       "go",
-      [
-        "build",
-        "-trimpath",
-        "-ldflags=-s -w",
-        "-o",
-        path.join(target, program),
-        `go.etcd.io/etcd/${module}/v3`,
-      ],
+      [...GO_BUILD.args, "-o", path.join(target, program), `go.etcd.io/etcd/${module}/v3`],
       { cwd: source, env },
     );
   }

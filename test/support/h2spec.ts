@@ -1,5 +1,5 @@
 import path from "node:path";
-import { ensurePart, onPath, PartError } from "../../deploy/part-cache.js";
+import { ensurePart, GO_BUILD, onPath, PartError } from "../../deploy/part-cache.js";
 import { runWithProgress } from "../../deploy/progress.js";
 
 /** The path of h2spec, the conformance suite of HTTP/2. Go builds it once. */
@@ -8,17 +8,15 @@ export async function ensureH2spec(): Promise<string> {
   const folder = await ensurePart("h2spec", recipe, (target) => {
     if (!onPath("go"))
       throw new PartError("h2spec cannot be built: go is not on the PATH. Install Go 1.24 or newer.");
-    // The flags are those of etcd's build, so Go has its standard library compiled already.
     const args = [
-      "build",
-      "-trimpath",
+      ...GO_BUILD.args,
       "-o",
       path.join(target, "h2spec"),
       "github.com/summerwind/h2spec/cmd/h2spec",
     ];
     return runWithProgress("h2spec: building it with Go", "go", args, {
       cwd: recipe,
-      env: { ...process.env, CGO_ENABLED: "0", GOFLAGS: "-mod=readonly" },
+      env: { ...process.env, ...GO_BUILD.env, GOFLAGS: "-mod=readonly" },
     });
   });
   return path.join(folder, "h2spec");

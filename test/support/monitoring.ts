@@ -2,7 +2,7 @@
 import { copyFile, mkdir, readFile, rm } from "node:fs/promises";
 import path from "node:path";
 import { unpackPackages } from "../../deploy/debian-packages.js";
-import { ensurePart, onPath, PartError } from "../../deploy/part-cache.js";
+import { ensurePart, GO_BUILD, onPath, PartError } from "../../deploy/part-cache.js";
 import { runWithProgress } from "../../deploy/progress.js";
 import { run } from "./process.ts";
 
@@ -60,10 +60,9 @@ async function renderMixin(recipe: string, target: string): Promise<void> {
     throw new PartError(
       "etcd's alert rules cannot be rendered: go is not on the PATH. Install Go 1.26 or newer.",
     );
-  // The flags are those of etcd's build, so Go has its standard library compiled already.
-  const go = { cwd: recipe, env: { ...process.env, CGO_ENABLED: "0", GOFLAGS: "-mod=readonly" } };
+  const go = { cwd: recipe, env: { ...process.env, ...GO_BUILD.env, GOFLAGS: "-mod=readonly" } };
   const jsonnet = path.join(target, "jsonnet");
-  const build = ["build", "-trimpath", "-o", jsonnet, "github.com/google/go-jsonnet/cmd/jsonnet"];
+  const build = [...GO_BUILD.args, "-o", jsonnet, "github.com/google/go-jsonnet/cmd/jsonnet"];
   await runWithProgress("go-jsonnet: building it with Go", "go", build, go);
   await runWithProgress(
     "etcd's alert rules: fetching them with Go",
