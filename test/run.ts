@@ -6,7 +6,9 @@ import { run } from "node:test";
 import { spec } from "node:test/reporters";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
-import { brokerUsers, longestFirst, quickTests } from "./support/runner/kinds-of-tests.ts";
+import { builtPackage } from "./installed/built-package.ts";
+import { PROGRAMS_VARIABLE } from "./support/process.ts";
+import { brokerUsers, longestFirst, programStarters, quickTests } from "./support/runner/kinds-of-tests.ts";
 
 /**
  * Runs test files: the long ones first, each in a process of its own, then the quick ones, many in one process.
@@ -14,6 +16,7 @@ import { brokerUsers, longestFirst, quickTests } from "./support/runner/kinds-of
  *   npm test                                       all of them
  *   npm run test:quick                             only the quick ones
  *   node test/run.ts test/base test/tidy.test.ts   those that are named, by file or folder
+ *   TEST_PROGRAMS=$PWD node test/run.ts …          with commands that start from the source, and not from a built package
  */
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -39,11 +42,12 @@ if (long.length + quick.length === 0) {
   console.error(`No test file is named ${positionals.join(" ")}`);
   process.exitCode = 2;
 } else {
+  if (long.some(programStarters(read))) process.env[PROGRAMS_VARIABLE] ??= await builtPackage();
   const results = run({
     files: [...long.map((file) => path.join(root, file)), ...bundles(quick)],
     cwd: root,
     // The long ones wait much: for a broker to start, for a leader to be elected.
-    concurrency: values.quick ? QUICK_PROCESSES : CORES + 1,
+    concurrency: values.quick ? QUICK_PROCESSES : CORES + 2,
     timeout: TIMEOUT_MS,
     execArgv: [
       "--disable-warning=TimeoutNegativeWarning",

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { test } from "node:test";
-import { root } from "../../deploy/part-cache.js";
 import { etcdctl } from "../support/etcd.ts";
 import {
   eventually,
   freePort,
+  PROGRAMS,
   type RunningProcess,
   startProcess,
   temporaryFolder,
@@ -36,8 +36,8 @@ class Member implements AsyncDisposable {
     return new Member(name, { clientUrl: await freeUrl(), peerUrl: await freeUrl() });
   }
 
-  /** `project`: the folder of its sources. */
-  async start(cluster: string, project = root): Promise<void> {
+  /** `project`: the folder of its release. */
+  async start(cluster: string, project = PROGRAMS): Promise<void> {
     this.#process = await startProcess(process.execPath, [
       path.join(project, "store/bin.js"),
       `--name=${this.name}`,

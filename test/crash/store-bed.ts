@@ -1,9 +1,14 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { root } from "../../deploy/part-cache.js";
 import { PutRequest, PutResponse, RangeRequest, RangeResponse } from "../../store/proto/gen/rpc.ts";
 import { RawClient } from "../compat/raw-client.ts";
-import { freePort, type RunningProcess, type StartOptions, startProcess } from "../support/process.ts";
+import {
+  freePort,
+  PROGRAMS,
+  type RunningProcess,
+  type StartOptions,
+  startProcess,
+} from "../support/process.ts";
 
 export const READY = "ready to serve client requests";
 
@@ -25,7 +30,7 @@ export class StoreBed {
   async start(options: StartOptions & { readonly sources?: string } = {}): Promise<RunningProcess> {
     this.url = `http://127.0.0.1:${await freePort()}`;
     const args = [
-      join(options.sources ?? root, "store/bin.js"),
+      join(options.sources ?? PROGRAMS, "store/bin.js"),
       `--data-dir=${this.dataFolder}`,
       `--listen-client-urls=${this.url}`,
       `--advertise-client-urls=${this.url}`,

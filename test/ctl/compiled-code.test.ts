@@ -32,6 +32,7 @@ suite("logctl keeps its compiled code", () => {
 test("a verb loads what it needs, and nothing of the others", async () => {
   const trace = path.resolve(import.meta.dirname, "print-modules.js");
   const { code, stdout } = await runBin("logctl", ["version"], {
+    fromSource: true,
     env: { NODE_OPTIONS: `--import=${trace}` },
   });
   assert.equal(code, 0);

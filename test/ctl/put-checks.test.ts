@@ -88,7 +88,7 @@ suite("logctl put holds a list against what its agent tells", () => {
   test("a key that is no agent's needs none of this", async () => {
     const trace = path.resolve(import.meta.dirname, "print-modules.js");
     const env = { NODE_OPTIONS: `--import=${trace}`, ETCDCTL_ENDPOINTS: endpoint };
-    const { code, stdout } = await runBin("logctl", ["put", "key", "value"], { env });
+    const { code, stdout } = await runBin("logctl", ["put", "key", "value"], { env, fromSource: true });
     assert.equal(code, 0);
     assert.match(stdout, /\/ctl\/fleet\/guard-put\.ts$/m);
     assert.doesNotMatch(stdout, /check-config|list-checks|agent-status|\/base\/glob/);

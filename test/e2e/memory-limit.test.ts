@@ -6,7 +6,7 @@ import { eventually, temporaryFolder } from "../support/process.ts";
 import { openClient, putConfig, startAgent, startLogstore } from "../support/scene.ts";
 
 const MIB = 1024 * 1024;
-/** What Node takes before it reads is 100 to 130 MiB; without the limit the agent takes over 300 to ship these files. */
+/** From the source, what Node takes before it reads is 100 to 130 MiB; without the limit the agent takes over 300 to ship these files. */
 const LIMIT_BYTES = 208 * MIB;
 const FILES = ["a", "b", "c"];
 const FILE_BYTES = 48 * MIB;
@@ -21,6 +21,7 @@ suite("memory.max", () => {
       endpoint: store.endpoint,
       sink: { type: "file", path: out },
       more,
+      fromSource: true,
     });
     const written = FILES.map((name) => writeLines(path.join(agent.logs, name)));
     await using client = openClient(store.endpoint);
@@ -58,7 +59,7 @@ suite("memory.max", () => {
     const more = { memory: { max: 64 * MIB } };
     const sink = { type: "file", path: temporaryFolder("out") };
     await assert.rejects(
-      startAgent({ endpoint: store.endpoint, sink, more }),
+      startAgent({ endpoint: store.endpoint, sink, more, fromSource: true }),
       /Cannot keep memory\.max: it is 67108864 bytes, expected at least \d+: the agent takes \d+ bytes/,
     );
   });

@@ -5,7 +5,7 @@ import { errorCode } from "../../base/errors.ts";
 import { ensurePart, root } from "../../deploy/part-cache.js";
 import { runWithProgress } from "../../deploy/progress.js";
 import { etcdctl } from "../support/etcd.ts";
-import { eventually, type RunningProcess, startProcess, temporaryFolder } from "../support/process.ts";
+import { binOf, eventually, type RunningProcess, startProcess, temporaryFolder } from "../support/process.ts";
 import { type SceneStore, startLogstore } from "../support/scene.ts";
 
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 500 };
@@ -33,7 +33,7 @@ export class ExampleBed implements AsyncDisposable {
     copyExamples(folder);
     modules ??= ensureModules();
     symlinkSync(await modules, path.join(folder, "node_modules"));
-    symlinkSync(path.join(root, "ctl", "bin.js"), path.join(folder, "logctl"));
+    symlinkSync(binOf("logctl"), path.join(folder, "logctl"));
     return new ExampleBed(await startLogstore(), folder);
   }
 

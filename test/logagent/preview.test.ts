@@ -4,8 +4,9 @@ import { appendFileSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
+import { binOf } from "../support/process.ts";
 
-const BIN = join(import.meta.dirname, "../../logagent/bin.js");
+const BIN = binOf("logagent");
 let folder: string;
 
 before(() => {

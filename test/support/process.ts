@@ -11,6 +11,14 @@ const root = path.resolve(import.meta.dirname, "../..");
 const BINS = { logagent: "logagent/bin.js", logstore: "store/bin.js", logctl: "ctl/bin.js" };
 export type BinName = keyof typeof BINS;
 
+/** Set by test/run.ts for the test files of one run. */
+export const PROGRAMS_VARIABLE = "TEST_PROGRAMS";
+/**
+ * The folder whose commands tests start. In a run of test/run.ts it is a package that was built for that run: a start from the
+ * source costs more than twice as much, and tests start hundreds. Elsewhere it is this clone.
+ */
+export const PROGRAMS = process.env[PROGRAMS_VARIABLE] || root;
+
 const READY_TIMEOUT_MS = 30_000;
 const STOP_TIMEOUT_MS = 15_000;
 const RUN_TIMEOUT_MS = 60_000;
@@ -83,13 +91,23 @@ export async function startProcess(
   return running;
 }
 
-/** Starts one of our own commands from its source. */
+export interface BinOptions {
+  /** For a test that looks at the modules of a command, or counts on the memory that they take. */
+  readonly fromSource?: boolean;
+}
+
+/** The file that Node runs for one of our own commands. */
+export function binOf(name: BinName, { fromSource = false }: BinOptions = {}): string {
+  return path.join(fromSource ? root : PROGRAMS, BINS[name]);
+}
+
+/** Starts one of our own commands. */
 export function spawnBin(
   name: BinName,
   args: readonly string[],
-  options: StartOptions = {},
+  options: StartOptions & BinOptions = {},
 ): Promise<RunningProcess> {
-  return startProcess(process.execPath, [path.join(root, BINS[name]), ...args], options);
+  return startProcess(process.execPath, [binOf(name, options), ...args], options);
 }
 
 export interface RunOptions {
@@ -148,9 +166,13 @@ export async function run(
   }
 }
 
-/** Runs one of our own commands, from its source, to its end. */
-export function runBin(name: BinName, args: readonly string[], options: RunOptions = {}): Promise<RunResult> {
-  return run(process.execPath, [path.join(root, BINS[name]), ...args], options);
+/** Runs one of our own commands to its end. */
+export function runBin(
+  name: BinName,
+  args: readonly string[],
+  options: RunOptions & BinOptions = {},
+): Promise<RunResult> {
+  return run(process.execPath, [binOf(name, options), ...args], options);
 }
 
 /** A new folder for temporary files, gone when the test process ends. */

@@ -2,7 +2,14 @@ import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { StoreClient } from "../../store/client/client.ts";
 import { startEtcd } from "./etcd.ts";
-import { eventually, freePort, type RunningProcess, spawnBin, temporaryFolder } from "./process.ts";
+import {
+  type BinOptions,
+  eventually,
+  freePort,
+  type RunningProcess,
+  spawnBin,
+  temporaryFolder,
+} from "./process.ts";
 
 /** A store as a test handles it: ours or a real etcd. */
 export interface SceneStore extends AsyncDisposable {
@@ -48,11 +55,13 @@ export const AGENT_IP = "scene";
 export const CONFIG_KEY = `/logagent/${AGENT_IP}/collect_config`;
 
 /** Starts an agent on `endpoint` with the given `sink:` section, and waits until it is ready. */
-export async function startAgent(options: {
-  readonly endpoint: string;
-  readonly sink: Readonly<Record<string, unknown>>;
-  readonly more?: Readonly<Record<string, unknown>>;
-}): Promise<SceneAgent> {
+export async function startAgent(
+  options: BinOptions & {
+    readonly endpoint: string;
+    readonly sink: Readonly<Record<string, unknown>>;
+    readonly more?: Readonly<Record<string, unknown>>;
+  },
+): Promise<SceneAgent> {
   const folder = temporaryFolder("agent");
   const logs = temporaryFolder("logs");
   const http = `127.0.0.1:${await freePort()}`;
@@ -67,7 +76,9 @@ export async function startAgent(options: {
     ...options.more,
   };
   writeFileSync(configFile, JSON.stringify(config));
-  const start = () => spawnBin("logagent", ["run", "--config", configFile], { readyLine: "agent is ready" });
+  const { fromSource = false } = options;
+  const start = () =>
+    spawnBin("logagent", ["run", "--config", configFile], { readyLine: "agent is ready", fromSource });
   let running = await start();
   return {
     logs,

@@ -2,18 +2,17 @@ import assert from "node:assert/strict";
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readFleet } from "../../../ctl/fleet/read-fleet.ts";
-import { root } from "../../../deploy/part-cache.js";
 import type { StoreClient } from "../../../store/client/client.ts";
 import type { CallOptions } from "../../../store/client/operations.ts";
 import type { RunningProcess } from "../../support/process.ts";
-import { eventually, startProcess, temporaryFolder } from "../../support/process.ts";
+import { eventually, PROGRAMS, startProcess, temporaryFolder } from "../../support/process.ts";
 import { openClient, startLogstore } from "../../support/scene.ts";
 
 /** A dead connection, a lease and a flag each take some seconds. */
 export const PATIENCE = { timeoutMs: 90_000, intervalMs: 200 };
 
 /** `LIFE_AGENT=folder` runs these cases against the agent of another checkout. */
-const AGENT = join(process.env.LIFE_AGENT ?? root, "logagent/bin.js");
+const AGENT = join(process.env.LIFE_AGENT ?? PROGRAMS, "logagent/bin.js");
 
 export interface AgentOptions {
   /** Laid over the bed's config. */

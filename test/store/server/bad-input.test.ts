@@ -7,12 +7,12 @@ import { suite, test } from "node:test";
 import { PutRequest, PutResponse, RangeRequest, RangeResponse } from "../../../store/proto/gen/rpc.ts";
 import { startLogstore } from "../../compat/logstore.ts";
 import { RawClient } from "../../compat/raw-client.ts";
-import { freePort, type RunResult, run, temporaryFolder } from "../../support/process.ts";
+import { binOf, freePort, type RunResult, run, temporaryFolder } from "../../support/process.ts";
 
 const SECTOR_BYTES = 512;
 /** Of the format version in a segment's header (docs/file-formats.md). */
 const WAL_VERSION_OFFSET = 8;
-const BIN = path.resolve(import.meta.dirname, "../../../store/bin.js");
+const BIN = binOf("logstore");
 
 /** Runs `logstore` where it is expected to refuse. */
 function refused(args: readonly string[], env: Record<string, string> = {}): Promise<RunResult> {

@@ -51,7 +51,7 @@ export function brokerUsers(read: ReadFile): (file: string) => boolean {
 }
 
 /** Whether a test, or a file that it imports, starts a program or asks for a part that has to be fetched. */
-function programStarters(read: ReadFile): (file: string) => boolean {
+export function programStarters(read: ReadFile): (file: string) => boolean {
   return reaching(
     read,
     ({ name, words }, from) =>
