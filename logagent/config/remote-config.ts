@@ -14,7 +14,7 @@ import type { ConfigState, KeyState } from "../status/config-state.ts";
 import { NO_CONFIG } from "../status/config-state.ts";
 import { appliedConfig } from "./applied-config.ts";
 import { type FollowedHost, HostFollower, type HostRead } from "./host-follower.ts";
-import { lostKeys, markSeen } from "./key-history.ts";
+import { lostKeys, markSeen, placeOfValue } from "./key-history.ts";
 import {
   type KeptSource,
   keptSources,
@@ -34,8 +34,8 @@ export interface RemoteConfigDeps {
   readonly lastGood: Pick<VersionedFile<LastGood>, "read" | "write">;
   /** Takes a whole list that validated; must not throw. */
   readonly apply: (entries: readonly Entry[], revision: number) => void;
-  /** Told after every change of {@link RemoteConfig.state}. */
-  readonly onChange: () => void;
+  /** Told after every change of {@link RemoteConfig.state}, with {@link HostRead.yieldMs} if a read has brought it. */
+  readonly onChange: (yieldMs?: number) => void;
   /** Told of each read, for who wants other keys of the host than its lists. */
   readonly onRead?: (read: HostRead) => void;
   readonly clock: Clock;
@@ -126,7 +126,7 @@ export class RemoteConfig {
   async #onRead(read: HostRead, signal: AbortSignal): Promise<void> {
     const { source, host, log, onRead } = this.#deps;
     const kept = await this.#kept();
-    const lost = await lostKeys(source, { kept, read }, { signal });
+    const lost = await lostKeys(source, { host, kept, read }, { signal });
     const unread = kept.filter(({ key }) => !read.covers(key));
     const lists = hostLists(host, withKept(read.keys, [...lost, ...unread]));
     if (!this.#follower.follows(lists.groups)) return;
@@ -142,17 +142,20 @@ export class RemoteConfig {
     this.#keyState = stored.some(isOwn) ? "present" : missed.some(isOwn) ? "lost" : "none";
     this.#noteMissed(missed, read.revision);
     if (missed.length > 0 && missed.length === kept.length && stored.length === 0) await this.#keepLastGood();
-    else await this.#take(lists, lists.revision || read.revision);
+    else await this.#take(lists, { revision: lists.revision || read.revision, yieldMs: read.yieldMs });
     onRead?.(read);
 
     if (read.isFirst) this.#marked.clear();
-    for (const one of stored.filter(({ key }) => !this.#marked.has(key))) {
+    for (const one of stored.filter((found) => !this.#marked.has(placeOfValue(found)))) {
       await markSeen(source, one, { signal }).catch(ignoreRefusal);
-      this.#marked.add(one.key);
+      this.#marked.add(placeOfValue(one));
     }
   }
 
-  async #take(lists: HostLists, revision: number): Promise<void> {
+  async #take(
+    lists: HostLists,
+    { revision, yieldMs }: Pick<HostRead, "revision" | "yieldMs">,
+  ): Promise<void> {
     // A read after a broken watch mostly finds what is known.
     if (lists.digest === this.#seen?.digest && isDeepStrictEqual(placesOf(lists), placesOf(this.#seen)))
       return;
@@ -167,10 +170,10 @@ export class RemoteConfig {
       await this.#applyLastGood();
       return;
     }
-    this.#apply(config, { lists, revision, origin: "store" });
+    this.#apply(config, { lists, revision, origin: "store" }, yieldMs);
     const lastGood = lastGoodOf({ key: this.#deps.host.keys.list, revision }, lists, config.merged);
     this.#lastGood = Promise.resolve(lastGood);
-    this.#lastGoodWriter.save(lastGood);
+    this.#lastGoodWriter.save(lastGood, yieldMs);
   }
 
   #noteMissed(missed: readonly { readonly key: string }[], storeRevision: number): void {
@@ -193,20 +196,20 @@ export class RemoteConfig {
     await this.#applyLastGood();
   }
 
-  #apply(config: MergedConfig, from: Parameters<typeof appliedConfig>[1]): void {
+  #apply(config: MergedConfig, from: Parameters<typeof appliedConfig>[1], yieldMs = 0): void {
     const { entries, warnings } = config;
     const { revision, origin } = from;
     const { apply, log } = this.#deps;
     apply(entries, revision);
     const isTrusted = origin === "store" && { failed: undefined };
-    this.#change({ ...this.#state, ...isTrusted, applied: appliedConfig(config, from) });
+    this.#change({ ...this.#state, ...isTrusted, applied: appliedConfig(config, from) }, yieldMs);
     log.info({ revision, entries: entries.length, origin }, "config applied");
     if (warnings.length > 0) log.warn({ revision, warnings }, "config applied, with slips in it");
   }
 
-  #change(state: ConfigState): void {
+  #change(state: ConfigState, yieldMs = 0): void {
     this.#state = state;
-    this.#deps.onChange();
+    this.#deps.onChange(yieldMs);
   }
 
   async #fallBackWhenStoreIsAway(signal: AbortSignal): Promise<void> {
