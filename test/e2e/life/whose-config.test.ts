@@ -67,7 +67,8 @@ for (const [name, start] of Object.entries(STORES)) {
       await agent.stop();
       await bed.client.delete("/logagent/", { prefix: true, ...callOptions() });
       await age(bed.client);
-      assert.match(await (await bed.startAgent()).waitForLine("agent is ready", PATIENCE), /"entries":0/);
+      // On a busy machine the store answers late, and the last good config runs until then.
+      await (await bed.startAgent()).waitForLine(/"entries":0,"origin":"store".*config applied/, PATIENCE);
       await bed.shows(/^web alive none: $/);
     });
   });
