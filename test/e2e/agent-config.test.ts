@@ -174,7 +174,10 @@ suite("logagent run, with etcd as its store", () => {
     assert.doesNotMatch(agent.output(), /"tasks changed".*"replace":[1-9]/);
 
     const revision = await putConfig(bed, []);
-    await eventually(async () => assert.deepEqual((await bed.status(client)).config, { applied: revision }));
+    await eventually(async () => {
+      const { digest: _digest, ...config } = (await bed.status(client)).config;
+      assert.deepEqual(config, { applied: revision });
+    });
   });
 
   test("a stopped agent's status is gone at once, and the next one resumes at its checkpoints", async () => {
