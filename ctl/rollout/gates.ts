@@ -137,13 +137,13 @@ function death({ before, now }: Observed): string | undefined {
   return isSameRun(before, now) ? undefined : `it started again at ${now.startedAt}`;
 }
 
-function loss({ before, now }: Observed): string | undefined {
+function loss({ before, isBeforeKnown, now }: Observed): string | undefined {
   if (now === undefined) return undefined;
   const known = new Set(before.losses?.map((one) => JSON.stringify(one)));
   const fresh = (now.losses ?? []).filter((one) => !known.has(JSON.stringify(one)));
   // The total is a sum over the tasks, and sinks when one of them goes.
   const listed = fresh.reduce((sum, { from, to }) => sum + (to === "unknown" ? 0 : to - from), 0);
-  const { rise, usual } = riseOf(({ totals }) => totals.bytesLost, { before, now });
+  const { rise, usual } = riseOf(({ totals }) => totals.bytesLost, { before, isBeforeKnown, now });
   const bytes = Math.max(rise, listed);
   const where = fresh[0] === undefined ? "" : ` of ${fresh[0].path} (${fresh[0].reason})`;
   return bytes > usual ? formatBytes(bytes) + where : undefined;
@@ -157,31 +157,33 @@ function sinkTrouble({ before, isBeforeKnown, now }: Observed): string | undefin
     const problem = now.worst.find((task) => task.topic === topic)?.problems[0];
     return `topic ${topic} takes nothing${problem === undefined ? "" : ` (${problem})`}`;
   }
-  const { rise, usual } = riseOf(({ totals }) => totals.sinkErrors ?? 0, { before, now });
+  const { rise, usual } = riseOf(({ totals }) => totals.sinkErrors ?? 0, { before, isBeforeKnown, now });
   return waited.length === 0 && rise > SINK_ERRORS_MAX + usual ? counted(rise, "sink error") : undefined;
 }
 
-function lag({ before, now, trend }: Observed, { lagMs }: Gates): string | undefined {
-  if (now === undefined || waitingTopics(before).length > 0) return undefined;
+function lag({ before, isBeforeKnown, now, trend }: Observed, { lagMs }: Gates): string | undefined {
+  if (now === undefined || (isBeforeKnown && waitingTopics(before).length > 0)) return undefined;
   const { oldestUnackedAgeMs, bytesBehind } = now.totals;
-  if (oldestUnackedAgeMs > lagMs && before.totals.oldestUnackedAgeMs <= lagMs)
+  const old = isBeforeKnown ? before.totals : { oldestUnackedAgeMs: 0, bytesBehind: 0 };
+  if (oldestUnackedAgeMs > lagMs && old.oldestUnackedAgeMs <= lagMs)
     return `a line has waited for ${formatSeconds(oldestUnackedAgeMs)}`;
-  if (trend === undefined || trend.rises < RISES_MIN || before.totals.bytesBehind >= BACKLOG_BYTES_MIN)
+  if (trend === undefined || trend.rises < RISES_MIN || old.bytesBehind >= BACKLOG_BYTES_MIN)
     return undefined;
   if (bytesBehind - trend.fromBytes < BACKLOG_BYTES_MIN) return undefined;
   return `its backlog grew from ${formatBytes(trend.fromBytes)} to ${formatBytes(bytesBehind)}`;
 }
 
-/** How far a counter has risen, and twice what its earlier pace would explain. */
+/** How far a counter has risen, and twice what its earlier pace would explain. A pace that may be the change's own explains nothing. */
 function riseOf(
   counter: (status: AgentStatus) => number,
-  { before, now }: Record<"before" | "now", AgentStatus>,
+  { before, isBeforeKnown, now }: Pick<Observed, "before" | "isBeforeKnown"> & { readonly now: AgentStatus },
 ): { readonly rise: number; readonly usual: number } {
   const rise = counter(now) - (isSameRun(before, now) ? counter(before) : 0);
   const beforeMs = Date.parse(before.asOf ?? before.startedAt);
   const ranMs = beforeMs - Date.parse(before.startedAt);
   const sinceMs = Date.parse(now.asOf ?? now.startedAt) - beforeMs;
-  return { rise, usual: ranMs > 0 && sinceMs > 0 ? Math.floor((2 * counter(before) * sinceMs) / ranMs) : 0 };
+  const hasPace = isBeforeKnown && ranMs > 0 && sinceMs > 0;
+  return { rise, usual: hasPace ? Math.floor((2 * counter(before) * sinceMs) / ranMs) : 0 };
 }
 
 function isSameRun(before: AgentStatus, now: AgentStatus): boolean {

@@ -98,6 +98,17 @@ const CASES: readonly (readonly [string, readonly Subject[], readonly string[]])
     [host({ before: earlier({ sinkErrors: 20 }), now: later({ sinkErrors: 45 }) })],
     [],
   ],
+  [
+    "trouble at the pace of a status that may be from after the step",
+    [
+      host({
+        isBeforeKnown: false,
+        before: earlier({ sinkErrors: 20, bytesLost: 20, oldestUnackedAgeMs: 40_000 }),
+        now: later({ sinkErrors: 45, bytesLost: 45, oldestUnackedAgeMs: 100_000 }),
+      }),
+    ],
+    ["lost", "sink", "lag"],
+  ],
   ["lost bytes", [host({ now: later({ bytesLost: 1 }) })], ["lost"]],
   [
     "bytes that were lost before",
