@@ -16,7 +16,7 @@ const sourceSchema = z.object({
   isStaged: z.boolean(),
 });
 
-const contentSchema = z.object({
+const configSchema = z.object({
   /** The key of the agent's own list: another identity must not run it. */
   key: z.string(),
   revision: z.int().min(0),
@@ -24,6 +24,11 @@ const contentSchema = z.object({
   value: z.string(),
   /** The keys that it was made of. Absent: the own key alone, as `value` has it. */
   sources: z.array(sourceSchema).optional(),
+});
+
+const contentSchema = configSchema.extend({
+  /** While it runs the values of a rollout: what ran before them, because the agent refused the lists of this digest. */
+  fallback: z.object({ refusedDigest: z.string(), config: configSchema }).optional(),
 });
 
 /** The last collect config that was applied. */
@@ -66,6 +71,17 @@ export function lastGoodOf(
   if (isOwnAlone && isDeepStrictEqual(readEntries(Buffer.from(first.value)), entries))
     return { key, revision, value: first.value };
   return { key, revision, value: JSON.stringify(entries), sources };
+}
+
+/** A host that refuses the plain keys cannot return to them when a rollout is taken back. So it keeps what ran before. */
+export function withFallback(
+  next: LastGood,
+  before: { readonly lastGood: LastGood | undefined; readonly refusedDigest: string | undefined },
+): LastGood {
+  if (!keptSources(next).some(({ isStaged }) => isStaged)) return next;
+  const { lastGood = { key: next.key, revision: 0, value: "[]" }, refusedDigest } = before;
+  const fallback = lastGood.fallback ?? (refusedDigest && { refusedDigest, config: lastGood });
+  return fallback ? { ...next, fallback } : next;
 }
 
 export function keptSources({ key, revision, value, sources }: LastGood): readonly KeptSource[] {

@@ -14,6 +14,7 @@ import type { ConfigState, KeyState } from "../status/config-state.ts";
 import { NO_CONFIG } from "../status/config-state.ts";
 import { appliedConfig } from "./applied-config.ts";
 import { type FollowedHost, HostFollower, type HostRead } from "./host-follower.ts";
+import { readingOf } from "./host-reading.ts";
 import { lostKeys, markSeen, placeOfValue } from "./key-history.ts";
 import {
   type KeptSource,
@@ -21,6 +22,7 @@ import {
   type LastGood,
   lastGoodOf,
   readLastGood,
+  withFallback,
   withKept,
 } from "./last-good.ts";
 import { LastGoodWriter } from "./last-good-writer.ts";
@@ -127,21 +129,16 @@ export class RemoteConfig {
     const { source, host, log, onRead } = this.#deps;
     const kept = await this.#kept();
     const lost = await lostKeys(source, { host, kept, read }, { signal });
-    const unread = kept.filter(({ key }) => !read.covers(key));
-    const lists = hostLists(host, withKept(read.keys, [...lost, ...unread]));
+    const { lists, stored, missed, isAllLost, keyState } = readingOf(host, { read, kept, lost });
     if (!this.#follower.follows(lists.groups)) return;
     if (!this.#storeAnswered || this.#follower.isFailing)
       log.info({ key: host.keys.list, revision: read.revision }, "store answered");
     this.#storeAnswered = true;
     this.#contact.answered();
 
-    const sources = [lists.membership ?? [], lists.lists].flat();
-    const stored = sources.filter(({ key }) => ![...lost, ...unread].some((one) => one.key === key));
-    const isOwn = ({ key }: { readonly key: string }) => key === host.keys.list || key === host.keys.groups;
-    const missed = lost.filter(({ key }) => sources.some((one) => one.key === key));
-    this.#keyState = stored.some(isOwn) ? "present" : missed.some(isOwn) ? "lost" : "none";
+    this.#keyState = keyState;
     this.#noteMissed(missed, read.revision);
-    if (missed.length > 0 && missed.length === kept.length && stored.length === 0) await this.#keepLastGood();
+    if (isAllLost) await this.#keepLastGood();
     else await this.#take(lists, { revision: lists.revision || read.revision, yieldMs: read.yieldMs });
     onRead?.(read);
 
@@ -167,20 +164,33 @@ export class RemoteConfig {
       const reason = errorMessage(error);
       this.#deps.log.error({ revision, reason }, "config refused, the running one stays");
       this.#change({ ...this.#state, failed: { revision, reason, digest: lists.digest } });
-      await this.#applyLastGood();
+      const fallback = (await this.#readLastGood())?.fallback;
+      if (fallback?.refusedDigest === lists.digest) this.#goBack(fallback.config);
+      else await this.#applyLastGood();
       return;
     }
-    this.#apply(config, { lists, revision, origin: "store" }, yieldMs);
     const lastGood = lastGoodOf({ key: this.#deps.host.keys.list, revision }, lists, config.merged);
+    const before = { lastGood: await this.#readLastGood(), refusedDigest: this.#state.failed?.digest };
+    this.#apply(config, { lists, revision, origin: "store" }, yieldMs);
+    this.#save(withFallback(lastGood, before), yieldMs);
+  }
+
+  /** A rollout had mended what this host refuses, and is taken back. */
+  #goBack(before: LastGood): void {
+    this.#save(before, 0);
+    this.#runKept(before);
+  }
+
+  #save(lastGood: LastGood, yieldMs: number): void {
     this.#lastGood = Promise.resolve(lastGood);
     this.#lastGoodWriter.save(lastGood, yieldMs);
   }
 
-  #noteMissed(missed: readonly { readonly key: string }[], storeRevision: number): void {
+  #noteMissed(missed: readonly string[], storeRevision: number): void {
     const storeIsOlder = missed.length > 0;
     if (storeIsOlder === this.#state.storeIsOlder) return;
     if (storeIsOlder) {
-      const facts = { storeRevision, keys: missed.map(({ key }) => key) };
+      const facts = { storeRevision, keys: missed };
       this.#deps.log.error(
         facts,
         "store has no config and is older than the applied one, the applied one stays",
@@ -219,13 +229,15 @@ export class RemoteConfig {
 
   /** Does nothing when something is applied already. */
   async #applyLastGood(): Promise<void> {
-    const { host, parse, log } = this.#deps;
+    const { host, log } = this.#deps;
     const lastGood = await this.#readLastGood();
     if (this.#state.applied !== undefined) return;
-    if (lastGood === undefined) {
-      log.warn({ key: host.keys.list }, "no last good config, waiting for one");
-      return;
-    }
+    if (lastGood === undefined) log.warn({ key: host.keys.list }, "no last good config, waiting for one");
+    else this.#runKept(lastGood);
+  }
+
+  #runKept(lastGood: LastGood): void {
+    const { host, parse, log } = this.#deps;
     try {
       const { revision } = lastGood;
       const lists = hostLists(host, withKept(NO_KEYS, keptSources(lastGood)));
