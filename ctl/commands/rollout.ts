@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { countOption } from "../count-option.ts";
+import { readFleetKeys } from "../fleet/fleet-keys.ts";
 import { editOf, textOf } from "../rollout/edits.ts";
 import { pauseRollout, resumeRollout, undoRollout } from "../rollout/engine.ts";
 import { readHistory } from "../rollout/history.ts";
@@ -14,7 +15,7 @@ import {
   paceOf,
   type WaitFlags,
 } from "../rollout/options.ts";
-import { type Ports, readFleetNow } from "../rollout/ports.ts";
+import type { Ports } from "../rollout/ports.ts";
 import { readRolloutStatus, statusJson, statusText } from "../rollout/status.ts";
 import {
   clearLeftovers,
@@ -26,7 +27,7 @@ import {
   writing,
 } from "../rollout/terminal.ts";
 import { momentsOf, type Owner, ownerName, timelineOf } from "../rollout/timeline.ts";
-import { wayBack } from "../rollout/way-back.ts";
+import { refuseUnusable, wayBack } from "../rollout/way-back.ts";
 import type { Session } from "../session.ts";
 import { CommandFailed, UsageError } from "../usage-error.ts";
 
@@ -35,6 +36,7 @@ interface Flags extends WaitFlags, PaceFlags {
   readonly prefix: string;
   readonly message: string;
   readonly to?: number;
+  readonly force?: true;
   readonly owner: Owner | undefined;
 }
 
@@ -61,6 +63,7 @@ export function addRollout(program: Command, session: Session): void {
   );
   const undoing = add("undo [group]", "Takes back the running rollout; with a group, its last change", undo);
   undoing.option("--to <revision>", "go back to this revision of the group's history", countOption);
+  undoing.option("--force", "go back also to a value that no agent can use");
   for (const addOptions of [addMessageOption, addWaitOptions, addPaceOptions]) addOptions(undoing);
   add(
     "history [group]",
@@ -113,6 +116,7 @@ async function undo(session: Session, flags: Flags): Promise<void> {
     );
   ports.report(`Going back to ${goal}:`);
   session.io.out(differenceText(ports.prefix, changes.map(editOf)));
+  if (!flags.force) refuseUnusable(ports.prefix, changes);
   const message = `undo to ${goal}${flags.message && `: ${flags.message}`}`;
   // What was put by hand is in the history that the person has chosen from.
   const ending = await makeChange(session, ports, { fleet, changes, message, pace, overwrite: true });
@@ -162,7 +166,7 @@ async function diff(session: Session, flags: Flags): Promise<void> {
 
 /** The keys first: a change that ends between the two reads is left out, and not taken for a put by hand. */
 async function readMoments(ports: Ports, owner: Owner | undefined) {
-  const fleet = await readFleetNow(ports);
+  const fleet = await readFleetKeys(ports);
   const { changes, isTrimmed } = await readHistory(ports);
   const timeline = timelineOf(
     { changes: changes.filter(({ revision }) => revision <= fleet.revision), isTrimmed },

@@ -1,9 +1,12 @@
+import { errorCode } from "../../base/errors.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { prefixEnd } from "../../store/client/key-range.ts";
 import type { KeyValue } from "../../store/client/types.ts";
 
 /** Keys asked for at a time: a fleet of thousands is more than one message should hold. */
 const PAGE_KEYS = 1_000;
+/** A read of several pages begins again when a compaction overtakes it. */
+const READS_MAX = 5;
 
 /** All keys of a fleet, or of a part of it, as of one revision. */
 export interface FleetKeys {
@@ -31,6 +34,19 @@ export function byKey(kvs: readonly KeyValue[]): Map<string, KeyValue> {
 
 /** All keys of a folder ("/a/") at one revision, a page at a time. */
 export async function readFolder(
+  store: Omit<FleetStore, "prefix">,
+  folder: string,
+): ReturnType<typeof readPages> {
+  for (let reads = 1; ; reads += 1) {
+    try {
+      return await readPages(store, folder);
+    } catch (error) {
+      if (errorCode(error) !== "Compacted" || reads === READS_MAX) throw error;
+    }
+  }
+}
+
+async function readPages(
   { client, signal }: Omit<FleetStore, "prefix">,
   folder: string,
 ): Promise<{ readonly revision: number; readonly kvs: readonly KeyValue[] }> {

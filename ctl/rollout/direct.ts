@@ -1,9 +1,10 @@
 /** A change that fits one transaction needs no lock and no state: it is there with its record, or not at all. */
 import { CodedError } from "../../base/errors.ts";
 import type { Operation } from "../../store/client/operations.ts";
+import { readFleetKeys } from "../fleet/fleet-keys.ts";
 import { inBatches, setKey, unchanged, unguarded, type Writes } from "./batches.ts";
 import { type Ending, putRecord, readEdits, readRecord, recordKey, trimHistory } from "./history.ts";
-import { type Ports, readFleetNow } from "./ports.ts";
+import type { Ports } from "./ports.ts";
 import { type Change, type Edit, rolloutKeys } from "./records.ts";
 import { busyError, readStanding, type Standing, TRIES_MAX } from "./seat.ts";
 import { changedMeanwhile, overtaken } from "./staged-keys.ts";
@@ -63,7 +64,7 @@ export async function applyDirectly(
       await trimHistory(ports);
       return ending;
     }
-    const { keys } = await readFleetNow(ports);
+    const { keys } = await readFleetKeys(ports);
     const changed = overtaken(edits, keys);
     if (changed.length > 0)
       throw new CodedError(

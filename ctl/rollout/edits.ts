@@ -9,7 +9,7 @@ import type { Edit } from "./records.ts";
 
 export interface KeyChange {
   readonly key: string;
-  readonly before: Stored | undefined;
+  readonly before: (Stored & { readonly version?: number }) | undefined;
   /** Undefined: the key goes. */
   readonly after: string | undefined;
 }
@@ -20,6 +20,7 @@ export function editOf({ key, before, after }: KeyChange): Edit {
     before: textOf(before),
     beforeDigest: digestOrNull(before?.value),
     beforeRevision: before?.modRevision ?? 0,
+    ...((before?.version ?? 0) > 1 && { wasRewritten: true }),
     after: after ?? null,
   };
 }

@@ -123,8 +123,13 @@ function allowed(limit: HostLimit, hosts: number): number {
 
 function refusal({ outcome, before, isBeforeKnown, now }: Observed): string | undefined {
   const reason = now?.config.failed?.reason;
-  const isOld = isBeforeKnown && reason === before.config.failed?.reason;
+  const isOld = isBeforeKnown && withoutNumbers(reason) === withoutNumbers(before.config.failed?.reason);
   return outcome === "refused" && !isOld ? reason : undefined;
+}
+
+/** An entry gets another number when one before it comes or goes. */
+function withoutNumbers(reason: string | undefined): string | undefined {
+  return reason?.replace(/\bentry \d+/g, "entry");
 }
 
 function lateness({ outcome, waitedMs }: Observed, { applyTimeoutMs }: Gates): string | undefined {

@@ -40,10 +40,11 @@ export function nextMove(situation: Situation): Move {
   if (doubt !== undefined) return doubt;
   const { outageAtMs } = timers;
   const wait = (note: string): Move => ({ kind: "wait", note, timers: { outageAtMs } });
+  const withoutWitness = allRefusing(hosts) ?? wait(NOBODY);
   const reach = state.reaches.at(-1);
   if (state.paused !== undefined)
     return wait(`paused by ${state.paused.user}; logctl rollout resume goes on`);
-  if (reach === undefined) return stepTo(0, situation) ?? wait(NOBODY);
+  if (reach === undefined) return stepTo(0, situation) ?? withoutWitness;
 
   const isOnTime = ({ waitedMs }: Subject) => waitedMs < pace.gates.applyTimeoutMs;
   const pending = hosts.filter((host) => host.outcome === "waiting" && isOnTime(host));
@@ -56,14 +57,14 @@ export function nextMove(situation: Situation): Move {
       timers: { ...timers, doubtSinceMs: undefined },
     };
   if (!witnesses(hosts).some(({ outcome }) => outcome === "applied"))
-    return stepTo(reach.step, situation) ?? wait(NOBODY);
+    return stepTo(reach.step, situation) ?? withoutWitness;
 
   const bakeSinceMs = timers.bakeSinceMs ?? nowMs;
   const leftMs = bakeSinceMs + pace.bakeMs - nowMs;
   const note = `baking for ${formatSeconds(pace.bakeMs)}`;
   if (leftMs > 0) return { kind: "wait", note, timers: { outageAtMs, bakeSinceMs }, leftMs };
   if (reach.step + 1 >= pace.steps.length) return { kind: "finish" };
-  return stepTo(reach.step + 1, situation) ?? wait(NOBODY);
+  return stepTo(reach.step + 1, situation) ?? withoutWitness;
 }
 
 /** "3 of 200 hosts: a, b, c", of the living ones whose lists change. */
@@ -75,6 +76,15 @@ export function reachText(hosts: readonly Subject[], percent: number): string {
 
 const NOBODY =
   "waiting for a living host that can try the change; logctl rollout undo takes it back, and apply without --steps needs none";
+
+/** The gate excuses a host that has refused before. If all do, no waiting brings one that can try the change. */
+function allRefusing(hosts: readonly Subject[]): Move | undefined {
+  const living = witnesses(hosts);
+  const [first] = living;
+  if (first === undefined || living.some(({ outcome }) => outcome !== "refused")) return undefined;
+  const why = "no host can try the change, because each refuses its config already";
+  return { kind: "take back", why: `${why}. ${first.ip}: ${first.now?.config.failed?.reason}` };
+}
 
 /** Undefined: all gates hold. */
 function gateMove({ state, pace, hosts, timers, nowMs }: Situation): Move | undefined {

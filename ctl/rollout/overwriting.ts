@@ -18,7 +18,9 @@ interface Intent {
 }
 
 /** Throws CodedError "ECHANGED" if the edits would overwrite what was done by hand, and their author has not seen. */
-export async function refuseOverwriting(ports: Ports, intent: Intent): Promise<void> {
+export async function refuseOverwriting(ports: Ports, given: Intent): Promise<void> {
+  // A revision that this store has not reached is one of another store, or from before a restore. It has seen nothing of this one.
+  const intent = (given.seenRevision ?? 0) > given.fleet.revision ? { ...given, seenRevision: 0 } : given;
   const { client, signal } = ports;
   const { fleet, seenRevision: revision = 0 } = intent;
   const unseen: string[] = [];

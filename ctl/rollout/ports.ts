@@ -1,10 +1,8 @@
 import type { Clock } from "../../base/clock.ts";
-import { errorCode } from "../../base/errors.ts";
 import type { Random } from "../../base/random.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ClientError } from "../../store/client/client-error.ts";
 import type { ClientErrorCode } from "../../store/client/types.ts";
-import { type FleetKeys, readFleetKeys } from "../fleet/fleet-keys.ts";
 
 export type RolloutClient = Pick<
   StoreClient,
@@ -33,8 +31,6 @@ export interface PatientPorts extends Ports {
 
 const RETRY_MS = 500;
 const AWAY_MS_MAX = 10 * 60_000;
-/** A read of several pages begins again when a compaction overtakes it. */
-const READS_MAX = 5;
 
 /** After these nobody knows whether a write was done. */
 const NO_ANSWER: readonly ClientErrorCode[] = [
@@ -88,17 +84,6 @@ export function patiently(ports: Ports): PatientPorts {
 
 export function isUnanswered(error: ClientError): boolean {
   return error.retryable || NO_ANSWER.includes(error.code);
-}
-
-/** The fleet's keys as of now. */
-export async function readFleetNow(ports: Ports): Promise<FleetKeys> {
-  for (let reads = 1; ; reads += 1) {
-    try {
-      return await readFleetKeys(ports);
-    } catch (error) {
-      if (errorCode(error) !== "Compacted" || reads === READS_MAX) throw error;
-    }
-  }
 }
 
 /** The wall clock in ISO 8601. */

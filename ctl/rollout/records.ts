@@ -29,6 +29,8 @@ const editSchema = z.object({
   beforeDigest: z.string().nullable(),
   /** 0: there was no such key. */
   beforeRevision: count,
+  /** The value before had itself replaced another one. */
+  wasRewritten: z.boolean().optional(),
   after: z.string().nullable(),
 });
 

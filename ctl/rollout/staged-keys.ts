@@ -43,10 +43,8 @@ export function sweepingWrites(fleet: FleetKeys): readonly Writes[] {
 
 /** Why the staged values are no longer the whole change. Undefined: they are. */
 export function disturbance(id: string, edits: readonly Edit[], keys: Snapshot): string | undefined {
-  const changed = edits.filter(({ key, beforeDigest, beforeRevision }) => {
-    const plain = keys.get(key);
-    return (plain?.modRevision ?? 0) !== beforeRevision && digestOrNull(plain?.value) !== beforeDigest;
-  });
+  // Who puts the old value again wants the rollout to stop.
+  const changed = overtaken(edits, keys);
   if (changed.length > 0) return changedMeanwhile(changed, keys);
   const gone = edits.map(({ key }) => stagedKey(key)).filter((key) => !isStagedBy(id, keys.get(key)?.value));
   return gone.length === 0 ? undefined : `somebody deleted or replaced ${someOf(gone)}`;

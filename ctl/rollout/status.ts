@@ -1,9 +1,11 @@
 /** Where the rollout stands, for any terminal. It only reads. */
+
+import { readFleetKeys } from "../fleet/fleet-keys.ts";
 import { formatSeconds } from "../go-text.ts";
 import { counted, printable, someOf } from "../plan/words.ts";
 import { type Ending, readEdits, readRecords } from "./history.ts";
 import { Lookout } from "./lookout.ts";
-import { type Ports, readFleetNow } from "./ports.ts";
+import type { Ports } from "./ports.ts";
 import type { RolloutState, Steerer } from "./records.ts";
 import { readStanding } from "./seat.ts";
 import { stepName } from "./stepping.ts";
@@ -86,7 +88,7 @@ export function statusJson({ state, steerer, hosts, last }: RolloutStatus): stri
 
 async function readHosts(ports: Ports, { change, reaches }: RolloutState): Promise<HostsByState> {
   const lookout = new Lookout(change.id, await readEdits(ports, change));
-  const { hosts } = lookout.look(await readFleetNow(ports), { reaches, nowMs: 0 });
+  const { hosts } = lookout.look(await readFleetKeys(ports), { reaches, nowMs: 0 });
   const byState = Map.groupBy(hosts, ({ outcome, kind }) => outcome ?? kind);
   const ips = (...names: Parameters<typeof byState.get>[0][]) =>
     names.flatMap((name) => byState.get(name) ?? []).map(({ ip }) => ip);

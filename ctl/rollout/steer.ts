@@ -1,11 +1,12 @@
 /** Takes a staged rollout from whatever phase it is in to its end. */
 import { invariant } from "../../base/invariant.ts";
 import { ClientError } from "../../store/client/client-error.ts";
+import { readFleetKeys } from "../fleet/fleet-keys.ts";
 import { someOf } from "../plan/words.ts";
 import { inBatches, type Writes } from "./batches.ts";
 import { digestOrNull } from "./edits.ts";
 import { type Ending, putRecord, readEdits, readRecord, trimHistory } from "./history.ts";
-import { isUnanswered, type PatientPorts, readFleetNow } from "./ports.ts";
+import { isUnanswered, type PatientPorts } from "./ports.ts";
 import type { ChangeRecord, Edit, RolloutState } from "./records.ts";
 import { busyError, LOCK_LOOK_MS, readStanding, type Seat } from "./seat.ts";
 import {
@@ -81,7 +82,7 @@ async function stage({ ports, seat, id, staging }: Ride, state: RolloutState): P
     if (!(error instanceof ClientError) || isUnanswered(error)) throw error;
     return takeBack(`the store refused a write: ${error.detail}`);
   }
-  const { keys } = await readFleetNow(ports);
+  const { keys } = await readFleetKeys(ports);
   const changed = overtaken(edits, keys);
   if (changed.length > 0) return takeBack(changedMeanwhile(changed, keys));
   if (batches.length > 0) return undefined;
@@ -94,7 +95,7 @@ async function stage({ ports, seat, id, staging }: Ride, state: RolloutState): P
 async function settle(ride: Ride, { change }: RolloutState): Promise<void> {
   const { ports, id } = ride;
   const edits = ride.staging?.edits ?? (await readEdits(ports, change));
-  const fleet = await readFleetNow(ports);
+  const fleet = await readFleetKeys(ports);
   const kept = edits.flatMap(({ key, beforeDigest, after }) => {
     const digest = digestOrNull(fleet.keys.get(key)?.value);
     return digest === beforeDigest || digest === digestOrNull(after) ? [] : keyWithRevision(key, fleet.keys);
@@ -104,7 +105,7 @@ async function settle(ride: Ride, { change }: RolloutState): Promise<void> {
 }
 
 async function sweep(ride: Ride, { change, why }: RolloutState): Promise<void> {
-  await end(ride, sweepingWrites(await readFleetNow(ride.ports)), { ...change, outcome: "taken back", why });
+  await end(ride, sweepingWrites(await readFleetKeys(ride.ports)), { ...change, outcome: "taken back", why });
 }
 
 /** The last transaction ends the rollout too. So a small change has one revision, in its keys and in the history. */

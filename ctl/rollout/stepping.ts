@@ -3,13 +3,14 @@ import { switchKey } from "../../conf/fleet/keys.ts";
 import { readSwitch } from "../../conf/fleet/staging.ts";
 import { ignoreRefusal } from "../../store/client/client-error.ts";
 import type { FleetKeys } from "../fleet/fleet-keys.ts";
+import { readFleetKeys } from "../fleet/fleet-keys.ts";
 import { LiveKeys } from "../fleet/live-keys.ts";
 import { someOf } from "../plan/words.ts";
 import { toleratedTrouble } from "./gates.ts";
 import { readEdits } from "./history.ts";
 import { Lookout } from "./lookout.ts";
 import { type Move, nextMove, reachText, type Subject, type Timers } from "./next-move.ts";
-import { type PatientPorts, type Ports, readFleetNow, timeNow } from "./ports.ts";
+import { type PatientPorts, type Ports, timeNow } from "./ports.ts";
 import type { Pace, RolloutState } from "./records.ts";
 import type { Seat } from "./seat.ts";
 import { settlingBegins, stepBegins, sweepingBegins } from "./turns.ts";
@@ -62,7 +63,7 @@ class Stepper {
     const guess = this.#decide(state, (isBehind && this.#read) || watched);
     if (guess.move.kind === "wait" && !isBehind) return this.#wait(state, { ...guess, move: guess.move });
     // A watch may be behind without a sign. What is written rests on a read.
-    const fleet = await readFleetNow(ports);
+    const fleet = await readFleetKeys(ports);
     this.#read = fleet;
     return this.#act(state, { ...this.#decide(state, fleet), fleet });
   }
@@ -81,7 +82,7 @@ class Stepper {
     this.#baseRevision = revision;
     this.#timers = { outageAtMs: this.#timers.outageAtMs };
     // The next look must see the switch of this step.
-    this.#read = await readFleetNow(ports);
+    this.#read = await readFleetKeys(ports);
   }
 
   #decide(state: RolloutState, fleet: FleetKeys): Decision {
@@ -162,5 +163,5 @@ async function readFleetAt(ports: Ports, revision: number): Promise<FleetKeys | 
     const result = await ports.client.range(key, { ...options, revision });
     return { ...result, header: { ...result.header, revision } };
   };
-  return readFleetNow({ ...ports, client: { ...ports.client, range } }).catch(ignoreRefusal);
+  return readFleetKeys({ ...ports, client: { ...ports.client, range } }).catch(ignoreRefusal);
 }

@@ -9,7 +9,12 @@ export interface HandChange {
   readonly outcome: "by hand";
   /** Undefined: keys were deleted, and nothing says when. */
   readonly revision: number | undefined;
-  readonly edits: readonly Edit[];
+  readonly edits: readonly HandEdit[];
+}
+
+export interface HandEdit extends Edit {
+  /** The key had a value that no recorded change has seen. `before` then says nothing. */
+  readonly isBeforeUnknown?: boolean;
 }
 
 export type Moment = PastChange | HandChange;
@@ -21,7 +26,7 @@ interface Gap {
   /** Its revision, or a place between two revisions. */
   readonly order: number;
   readonly revision: number | undefined;
-  readonly edit: Edit;
+  readonly edit: HandEdit;
 }
 
 /** The oldest first. Of several puts of a key between two changes, only the last one shows. */
@@ -58,15 +63,23 @@ function* gapsIn({ changes }: History, { prefix, keys, revision }: FleetKeys): G
   const knownSince = changes[0]?.revision ?? revision;
   const left = new Map<string, { readonly value: string | null; readonly revision: number }>();
   for (const change of [...applied, { revision: revision + 1, edits: now }]) {
-    for (const { key, before: found, beforeDigest, beforeRevision, after } of change.edits) {
+    for (const { key, before: found, beforeDigest, beforeRevision, wasRewritten, after } of change.edits) {
       const last = left.get(key);
       left.set(key, { value: after, revision: change.revision });
       if (last ? digestOrNull(last.value) === beforeDigest : beforeRevision <= knownSince) continue;
       const before = last?.value ?? null;
+      const isBeforeUnknown = last === undefined && wasRewritten === true;
       yield {
         order: Math.max(beforeRevision || change.revision - 0.5, (last?.revision ?? 0) + 0.25),
         revision: beforeRevision || undefined,
-        edit: { key, before, beforeDigest: digestOrNull(before), beforeRevision: 0, after: found },
+        edit: {
+          key,
+          before,
+          beforeDigest: digestOrNull(before),
+          beforeRevision: 0,
+          after: found,
+          isBeforeUnknown,
+        },
       };
     }
   }

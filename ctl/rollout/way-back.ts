@@ -1,9 +1,14 @@
 /** What takes a group or a host back to an earlier revision. */
 import { CodedError } from "../../base/errors.ts";
+import { parseGroupNames } from "../../conf/fleet/group-names.ts";
+import { settingOfKey } from "../../conf/fleet/keys.ts";
+import { checkConfig } from "../fleet/check-config.ts";
 import type { FleetKeys } from "../fleet/fleet-keys.ts";
-import { someOf } from "../plan/words.ts";
+import { orProblem } from "../plan/entries.ts";
+import { printable, someOf } from "../plan/words.ts";
+import { CommandFailed } from "../usage-error.ts";
 import { hostOf, type KeyChange, namesIn, textOf } from "./edits.ts";
-import { type Moment, type Owner, ownerName } from "./timeline.ts";
+import { type HandEdit, type Moment, type Owner, ownerName } from "./timeline.ts";
 
 export interface WayBack {
   /** "revision 12", or "before revision 15". */
@@ -29,7 +34,15 @@ export function wayBack(moments: readonly Moment[], { owner, to }: Wish, fleet: 
     const problem = `revision ${to} is no applied change of ${ownerName(owner)}`;
     throw new CodedError("ENOREVISION", `${problem}, expected one of ${known}`);
   }
-  const undone = done.slice(at + 1).flatMap(({ edits }) => edits);
+  const undone = done.slice(at + 1).flatMap(({ edits }): readonly HandEdit[] => edits);
+  const unknown = undone.filter(({ isBeforeUnknown }) => isBeforeUnknown).map(({ key }) => key);
+  if (unknown.length > 0) {
+    const next = "logctl get KEY --rev N shows it until the store is compacted";
+    throw new CodedError(
+      "ENOREVISION",
+      `the history does not know what ${someOf(unknown)} held before it was put by hand. ${next}`,
+    );
+  }
   const earliest = new Map(undone.toReversed().map(({ key, before }) => [key, before]));
   const changes = [...earliest].flatMap(([key, old]) => {
     const before = fleet.keys.get(key);
@@ -40,6 +53,22 @@ export function wayBack(moments: readonly Moment[], { owner, to }: Wish, fleet: 
   });
   const lastName = last.revision === undefined ? "the deletion by hand" : `revision ${last.revision}`;
   return { goal: to === undefined ? `before ${lastName}` : `revision ${to}`, changes };
+}
+
+/** The history also has what was put with `--force`. Throws CommandFailed. */
+export function refuseUnusable(prefix: string, changes: readonly KeyChange[]): void {
+  for (const { key, after } of changes) {
+    if (after === undefined) continue;
+    const check = settingOfKey(prefix, key)?.kind === "host groups" ? parseGroupNames : checkConfig;
+    const checked = orProblem(() => check(Buffer.from(after)));
+    if (!("problem" in checked)) continue;
+    const next = "Choose another revision with --to, or go on with --force";
+    throw new CommandFailed(
+      printable(
+        `nothing is changed, because the old value of ${key} has a mistake: ${checked.problem}. ${next}`,
+      ),
+    );
+  }
 }
 
 function membershipBack(group: string, values: Record<"old" | "now", string | null>): string | null {

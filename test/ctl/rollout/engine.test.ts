@@ -246,6 +246,13 @@ for (const [name, start] of Object.entries(STORES)) {
       await bed.assertOnlyHistoryIsLeft();
     });
 
+    test("a put of the old value takes a rollout back too", async () => {
+      const { bed, ending } = await baking();
+      await bed.put(ALL, list("old"));
+      assert.equal((await ending).outcome, "taken back");
+      assert.deepEqual(await bed.values(), { [ALL]: list("old") });
+    });
+
     test("a switch that is deleted by hand takes the rollout back", async () => {
       const { bed, ending } = await baking();
       await bed.delete("groups/all/rollout");

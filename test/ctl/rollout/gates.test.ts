@@ -66,6 +66,11 @@ const GONE = { now: undefined, outcome: undefined };
 const CASES: readonly (readonly [string, readonly Subject[], readonly string[]])[] = [
   ["a host that is well", [host()], []],
   [
+    "an old refusal of an entry that has got another number",
+    [host({ outcome: "refused", before: refusing("entry 1: x"), now: refusing("entry 2: x") })],
+    [],
+  ],
+  [
     "one refusal among many",
     [host({ outcome: "refused", now: refusing("x") }), ...many(500, host())],
     ["refused"],
@@ -216,6 +221,12 @@ test("nextMove() begins the bake when the reached hosts have applied, and bakes 
 test("nextMove() takes another host when the only one cannot tell", () => {
   const stuck = host({ outcome: "refused", before: refusing("x"), now: refusing("x") });
   assert.partialDeepStrictEqual(moveAfter([[0, [stuck, other()]]]), { kind: "step", step: 0 });
+});
+
+test("nextMove() takes a rollout back that no host can try, because all refuse already", () => {
+  const stuck = host({ outcome: "refused", before: refusing("x"), now: refusing("x") });
+  const why = "no host can try the change, because each refuses its config already. a: x";
+  assert.deepEqual(moveAfter([[0, [stuck]]]), { kind: "take back", why });
 });
 
 test("nextMove() takes a refusal back at once, also in a pause", () => {

@@ -104,6 +104,37 @@ test("rollout undo takes back a put by hand, and can return to it", async () => 
   assert.deepEqual(await bed.values(), { "h1/collect_config": list("hand") });
 });
 
+test("rollout undo deletes no list whose earlier value the history never saw", async () => {
+  const { bed, run, apply } = newFleet();
+  await bed.put("h1/collect_config", list("old"));
+  await apply({ web: group("a") });
+  await bed.put("h1/collect_config", list("hand"));
+  const { code, text } = await run("rollout undo --host h1");
+  assert.equal(code, 1);
+  assert.match(text, /does not know what \S+h1\/collect_config held before/);
+  assert.equal((await bed.values())["h1/collect_config"], list("hand"));
+});
+
+test("rollout undo goes back to a value with a mistake only if it is forced", async () => {
+  const { bed, run, ok, apply } = newFleet();
+  await bed.put(WEB, "[oops");
+  await apply({ web: group("a") });
+  assert.match((await run("rollout undo web")).text, /the old value of \S+ has a mistake: not JSON/);
+  assert.equal((await bed.values())[WEB], list("a"));
+  await ok("rollout undo web --force");
+  assert.equal((await bed.values())[WEB], "[oops");
+});
+
+test("apply takes a file with a revision that the store has not reached as one that has seen nothing", async () => {
+  const { bed, run } = newFleet();
+  await bed.put(WEB, list("hand"));
+  const { text } = await run(
+    "apply -f -",
+    JSON.stringify({ revision: 999_999, groups: { web: group("a") } }),
+  );
+  assert.match(text, /somebody changed \S+ \(revision \d+\) by hand/);
+});
+
 test("apply stops at a refusal of the plan unless it is forced, and --wait names a host that is away", async () => {
   const { bed, run } = newFleet();
   const file = "groups: {web: {members: [h1], collect: [{path: /var/log/a.log}]}}";

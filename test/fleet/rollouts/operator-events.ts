@@ -1,5 +1,6 @@
 /** What operators do with `logctl`. */
 import { errorCode } from "../../../base/errors.ts";
+import { readFleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import {
   applyChanges,
   finishLeftovers,
@@ -9,7 +10,7 @@ import {
 } from "../../../ctl/rollout/engine.ts";
 import { DEFAULT_GATES } from "../../../ctl/rollout/gates.ts";
 import type { Ending } from "../../../ctl/rollout/history.ts";
-import { type Ports, readFleetNow } from "../../../ctl/rollout/ports.ts";
+import type { Ports } from "../../../ctl/rollout/ports.ts";
 import type { Pace } from "../../../ctl/rollout/records.ts";
 import { hold } from "../../support/violation.ts";
 import { anySetting, type Setting, type WorldEvent } from "./fleet-events.ts";
@@ -72,7 +73,7 @@ export function paceOf(steps: readonly number[], bakeMs: number): Pace {
 export function apply(world: World, { settings, pace, fault }: Wish): Terminal {
   return command(world, "apply", async (ports) => {
     await finishLeftovers(ports);
-    const fleet = await readFleetNow(ports);
+    const fleet = await readFleetKeys(ports);
     const changes = [...new Map(settings)]
       .map(([key, after]) => ({ key, after, before: fleet.keys.get(key) }))
       .filter(({ before, after }) => before?.value.toString() !== after);
