@@ -239,5 +239,7 @@ export class StatusWriter {
     if (errorCode(error) === "LeaseNotFound" && lease.id !== undefined) lease.reportLost(lease.id);
     if (!this.#troubled) log.warn({ reason: errorMessage(error) }, "status not written, trying again");
     this.#troubled = true;
+    // The store may have carried the write out. Then a return to the last config is news too.
+    this.#written = undefined;
   }
 }

@@ -406,6 +406,21 @@ suite("StatusWriter", () => {
       assert.equal(store.status().config.failed?.revision, 9);
     }));
 
+  test("writes again after a write without an answer, also if the config is by then the one before it", () =>
+    withWriter(async ({ store, clock, writer, view }) => {
+      await clock.advance(MINUTE_MS);
+      store.failure = new ClientError("DeadlineExceeded", "no answer", { detail: "", retryable: false });
+      view.config = { ...APPLIED, failed: { revision: 9, reason: "no" } };
+      writer.changed();
+      await clock.advance(0);
+      // The store has carried it out.
+      store.put(JSON.stringify({ config: view.config }), 0xan);
+      store.failure = undefined;
+      view.config = APPLIED;
+      await clock.advance(10_000);
+      assert.equal(store.status().config.failed, undefined);
+    }));
+
   test("reports a lease that the store does not know", () =>
     withWriter(async ({ store, clock, writer, view, lease }) => {
       store.failure = new ClientError("LeaseNotFound", "Cannot run a transaction", {
