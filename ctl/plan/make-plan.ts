@@ -18,7 +18,7 @@ export interface Plan {
   /** What the file was held against. */
   readonly fleet: FleetKeys;
   readonly changes: readonly PlannedChange[];
-  /** The file's own `revision:`, which export writes. Undefined also if the store has never had it. */
+  /** The file's own `revision:`, which export writes. */
   readonly seenRevision: number | undefined;
   /** Sentences. With one of them, nothing may be written. */
   readonly refusals: readonly string[];
@@ -46,7 +46,7 @@ export function makePlan(file: FleetFile, fleet: FleetKeys, { prune }: { readonl
   return {
     fleet,
     changes: changes.map((change) => ({ ...change, reach: effects.reach.get(change.key) ?? noReach() })),
-    seenRevision: isAhead ? undefined : file.revision,
+    seenRevision: file.revision,
     refusals: [...(isEmpty && changes.length > 0 ? [EMPTY] : []), ...ofChanges.refusals, ...ofHosts.refusals],
     warnings: [
       rolloutNote ?? [],

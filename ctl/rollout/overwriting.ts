@@ -26,9 +26,11 @@ export async function refuseOverwriting(ports: Ports, intent: Intent): Promise<v
 /** The same as a sentence. Undefined: nothing of the kind would be overwritten. */
 export async function unseenByHand(
   ports: Ports,
-  intent: Intent,
+  given: Intent,
   history: History,
 ): Promise<string | undefined> {
+  // A revision that this store has not reached is one of another store, or from before a restore. It has seen nothing of this one.
+  const intent = (given.seenRevision ?? 0) > given.fleet.revision ? { ...given, seenRevision: 0 } : given;
   const { client, signal } = ports;
   const { fleet, seenRevision: revision = 0 } = intent;
   const unseen: string[] = [];

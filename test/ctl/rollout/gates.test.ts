@@ -66,6 +66,11 @@ const GONE = { now: undefined, outcome: undefined };
 const CASES: readonly (readonly [string, readonly Subject[], readonly string[]])[] = [
   ["a host that is well", [host()], []],
   [
+    "an old refusal of an entry that has got another number",
+    [host({ outcome: "refused", before: refusing("entry 1: x"), now: refusing("entry 2: x") })],
+    [],
+  ],
+  [
     "one refusal among many",
     [host({ outcome: "refused", now: refusing("x") }), ...many(500, host())],
     ["refused"],
@@ -97,6 +102,17 @@ const CASES: readonly (readonly [string, readonly Subject[], readonly string[]])
     "sink errors at their old pace",
     [host({ before: earlier({ sinkErrors: 20 }), now: later({ sinkErrors: 45 }) })],
     [],
+  ],
+  [
+    "trouble at the pace of a status that may be from after the step",
+    [
+      host({
+        isBeforeKnown: false,
+        before: earlier({ sinkErrors: 20, bytesLost: 20, oldestUnackedAgeMs: 40_000 }),
+        now: later({ sinkErrors: 45, bytesLost: 45, oldestUnackedAgeMs: 100_000 }),
+      }),
+    ],
+    ["lost", "sink", "lag"],
   ],
   ["lost bytes", [host({ now: later({ bytesLost: 1 }) })], ["lost"]],
   [
@@ -205,6 +221,12 @@ test("nextMove() begins the bake when the reached hosts have applied, and bakes 
 test("nextMove() takes another host when the only one cannot tell", () => {
   const stuck = host({ outcome: "refused", before: refusing("x"), now: refusing("x") });
   assert.partialDeepStrictEqual(moveAfter([[0, [stuck, other()]]]), { kind: "step", step: 0 });
+});
+
+test("nextMove() takes a rollout back that no host can try, because all refuse already", () => {
+  const stuck = host({ outcome: "refused", before: refusing("x"), now: refusing("x") });
+  const why = "no host can try the change, because each refuses its config already. a: x";
+  assert.deepEqual(moveAfter([[0, [stuck]]]), { kind: "take back", why });
 });
 
 test("nextMove() takes a refusal back at once, also in a pause", () => {
