@@ -3,8 +3,7 @@ import { fleetHosts } from "../fleet/hosts.ts";
 import { planJson } from "../plan/plan-json.ts";
 import { planText } from "../plan/plan-text.ts";
 import { readPlan } from "../plan/read-plan.ts";
-import { printable } from "../plan/words.ts";
-import { foresee } from "../rollout/foresee.ts";
+import { foresee } from "../rollout/terminal/foresee.ts";
 import {
   addFileOptions,
   addMessageOption,
@@ -15,11 +14,12 @@ import {
   type PaceFlags,
   paceOf,
   type WaitFlags,
-} from "../rollout/options.ts";
-import { changingVerb, type Run } from "../rollout/run.ts";
-import { clearLeftovers, makeChange, waitIfAsked } from "../rollout/terminal.ts";
+} from "../rollout/terminal/options.ts";
+import { changingVerb, type Run } from "../rollout/terminal/run.ts";
+import { clearLeftovers, makeChange, waitIfAsked } from "../rollout/terminal/terminal.ts";
 import type { Session } from "../session.ts";
 import { CommandFailed, UsageError } from "../usage-error.ts";
+import { printable } from "../words.ts";
 
 interface Flags extends FileFlags, WaitFlags, PaceFlags {
   readonly message: string;

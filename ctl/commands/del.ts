@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { systemClock } from "../../base/clock.ts";
 import type { DeleteOptions } from "../../store/client/operations.ts";
-import { tellNearMiss } from "../fleet/near-miss.ts";
+import { tellNearMiss } from "../guards/near-miss.ts";
 import type { Session } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
 import { checkRange } from "./get.ts";

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
+import { readIdentity, unknownAgent } from "../agents/read-fleet.ts";
 import { explain } from "../explain/explanation.ts";
 import { explanationText } from "../explain/explanation-text.ts";
-import { readIdentity, unknownAgent } from "../fleet/read-fleet.ts";
 import { readRunningLists } from "../fleet/running-lists.ts";
 import type { Session } from "../session.ts";
 import { UsageError } from "../usage-error.ts";

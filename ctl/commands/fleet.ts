@@ -4,9 +4,9 @@ import type { Command } from "commander";
 import { stringify } from "yaml";
 import { hostKeys } from "../../conf/fleet/keys.ts";
 import { parseEndpoint } from "../../store/client/endpoint.ts";
+import { type Enrolled, enroll } from "../enroll/enroll.ts";
 import { flagWithNo } from "../flags.ts";
 import { statusKeyOf } from "../fleet/agent-key.ts";
-import { type Enrolled, enroll } from "../fleet/enroll.ts";
 import type { Session } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
 

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { RangeOptions, SortTarget } from "../../store/client/operations.ts";
 import { countOption } from "../count-option.ts";
-import { tellNearMiss } from "../fleet/near-miss.ts";
+import { tellNearMiss } from "../guards/near-miss.ts";
 import type { Session } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
 

@@ -6,9 +6,9 @@ import { chooseQuestions, DEFAULT_SAMPLE, type Sample } from "../plan/choose-que
 import { planJson } from "../plan/plan-json.ts";
 import { planText } from "../plan/plan-text.ts";
 import { readPlan } from "../plan/read-plan.ts";
-import { foresee } from "../rollout/foresee.ts";
-import { addFileOptions, type FileFlags } from "../rollout/options.ts";
-import { fleetVerb, type Run } from "../rollout/run.ts";
+import { foresee } from "../rollout/terminal/foresee.ts";
+import { addFileOptions, type FileFlags } from "../rollout/terminal/options.ts";
+import { fleetVerb, type Run } from "../rollout/terminal/run.ts";
 import type { Session } from "../session.ts";
 
 interface Options extends FileFlags {

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { PutOptions } from "../../store/client/operations.ts";
-import { guardConfig, guardKey } from "../fleet/guard-put.ts";
+import { guardConfig, guardKey } from "../guards/guard-put.ts";
 import { readAll } from "../io.ts";
 import { parseLeaseId } from "../lease-id.ts";
 import type { Session } from "../session.ts";

@@ -1,17 +1,19 @@
 import type { Command } from "commander";
 import { countOption } from "../count-option.ts";
 import { readFleetKeys } from "../fleet/fleet-keys.ts";
-import { printable } from "../plan/words.ts";
-import { editOf, textOf } from "../rollout/edits.ts";
-import { pauseRollout, resumeRollout, undoRollout } from "../rollout/engine.ts";
-import { readHistory } from "../rollout/history.ts";
+import { pauseRollout, resumeRollout, undoRollout } from "../rollout/engine/engine.ts";
+import { readHistory } from "../rollout/history/history.ts";
 import {
   type Difference,
   differenceJson,
   differenceText,
   historyJson,
   historyText,
-} from "../rollout/history-text.ts";
+} from "../rollout/history/history-text.ts";
+import { momentsOf, type Owner, ownerName, timelineOf } from "../rollout/history/timeline.ts";
+import { refuseUnusable, wayBack } from "../rollout/history/way-back.ts";
+import { editOf, textOf } from "../rollout/keys/edits.ts";
+import type { Ports } from "../rollout/keys/ports.ts";
 import {
   addMessageOption,
   addPaceOptions,
@@ -21,11 +23,10 @@ import {
   type PaceFlags,
   paceOf,
   type WaitFlags,
-} from "../rollout/options.ts";
-import { expectKnown, expectRolloutOf, rolloutOf, runningWords } from "../rollout/owners.ts";
-import type { Ports } from "../rollout/ports.ts";
-import { changingVerb, fleetVerb, type Run } from "../rollout/run.ts";
-import { readRolloutStatus, statusJson, statusText } from "../rollout/status.ts";
+} from "../rollout/terminal/options.ts";
+import { expectKnown, expectRolloutOf, rolloutOf, runningWords } from "../rollout/terminal/owners.ts";
+import { changingVerb, fleetVerb, type Run } from "../rollout/terminal/run.ts";
+import { readRolloutStatus, statusJson, statusText } from "../rollout/terminal/status.ts";
 import {
   clearLeftovers,
   endingLine,
@@ -34,11 +35,10 @@ import {
   noteEnding,
   waitIfAsked,
   writing,
-} from "../rollout/terminal.ts";
-import { momentsOf, type Owner, ownerName, timelineOf } from "../rollout/timeline.ts";
-import { refuseUnusable, wayBack } from "../rollout/way-back.ts";
+} from "../rollout/terminal/terminal.ts";
 import type { Session } from "../session.ts";
 import { CommandFailed, UsageError } from "../usage-error.ts";
+import { printable } from "../words.ts";
 
 /** Each verb has some of them. */
 interface Flags extends WaitFlags, PaceFlags {

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { Operation } from "../../store/client/operations.ts";
 import { verbWithArguments } from "../exact-arguments.ts";
-import { guardKey, guardPlace } from "../fleet/guard-put.ts";
+import { guardKey, guardPlace } from "../guards/guard-put.ts";
 import { readLines } from "../io.ts";
 import type { Session } from "../session.ts";
 import { parseCompare, parseOperation } from "../txn-lines.ts";

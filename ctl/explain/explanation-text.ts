@@ -1,10 +1,10 @@
 import { ALL } from "../../conf/fleet/keys.ts";
-import { refusal as refusalText } from "../fleet/findings.ts";
-import { conflictText } from "../fleet/group-findings.ts";
+import { refusal as refusalText } from "../agents/findings.ts";
+import { conflictText } from "../agents/group-findings.ts";
 import { drawTable } from "../format/table.ts";
-import { diffEntries } from "../plan/diff-entries.ts";
-import { isSection } from "../plan/entries.ts";
-import { printable } from "../plan/words.ts";
+import { diffEntries } from "../lists/diff-entries.ts";
+import { isSection } from "../lists/entries.ts";
+import { printable } from "../words.ts";
 import type {
   ExplainedEntry,
   ExplainedGroup,

@@ -1,4 +1,5 @@
 /** Why does a host run what it runs? `logctl explain -w json` prints these fields as they are. */
+
 import { invariant } from "../../base/invariant.ts";
 import type { AgentStatus } from "../../conf/agent-status.ts";
 import { parseGroupNames } from "../../conf/fleet/group-names.ts";
@@ -6,11 +7,12 @@ import { digestOfLists, type HostLists, type ListSource } from "../../conf/fleet
 import { stagedKey, switchKey } from "../../conf/fleet/keys.ts";
 import type { Conflict, PlacedEntry } from "../../conf/fleet/merge-lists.ts";
 import { placeOf, readSwitch } from "../../conf/fleet/staging.ts";
+import type { AgentReport } from "../agents/report.ts";
+import type { KnownKeys } from "../fleet/fleet-keys.ts";
 import { type ConfigOutcome, type FleetHost, listsMeantFor, listsOf } from "../fleet/hosts.ts";
-import type { AgentReport, KnownKeys } from "../fleet/report.ts";
 import { type ListPlace, mergedFor, type RunningLists } from "../fleet/running-lists.ts";
 import { unfollowedGroups } from "../fleet/unfollowed-groups.ts";
-import { orProblem } from "../plan/entries.ts";
+import { orProblem } from "../lists/entries.ts";
 
 /** Where a value lies. `key` is the staged one for the value of a rollout. */
 export interface Origin {

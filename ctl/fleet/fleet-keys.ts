@@ -16,6 +16,12 @@ export interface FleetKeys {
   readonly keys: ReadonlyMap<string, KeyValue>;
 }
 
+/** The keys of a fleet, or those that count for one host. */
+export interface KnownKeys extends Omit<FleetKeys, "revision"> {
+  /** This login may not read the folder of the groups. */
+  readonly areGroupsHidden?: boolean;
+}
+
 export interface FleetStore {
   readonly client: Pick<StoreClient, "range">;
   /** Without a slash at its end. */

@@ -1,6 +1,6 @@
 import { formatBytes } from "../go-text.ts";
+import { byName, counted, namedHosts } from "../words.ts";
 import type { AnsweredSubject, Answers } from "./ask-hosts.ts";
-import { byName, counted, namedHosts } from "./words.ts";
 
 /** Hosts that get a line for one entry. More are summed up. */
 const HOST_LINES_MAX = 5;

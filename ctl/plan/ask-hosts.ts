@@ -5,8 +5,8 @@ import type { StoreClient } from "../../store/client/client.ts";
 import { ClientError, isDenied } from "../../store/client/client-error.ts";
 import type { Operation } from "../../store/client/operations.ts";
 import { printedError } from "../printed-error.ts";
+import { byName } from "../words.ts";
 import { type Questions, questionText, type Subject } from "./choose-questions.ts";
-import { byName } from "./words.ts";
 
 /** Of one transaction: a store takes 128 operations and 1.5 MiB, unless it is told otherwise. */
 const BATCH = { operationsMax: 100, bytesMax: 512 * 1024 } as const;

@@ -4,8 +4,8 @@ import { ALL, keyOfSetting, type Setting } from "../../conf/fleet/keys.ts";
 import { readEntries } from "../../conf/parse-collect-config.ts";
 import type { KeyValue } from "../../store/client/types.ts";
 import type { FleetKeys } from "../fleet/fleet-keys.ts";
-import { diffEntries, type ListDiff } from "./diff-entries.ts";
-import { entryAsMeant, orProblem } from "./entries.ts";
+import { diffEntries, type ListDiff } from "../lists/diff-entries.ts";
+import { entryAsMeant, orProblem } from "../lists/entries.ts";
 import type { FleetFile } from "./fleet-file.ts";
 import { groupsIn, type StoredSettings, validEntriesIn } from "./stored-settings.ts";
 

@@ -3,11 +3,11 @@ import { entrySchema } from "../../conf/collect-config.ts";
 import { parseFields } from "../../conf/field-issues.ts";
 import { GROUPS_MAX } from "../../conf/fleet/group-names.ts";
 import { readEntries } from "../../conf/parse-collect-config.ts";
-import { checkConfig } from "../fleet/check-config.ts";
+import { checkConfig } from "../lists/check-config.ts";
+import { isSection, orProblem } from "../lists/entries.ts";
+import { counted, namedHosts } from "../words.ts";
 import type { Change, Comparison } from "./changes.ts";
-import { isSection, orProblem } from "./entries.ts";
 import type { FleetFile } from "./fleet-file.ts";
-import { counted, namedHosts } from "./words.ts";
 
 /** Of a list as a rollout stages it: as a text in JSON. A store takes requests of 1.5 MiB, unless it is told otherwise. */
 export const VALUE_BYTES_MAX = 1024 * 1024;

@@ -2,8 +2,8 @@
 import type { PlacedEntry } from "../../conf/fleet/merge-lists.ts";
 import { type AskedEntry, QUESTION_BYTES_MAX, QUESTION_ENTRIES_MAX } from "../../conf/fleet/question.ts";
 import { digestOf } from "../../conf/fleet/staging.ts";
+import { isSection } from "../lists/entries.ts";
 import type { AffectedHost } from "./effects.ts";
-import { isSection } from "./entries.ts";
 
 /** Without `--ask`. */
 export const DEFAULT_SAMPLE: Sample = { hostsPerEntry: 3, hostsMax: 100 };

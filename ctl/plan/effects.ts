@@ -2,9 +2,9 @@
 import type { Stored } from "../../conf/fleet/host-lists.ts";
 import { groupListKey, hostKeys } from "../../conf/fleet/keys.ts";
 import { type FleetHost, fleetHosts, listsOf } from "../fleet/hosts.ts";
+import { HostJudge, type Verdict } from "../lists/judge-hosts.ts";
+import { byName } from "../words.ts";
 import type { Change, Comparison } from "./changes.ts";
-import { HostJudge, type Verdict } from "./judge-hosts.ts";
-import { byName } from "./words.ts";
 
 /** Identities, each in one of the lists. */
 export interface Reach {

@@ -1,10 +1,10 @@
 /** The file that says what the store has. The same keys give the same text, so that git shows only what has changed. */
 import { groupNameField } from "../../conf/fleet/group-names.ts";
 import type { FleetKeys } from "../fleet/fleet-keys.ts";
+import { byName, printable } from "../words.ts";
 import { identityField } from "./fleet-file.ts";
 import { flowYaml } from "./flow-yaml.ts";
 import { groupsIn, type StoredSetting, storedSettings, validEntriesIn } from "./stored-settings.ts";
-import { byName, printable } from "./words.ts";
 
 export interface ExportedPart {
   members?: readonly string[];

@@ -5,9 +5,9 @@ import { type FieldIssue, fieldName, parseFields, shownValue } from "../../conf/
 import { groupNameField } from "../../conf/fleet/group-names.ts";
 import { ALL } from "../../conf/fleet/keys.ts";
 import { readYaml, type YamlText } from "../../conf/yaml-text.ts";
+import { isSection } from "../lists/entries.ts";
 import { CommandFailed } from "../usage-error.ts";
-import { isSection } from "./entries.ts";
-import { printable } from "./words.ts";
+import { printable } from "../words.ts";
 
 export const FILE_BYTES_MAX = 16 * 1024 * 1024;
 /** With those that aliases repeat. */

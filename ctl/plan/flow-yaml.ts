@@ -1,6 +1,6 @@
 import { isIPv4 } from "node:net";
-import { isSection } from "./entries.ts";
-import { printable } from "./words.ts";
+import { isSection } from "../lists/entries.ts";
+import { printable } from "../words.ts";
 
 /** Needs no quotes at any place of a YAML text. */
 const PLAIN = /^[A-Za-z_/][\w/.*@+-]*$/;

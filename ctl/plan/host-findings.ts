@@ -1,8 +1,8 @@
 /** What a person has to know of the hosts, in sentences. Hosts of which the same is true share one. */
 import { shownValue } from "../../conf/field-issues.ts";
+import { counted, namedHosts } from "../words.ts";
 import type { Findings } from "./check-changes.ts";
 import type { AffectedHost, Effects } from "./effects.ts";
-import { counted, namedHosts } from "./words.ts";
 
 /** Sentences of one kind. With variables in a path, each host may have a reason of its own. */
 const SENTENCES_MAX = 20;

@@ -1,13 +1,13 @@
 import { ALL, groupListKey } from "../../conf/fleet/keys.ts";
 import type { FleetKeys } from "../fleet/fleet-keys.ts";
 import { namesOf, otherSpellings } from "../fleet/known-names.ts";
+import { counted, someOf } from "../words.ts";
 import { type Change, type Comparison, changesOf, type Unnamed, unnamedIn } from "./changes.ts";
 import { checkChanges } from "./check-changes.ts";
 import { type AffectedHost, effectsOf, noReach, type Reach } from "./effects.ts";
 import type { FleetFile } from "./fleet-file.ts";
 import { hostFindings } from "./host-findings.ts";
 import { storedSettings } from "./stored-settings.ts";
-import { counted, someOf } from "./words.ts";
 
 export interface PlannedChange extends Change {
   readonly reach: Reach;

@@ -1,9 +1,9 @@
+import type { EntryDiff, FieldDiff } from "../lists/diff-entries.ts";
+import { counted, printable, someOf } from "../words.ts";
 import type { GroupsDiff } from "./changes.ts";
 import { nameOf } from "./check-changes.ts";
-import type { EntryDiff, FieldDiff } from "./diff-entries.ts";
 import type { Reach } from "./effects.ts";
 import type { Plan, PlannedChange } from "./make-plan.ts";
-import { counted, printable, someOf } from "./words.ts";
 
 const SIGNS = { add: "+", change: "~", remove: "-" } as const;
 

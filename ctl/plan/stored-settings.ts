@@ -4,7 +4,7 @@ import { ALL, keyOfSetting, type Setting, settingOfKey, switchKey } from "../../
 import { readSwitch, type Switch } from "../../conf/fleet/staging.ts";
 import { parseCollectConfig, readEntries } from "../../conf/parse-collect-config.ts";
 import type { FleetKeys } from "../fleet/fleet-keys.ts";
-import { orProblem } from "./entries.ts";
+import { orProblem } from "../lists/entries.ts";
 
 export interface StoredSetting extends Stored {
   readonly setting: Setting;

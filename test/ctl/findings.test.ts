@@ -3,10 +3,10 @@ import { readFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
 import type { AgentStatus, StatusLoss, StatusTask } from "../../conf/agent-status.ts";
-import { adviceFor } from "../../ctl/fleet/advice.ts";
-import { statusFindings } from "../../ctl/fleet/findings.ts";
-import { fleetReport } from "../../ctl/fleet/report.ts";
-import { agentRows } from "../../ctl/format/agent-rows.ts";
+import { adviceFor } from "../../ctl/agents/advice.ts";
+import { agentRows } from "../../ctl/agents/agent-rows.ts";
+import { statusFindings } from "../../ctl/agents/findings.ts";
+import { fleetReport } from "../../ctl/agents/report.ts";
 import { keyValue, NOW_MS, statusOf } from "./fleet-keys.ts";
 
 const task = (more: Partial<StatusTask>): StatusTask => ({

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { AgentStatus } from "../../conf/agent-status.ts";
-import { finding } from "../../ctl/fleet/findings.ts";
-import { type AgentReport, fleetReport } from "../../ctl/fleet/report.ts";
-import { agentFields, agentJson, agentRows } from "../../ctl/format/agent-rows.ts";
+import { agentFields, agentJson, agentRows } from "../../ctl/agents/agent-rows.ts";
+import { finding } from "../../ctl/agents/findings.ts";
+import { type AgentReport, fleetReport } from "../../ctl/agents/report.ts";
 import { goJson } from "../../ctl/format/go-json.ts";
 import { drawTable } from "../../ctl/format/table.ts";
 import type { KeyValue } from "../../store/client/types.ts";

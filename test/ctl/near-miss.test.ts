@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
-import { nearMiss, nearMissOfConfig } from "../../ctl/fleet/near-miss.ts";
+import { nearMiss, nearMissOfConfig } from "../../ctl/guards/near-miss.ts";
 import { type RunningStore, STORES } from "../store/client/stores.ts";
 import { logctl } from "./run-logctl.ts";
 

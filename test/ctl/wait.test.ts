@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { LiveKeys } from "../../ctl/fleet/live-keys.ts";
-import { waitForHosts } from "../../ctl/fleet/wait.ts";
-import { WaitView } from "../../ctl/fleet/wait-view.ts";
+import { waitForHosts } from "../../ctl/rollout/terminal/wait.ts";
+import { WaitView } from "../../ctl/rollout/terminal/wait-view.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ManualClock } from "../support/manual-clock.ts";
 import { eventually } from "../support/process.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { judgePut } from "../../../ctl/fleet/judge-put.ts";
-import { withStandIns } from "../../../ctl/plan/stand-ins.ts";
+import { judgePut } from "../../../ctl/guards/judge-put.ts";
+import { withStandIns } from "../../../ctl/lists/stand-ins.ts";
 import { alive, fleetOf } from "./planned-fleet.ts";
 
 const HOSTNAME = `\${hostname}`;

@@ -7,10 +7,10 @@ import {
   pauseRollout,
   resumeRollout,
   undoRollout,
-} from "../../../ctl/rollout/engine.ts";
-import { HISTORY_CHANGES_MAX, putRecord, readHistory } from "../../../ctl/rollout/history.ts";
-import { readStanding, Seat } from "../../../ctl/rollout/seat.ts";
-import { readRolloutStatus, statusText } from "../../../ctl/rollout/status.ts";
+} from "../../../ctl/rollout/engine/engine.ts";
+import { HISTORY_CHANGES_MAX, putRecord, readHistory } from "../../../ctl/rollout/history/history.ts";
+import { readStanding, Seat } from "../../../ctl/rollout/keys/seat.ts";
+import { readRolloutStatus, statusText } from "../../../ctl/rollout/terminal/status.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import { openClient, STORES } from "../../support/scene.ts";

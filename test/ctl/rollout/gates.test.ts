@@ -7,14 +7,14 @@ import {
   type Trend,
   toleratedTrouble,
   trendWith,
-} from "../../../ctl/rollout/gates.ts";
+} from "../../../ctl/rollout/gates/gates.ts";
 import {
   type Move,
   nextMove,
   RETURN_MS,
   type Situation,
   type Subject,
-} from "../../../ctl/rollout/next-move.ts";
+} from "../../../ctl/rollout/gates/next-move.ts";
 import { statusOf } from "../fleet-keys.ts";
 
 const MB = 1_000_000;

@@ -47,6 +47,27 @@ const SOURCE_STEPS: readonly (readonly string[])[] = [
   ["."],
 ];
 
+/** The folders of ctl/ that are about the fleet. The other ones import none of them, but for the verbs. */
+const FLEET_STEPS: readonly (readonly string[])[] = [
+  ["fleet"],
+  ["lists"],
+  ["agents"],
+  ["enroll"],
+  ["explain"],
+  ["guards"],
+  ["plan"],
+  ["rollout"],
+];
+
+/** The folders of ctl/rollout/. */
+const ROLLOUT_STEPS: readonly (readonly string[])[] = [
+  ["keys"],
+  ["history"],
+  ["gates"],
+  ["engine"],
+  ["terminal"],
+];
+
 /** The store's folders that may know an option's schema; those below are given what they need. */
 const STORE_FOLDERS_WITH_OPTIONS = ["discovery", "server", "proxy", "."];
 /** These may use everything, and nothing may use them. */
@@ -67,8 +88,8 @@ const PURE = [
   "base/generation-name.ts",
   "conf/fleet/",
   "conf/list-checks.ts",
-  "ctl/rollout/gates.ts",
-  "ctl/rollout/next-move.ts",
+  "ctl/rollout/gates/gates.ts",
+  "ctl/rollout/gates/next-move.ts",
   "store/http2/connection.ts",
   "store/http2/frame-reader.ts",
   "store/http2/hpack-decoder.ts",
@@ -242,7 +263,10 @@ function refusedFromStore(from: Place, to: Place): string | undefined {
 }
 
 function refusedWithin(from: Place, to: Place): string | undefined {
-  if (from.inner === to.inner) return from.inner === "source" ? upwardInSource(from, to) : undefined;
+  if (from.inner === to.inner) {
+    if (from.inner === "source") return upwardInside(SOURCE_STEPS, from, to);
+    return from.inner === "rollout" ? upwardInside(ROLLOUT_STEPS, from, to) : undefined;
+  }
   if (from.top === "store") {
     if (from.inner === "client")
       return to.inner === "proto" ? undefined : "store/client/ imports base, proto and conf only";
@@ -251,8 +275,8 @@ function refusedWithin(from: Place, to: Place): string | undefined {
     return upward(STORE_STEPS, from, to);
   }
   if (from.top === "logagent") return upward(AGENT_STEPS, from, to);
-  if (from.top === "ctl" && to.inner === "." && from.inner === "commands") return undefined;
-  return undefined;
+  const isToFleet = from.top === "ctl" && FLEET_STEPS.flat().includes(to.inner);
+  return isToFleet && from.inner !== "commands" ? upward(FLEET_STEPS, from, to) : undefined;
 }
 
 function upward(steps: readonly (readonly string[])[], from: Place, to: Place): string | undefined {
@@ -264,9 +288,13 @@ function upward(steps: readonly (readonly string[])[], from: Place, to: Place): 
   return `${to.inner === "." ? "the top" : `${to.inner}/`} stands above ${from.inner}/`;
 }
 
-function upwardInSource(from: Place, to: Place): string | undefined {
-  const inSource = ({ innermost }: Place) => ({ top: "logagent/source", inner: innermost, innermost: "." });
-  return from.innermost === to.innermost ? undefined : upward(SOURCE_STEPS, inSource(from), inSource(to));
+function upwardInside(steps: readonly (readonly string[])[], from: Place, to: Place): string | undefined {
+  const inside = ({ top, inner, innermost }: Place) => ({
+    top: `${top}/${inner}`,
+    inner: innermost,
+    innermost: ".",
+  });
+  return from.innermost === to.innermost ? undefined : upward(steps, inside(from), inside(to));
 }
 
 function isStore(to: Place, inner: string): boolean {

@@ -1,0 +1,206 @@
+import type { AgentStatus } from "../../conf/agent-status.ts";
+import type { HostLists } from "../../conf/fleet/host-lists.ts";
+import { ALL, settingOfKey } from "../../conf/fleet/keys.ts";
+import type { KeyValue } from "../../store/client/types.ts";
+import { STATUS_KEY } from "../fleet/agent-key.ts";
+import type { KnownKeys } from "../fleet/fleet-keys.ts";
+import { byKey } from "../fleet/fleet-keys.ts";
+import { type ConfigOutcome, listsMeantFor, listsOf, outcomeOf, readStatus } from "../fleet/hosts.ts";
+import type { AgentTask } from "./agent-tasks.ts";
+import {
+  type Finding,
+  finding,
+  lifeFindings,
+  lossText,
+  refusal,
+  statusFindings,
+  worstFirst,
+} from "./findings.ts";
+import { groupProblems, type ListlessGroups, listlessGroups } from "./group-findings.ts";
+
+/** One agent of the fleet, put together from its keys and those of its groups. */
+export interface AgentReport {
+  readonly id: string;
+  /**
+   * "alive": it holds its status key by a lease, or the machine with this address holds another one.
+   * "absent": there is a config for it, and no status. "duplicate": it is
+   * alive under an identity whose status key another agent holds.
+   */
+  readonly state: "alive" | "absent" | "duplicate";
+  /** Those that its file and its key name, without `all`. Of an absent agent only the latter are known. */
+  readonly groups: readonly string[];
+  /** Of the newest key that counts for it; undefined: there is none. */
+  readonly configRevision: number | undefined;
+  readonly configState: ConfigOutcome;
+  /** Undefined when absent, or when it can't be read. */
+  readonly status: AgentStatus | undefined;
+  /** How old the figures in the status are, by this machine's clock and the agent's; undefined: it does not say. */
+  readonly ageMs: number | undefined;
+  /** Sentences: why a config was refused, what tasks complain of, flags. All of them, in an order that scripts know. */
+  readonly problems: readonly string[];
+  /** The same for people, and whether anybody is there: the worst first, each with what to do about it. */
+  readonly findings: readonly Finding[];
+  /** Of an agent that was asked for by its name. */
+  readonly tasks?: readonly AgentTask[];
+  /** The store no longer has the list that runs, or hides it from this login: `tasks` are only those that the status names. */
+  readonly list?: "gone" | "hidden";
+}
+
+/** The status keys of one identity. */
+interface Folder {
+  status?: KeyValue;
+  /** `status/<instance id>`: of agents that found the status key taken. */
+  readonly rivals: KeyValue[];
+}
+
+interface Context {
+  readonly fleet: KnownKeys;
+  readonly listless: ListlessGroups;
+  readonly nowMs: number;
+}
+
+/**
+ * The agents under `prefix` ("/logagent"), by name, from all the keys under it; those that share an identity follow one
+ * another. Keys of anything else are left out. `nowMs` is the wall clock's.
+ */
+export function fleetReport(prefix: string, kvs: readonly KeyValue[], nowMs: number): AgentReport[] {
+  return joinedReports(identityReports({ prefix: prefix.replace(/\/+$/, ""), keys: byKey(kvs) }, { nowMs }));
+}
+
+/** The agents of each identity that has a key, or of those among `ids`. */
+export function identityReports(
+  fleet: KnownKeys,
+  { nowMs, ids }: { readonly nowMs: number; readonly ids?: ReadonlySet<string> },
+): Map<string, readonly AgentReport[]> {
+  const start = `${fleet.prefix}/`;
+  const folders = new Map<string, Folder>();
+  for (const [key, kv] of fleet.keys) {
+    const id = key.slice(start.length, key.indexOf("/", start.length));
+    const kind = key.startsWith(start) && ids?.has(id) !== false ? kindOfKey(fleet.prefix, key) : undefined;
+    if (kind === undefined) continue;
+    const folder = folders.get(id) ?? { rivals: [] };
+    folders.set(id, folder);
+    if (kind === "rival") folder.rivals.push(kv);
+    else if (kind === "status") folder.status = kv;
+  }
+  const context = { fleet, nowMs, listless: fleet.areGroupsHidden ? () => undefined : listlessGroups(fleet) };
+  return new Map([...folders].map(([id, folder]) => [id, folderReports(id, folder, context)]));
+}
+
+/** As {@link fleetReport} has them. */
+export function joinedReports(reports: ReadonlyMap<string, readonly AgentReport[]>): AgentReport[] {
+  return withNewAddresses([...reports.values()].flat()).sort(
+    (a, b) => Number(a.id > b.id) - Number(a.id < b.id),
+  );
+}
+
+/** A machine that goes by another identity than its address is also shown under that address. */
+function withNewAddresses(reports: readonly AgentReport[]): AgentReport[] {
+  const byId = Map.groupBy(reports, ({ id }) => id);
+  for (const { status } of reports) {
+    const flag = status?.flags.find((one) => one === "address-changed" || one === "own-config-unused");
+    if (flag === undefined || status?.address === undefined) continue;
+    const id = status.address;
+    const [known, ...duplicates] = byId.get(id) ?? [];
+    const there: AgentReport = known ?? {
+      id,
+      state: "alive",
+      groups: [],
+      configRevision: undefined,
+      configState: "none",
+      status: undefined,
+      ageMs: undefined,
+      problems: [],
+      findings: [],
+    };
+    const found = finding(flag, status.details?.[flag]);
+    // Nobody runs the config of this address, and starting an agent would not help.
+    const findings =
+      there.state === "absent"
+        ? [{ ...found, severity: "critical" as const }]
+        : worstFirst([...there.findings, found]);
+    byId.set(id, [{ ...there, problems: [...there.problems, found.problem], findings }, ...duplicates]);
+  }
+  return [...byId.values()].flat();
+}
+
+function kindOfKey(prefix: string, key: string): "setting" | "status" | "rival" | undefined {
+  const setting = settingOfKey(prefix, key);
+  if (setting !== undefined) return "ip" in setting && !setting.isStaged ? "setting" : undefined;
+  const [id, name, instance, ...rest] = key.slice(prefix.length + 1).split("/");
+  if (id === "" || name !== STATUS_KEY || rest.length > 0) return undefined;
+  return instance === undefined ? "status" : "rival";
+}
+
+function folderReports(id: string, { status, rivals }: Folder, context: Context): AgentReport[] {
+  const duplicates = rivals.map((kv) => agentReport({ id, kv, state: "duplicate" }, context));
+  const own = agentReport({ id, kv: status, state: status === undefined ? "absent" : "alive" }, context);
+  const shared = duplicates.map(({ status: other }) => sharedIdentity(other));
+  const problems = [...shared, ...own.problems];
+  // The rival keys say more than the holder's own flag, and are newer.
+  const others = own.findings.filter(
+    ({ problem }) => problem !== own.status?.details?.["identity-contested"],
+  );
+  const findings = worstFirst([...shared.map((problem) => finding(problem)), ...others]);
+  return [{ ...own, problems, findings }, ...duplicates];
+}
+
+function sharedIdentity(other: AgentStatus | undefined): string {
+  const instance = other?.instance;
+  const who =
+    instance === undefined ? "another agent" : `another agent (host ${instance.host}, pid ${instance.pid})`;
+  return `${who} has the same identity, set ip: on one of them`;
+}
+
+function agentReport(
+  { id, kv, state }: Pick<AgentReport, "id" | "state"> & { readonly kv: KeyValue | undefined },
+  { fleet, listless, nowMs }: Context,
+): AgentReport {
+  const read = kv && readStatus(kv);
+  const status = read === undefined || "unreadable" in read ? undefined : read;
+  const host = { ip: id, status };
+  const wanted = listsOf(host, fleet);
+  const meant = status === undefined || status.groups !== undefined ? wanted : listsMeantFor(host, fleet);
+  const groups = meant.groups.filter((group) => group !== ALL);
+  const config =
+    fleet.areGroupsHidden && status?.groups !== undefined
+      ? configAsTold(status, wanted)
+      : { configRevision: wanted.revision || undefined, configState: outcomeOf(host, wanted) };
+  const ageMs = status?.asOf === undefined ? undefined : Math.max(0, nowMs - Date.parse(status.asOf));
+  const unreadable =
+    read !== undefined && "unreadable" in read ? [`Cannot read its status: ${read.unreadable}`] : [];
+  const further = [...unreadable, ...groupProblems({ status, meant }, listless)];
+  const findings = worstFirst([
+    ...lifeFindings({ state, ageMs, hasGroupsKey: wanted.membership !== undefined }),
+    ...(status === undefined ? [] : statusFindings(status)),
+    ...further.map((problem) => finding(problem)),
+  ]);
+  const problems = [...(status === undefined ? [] : problemsOf(status)), ...further];
+  return { id, state, groups, ...config, status, ageMs, problems, findings };
+}
+
+/** Without the lists of the groups no digest can be compared. The agent is believed, unless one of its `own` keys is newer. */
+function configAsTold(
+  { config: { applied, failed, sources } }: AgentStatus,
+  own: HostLists,
+): Pick<AgentReport, "configRevision" | "configState"> {
+  if (own.revision === 0 && sources === undefined && failed === undefined)
+    return { configRevision: undefined, configState: "none" };
+  const told = failed?.revision ?? applied;
+  if (told < own.revision) return { configRevision: own.revision, configState: "waiting" };
+  return { configRevision: told, configState: failed === undefined ? "applied" : "refused" };
+}
+
+function problemsOf(status: AgentStatus): string[] {
+  const { failed, warnings = [] } = status.config;
+  return [
+    ...(failed === undefined ? [] : [refusal(failed)]),
+    ...status.flags,
+    ...(status.losses ?? []).slice(0, 1).map(lossText),
+    ...status.worst.flatMap((task) => task.problems.map((problem) => `${task.path}: ${problem}`)),
+    ...status.worst
+      .filter((task) => task.state === "waiting for file" && task.problems.length === 0)
+      .map((task) => `${task.path}: waiting for file`),
+    ...warnings,
+  ];
+}

@@ -1,0 +1,151 @@
+/** Where the rollout stands, for any terminal. It only reads. */
+
+import { readFleetKeys } from "../../fleet/fleet-keys.ts";
+import { formatSeconds } from "../../go-text.ts";
+import { counted, printable, someOf } from "../../words.ts";
+import { stepName } from "../engine/stepping.ts";
+import { Lookout } from "../gates/lookout.ts";
+import { type Ending, readEdits, readRecords } from "../history/history.ts";
+import type { Ports } from "../keys/ports.ts";
+import type { RolloutState, Steerer } from "../keys/records.ts";
+import { readStanding } from "../keys/seat.ts";
+
+/** The living hosts whose lists change. */
+interface HostsByState {
+  readonly applied: readonly string[];
+  readonly waiting: readonly string[];
+  readonly refused: readonly string[];
+  readonly notReached: readonly string[];
+  /** Too old for steps. */
+  readonly atTheEnd: readonly string[];
+}
+
+export interface RolloutStatus {
+  readonly state: RolloutState | undefined;
+  readonly steerer: Steerer | undefined;
+  /** While it goes through its steps. */
+  readonly hosts: HostsByState | undefined;
+  /** The newest change that has ended. */
+  readonly last: Ending | undefined;
+}
+
+const PHASES: Readonly<Record<RolloutState["phase"], { readonly now: string; readonly next: string }>> = {
+  staging: {
+    now: "Its values are being staged. No host runs them.",
+    next: "The next logctl apply, or logctl rollout undo, clears it away.",
+  },
+  stepping: {
+    now: "It has not taken its first step.",
+    next: "No gate is asked. logctl rollout resume goes on, and logctl rollout undo takes it back.",
+  },
+  settling: {
+    now: "It counts for all hosts. Its values are being moved into the plain keys.",
+    next: "The next logctl apply, or logctl rollout resume, finishes it.",
+  },
+  sweeping: {
+    now: "It is taken back. Its staged values are being deleted.",
+    next: "The next logctl apply, or logctl rollout undo, finishes that.",
+  },
+};
+
+export async function readRolloutStatus(ports: Ports): Promise<RolloutStatus> {
+  const { state, steerer } = await readStanding(ports);
+  const hosts = state?.phase === "stepping" ? await readHosts(ports, state) : undefined;
+  return { state, steerer, hosts, last: (await readRecords(ports)).at(-1) };
+}
+
+export function statusText({ state, steerer, hosts, last }: RolloutStatus, whose?: string): string {
+  const lines =
+    state === undefined
+      ? [
+          `No rollout${whose === undefined ? "" : ` of ${whose}`} is running.`,
+          ...(last === undefined ? [] : lastLines(last)),
+        ]
+      : [...stateLines(state), ...(hosts === undefined ? [] : hostLines(hosts)), steererLine(state, steerer)];
+  return lines.map((line) => `${printable(line)}\n`).join("");
+}
+
+export function statusJson({ state, steerer, hosts, last }: RolloutStatus): string {
+  const reach = state?.reaches.at(-1);
+  const rollout = state && {
+    ...changeFacts(state.change),
+    phase: state.phase,
+    steps: state.pace?.steps ?? [],
+    step: reach === undefined ? 0 : reach.step + 1,
+    percent: { staging: 0, stepping: reach?.percent ?? 0, settling: 100, sweeping: 0 }[state.phase],
+    bakeMs: state.pace?.bakeMs ?? null,
+    gates: state.pace?.gates ?? null,
+    paused: state.paused ?? null,
+    steerer: steerer ?? null,
+    hosts: hosts ?? null,
+    why: state.why ?? null,
+  };
+  const ended = last && {
+    revision: last.revision,
+    ...changeFacts(last),
+    outcome: last.outcome,
+    why: last.why ?? null,
+  };
+  return `${JSON.stringify({ rollout: rollout ?? null, last: ended ?? null })}\n`;
+}
+
+async function readHosts(ports: Ports, { change, reaches }: RolloutState): Promise<HostsByState> {
+  const lookout = new Lookout(change.id, await readEdits(ports, change));
+  const { hosts } = lookout.look(await readFleetKeys(ports), { reaches, nowMs: 0 });
+  const byState = Map.groupBy(hosts, ({ outcome, kind }) => outcome ?? kind);
+  const ips = (...names: Parameters<typeof byState.get>[0][]) =>
+    names.flatMap((name) => byState.get(name) ?? []).map(({ ip }) => ip);
+  return {
+    applied: ips("applied"),
+    waiting: ips("waiting"),
+    refused: ips("refused"),
+    notReached: ips("entries", "text"),
+    atTheEnd: ips("at the end"),
+  };
+}
+
+function changeFacts({ id, at, user, what, message }: RolloutState["change"]) {
+  return { id, time: at, user, what, reason: message };
+}
+
+function changeWords({ user, at, what, message }: RolloutState["change"]): string {
+  return `by ${user} at ${at}, ${what}${message && `: ${message}`}`;
+}
+
+function lastLines(last: Ending): readonly string[] {
+  const line = `The last change is revision ${last.revision}, ${last.outcome}; ${changeWords(last)}`;
+  return last.why === undefined ? [line] : [line, `    ${last.why}`];
+}
+
+function stateLines({ change, phase, pace, reaches, paused, why }: RolloutState): readonly string[] {
+  const reach = reaches.at(-1);
+  const step =
+    phase === "stepping" && pace && reach
+      ? `${stepName(pace, reach.step)} since ${reach.at}, with a bake of ${formatSeconds(pace.bakeMs)}.`
+      : undefined;
+  return [
+    `Rollout ${change.id} ${changeWords(change)}`,
+    step ?? PHASES[phase].now,
+    ...(why === undefined ? [] : [`    ${why}`]),
+    ...(paused === undefined
+      ? []
+      : [`Paused by ${paused.user} at ${paused.at}. logctl rollout resume goes on.`]),
+  ];
+}
+
+function hostLines({ applied, waiting, refused, notReached, atTheEnd }: HostsByState): readonly string[] {
+  return Object.entries({
+    applied,
+    waiting,
+    refused,
+    "not reached": notReached,
+    "too old for steps": atTheEnd,
+  })
+    .filter(([, ips]) => ips.length > 0)
+    .map(([word, ips]) => `    ${counted(ips.length, "host")} ${word}: ${someOf(ips)}`);
+}
+
+function steererLine({ phase }: RolloutState, steerer: Steerer | undefined): string {
+  if (steerer === undefined) return `Nobody steers it. ${PHASES[phase].next}`;
+  return `${steerer.user} steers it since ${steerer.since}. ${steerer.note}`.trimEnd();
+}

@@ -1,0 +1,120 @@
+/** Joins the engine to a command line. */
+import { CodedError } from "../../../base/errors.ts";
+import { ClientError, isDenied } from "../../../store/client/client-error.ts";
+import { isReadOnly } from "../../../store/client/encode-operations.ts";
+import { LiveKeys } from "../../fleet/live-keys.ts";
+import { formatSeconds } from "../../go-text.ts";
+import { CommandFailed } from "../../usage-error.ts";
+import { printable } from "../../words.ts";
+import { applyChanges, type ChangeRequest, finishLeftovers } from "../engine/engine.ts";
+import { hostsChangedBy } from "../gates/audience.ts";
+import { type Ending, readEdits } from "../history/history.ts";
+import type { Ports, RolloutClient } from "../keys/ports.ts";
+import { WAIT_TIMEOUT_DEFAULT_MS, type WaitFlags } from "./options.ts";
+import type { Run } from "./run.ts";
+import { waitForHosts } from "./wait.ts";
+
+/** The key of a dead agent stays for 30 s, and a busy one may write its figures only once a minute. */
+const SHORT_BAKE_MS = 60_000;
+
+/** Runs a call that writes, with the ports that it gets. If it is cut off after a write, the person hears how to go on. */
+export async function writing<Value>(
+  { ports, io, result }: Run,
+  call: (ports: Ports) => Promise<Value>,
+): Promise<Value> {
+  let writes = 0;
+  const txn: RolloutClient["txn"] = async (transaction, options) => {
+    const count = Number(!isReadOnly(transaction));
+    writes += count;
+    try {
+      const answer = await ports.client.txn(transaction, options);
+      if (!answer.succeeded) writes -= count;
+      return answer;
+    } catch (error) {
+      if (isDenied(error)) writes -= count;
+      throw error;
+    }
+  };
+  const client: RolloutClient = {
+    txn,
+    range: (key, options) => ports.client.range(key, options),
+    watch: (options) => ports.client.watch(options),
+    leaseGrant: (ttlSeconds, options) => ports.client.leaseGrant(ttlSeconds, options),
+    leaseKeepAlive: (id, options) => ports.client.leaseKeepAlive(id, options),
+    leaseRevoke: (id, options) => ports.client.leaseRevoke(id, options),
+  };
+  try {
+    return await call({ ...ports, client });
+  } catch (error) {
+    if (writes > 0) result.outcome = "unknown";
+    if (error instanceof ClientError || io.signal.aborted) {
+      if (writes > 0) io.err(CUT_OFF);
+    } else if (error instanceof CodedError) throw new CommandFailed(printable(error.message));
+    throw error;
+  }
+}
+
+const CUT_OFF = `Stopped before the end. A rollout that has begun stays where it is, and no gate is asked.
+  logctl rollout status    shows where it stands, or how it has ended
+  logctl rollout resume    goes on
+  logctl rollout undo      takes it back
+`;
+
+/** To be called before the keys are read for a change. */
+export async function clearLeftovers(ports: Ports): Promise<void> {
+  const ending = await finishLeftovers(ports);
+  if (ending !== undefined)
+    ports.report(`An earlier rollout of ${ending.user} was left unfinished. ${endingLine(ending)}`);
+}
+
+/** Throws CommandFailed unless it is applied. */
+export async function makeChange(run: Run, request: ChangeRequest): Promise<Ending> {
+  const bakeMs = request.pace?.bakeMs ?? SHORT_BAKE_MS;
+  if (bakeMs < SHORT_BAKE_MS) {
+    const blind = "may end before a dead agent, a loss or a growing lag shows";
+    run.io.err(`Warning: a bake of ${formatSeconds(bakeMs)} ${blind}; 1m or more sees them\n`);
+  }
+  return expectApplied(run, await writing(run, (ports) => applyChanges(ports, request)));
+}
+
+/** Tells how it has ended. Throws CommandFailed unless it is applied. */
+export function expectApplied(run: Run, ending: Ending): Ending {
+  noteEnding(run, ending);
+  if (ending.outcome === "taken back")
+    throw new CommandFailed(
+      printable(`the change is taken back, as revision ${ending.revision}: ${ending.why}`),
+    );
+  run.ports.report(endingLine(ending));
+  return ending;
+}
+
+export function noteEnding({ result }: Run, { outcome, revision, id, why }: Ending): void {
+  Object.assign(result, { outcome, revision, id, why: why ?? null });
+}
+
+export function endingLine({ outcome, revision, what, why }: Ending): string {
+  return `Revision ${revision} is ${outcome}: ${what}${why === undefined ? "" : `; ${why}`}`;
+}
+
+/** With `--wait`: for these hosts, or for those that the change touches. Sets the exit code. */
+export async function waitIfAsked(
+  { session, ports, io, result }: Run,
+  flags: WaitFlags,
+  whom: { readonly ips: readonly string[] } | { readonly ending: Ending },
+): Promise<void> {
+  if (!flags.wait) return;
+  await using live = await LiveKeys.open(ports);
+  const ips = "ips" in whom ? whom.ips : await hostsOf(ports, { ...whom, live });
+  const timeoutMs = flags.timeout ?? WAIT_TIMEOUT_DEFAULT_MS;
+  result.hosts = await waitForHosts({ live, ips, timeoutMs, io, clock: ports.clock });
+  if (result.hosts.applied.length < ips.length) session.exitCode = 1;
+}
+
+async function hostsOf(
+  ports: Ports,
+  { ending, live }: { readonly ending: Ending; readonly live: LiveKeys },
+): Promise<readonly string[]> {
+  const edits = await readEdits(ports, ending);
+  const other = ending.outcome === "applied" ? edits.map((edit) => ({ ...edit, after: edit.before })) : edits;
+  return hostsChangedBy(other, live.current);
+}

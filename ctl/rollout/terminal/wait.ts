@@ -1,0 +1,94 @@
+import type { Clock } from "../../../base/clock.ts";
+import type { AgentStatus } from "../../../conf/agent-status.ts";
+import type { HostLists } from "../../../conf/fleet/host-lists.ts";
+import type { FleetKeys } from "../../fleet/fleet-keys.ts";
+import { HostChanges } from "../../fleet/host-changes.ts";
+import { fleetHost, listsMeantFor, listsOf, outcomeOf } from "../../fleet/hosts.ts";
+import type { LiveKeys } from "../../fleet/live-keys.ts";
+import { unfollowedGroups } from "../../fleet/unfollowed-groups.ts";
+import type { Io } from "../../io.ts";
+import type { ScreenIo } from "../../screen.ts";
+import { type Refusal, type WaitResult, WaitView } from "./wait-view.ts";
+
+export type { WaitResult } from "./wait-view.ts";
+
+export interface WaitOptions {
+  readonly live: LiveKeys;
+  readonly ips: readonly string[];
+  /** Of the caller's write. No host is judged before `live` has it: each would seem to run what the keys say. */
+  readonly revision?: number | undefined;
+  readonly timeoutMs: number;
+  readonly io: ScreenIo & Pick<Io, "signal">;
+  readonly clock: Clock;
+}
+
+type Standing = "applied" | "away" | "late" | Omit<Refusal, "ip">;
+
+/** How often the progress is shown at most, and the store is asked for a revision that has not come. */
+const LOOK_EVERY_MS = 250;
+
+/**
+ * Resolves as soon as each of the hosts has applied or refused what the keys say now, or is away; else after `timeoutMs`. It shows the
+ * progress, and at the end names the hosts that have not applied. Throws the signal's reason, and why `live` has ended.
+ */
+export async function waitForHosts(options: WaitOptions): Promise<WaitResult> {
+  const { live, ips, revision = 0, timeoutMs, io, clock } = options;
+  const startMs = clock.monotonicMs();
+  const standings = new Map<string, Standing>(ips.map((ip) => [ip, "late"]));
+  const late = new Set(ips);
+  const view = new WaitView(io);
+  using changes = new HostChanges(live, clock);
+  for (let lookAtMs = 0; ; ) {
+    io.signal.throwIfAborted();
+    const fleet = live.current;
+    const changed = fleet.revision < revision ? [] : changes.take();
+    for (const ip of changed === "all" ? standings.keys() : changed) {
+      if (!standings.has(ip)) continue;
+      const standing = standingOf(ip, fleet);
+      standings.set(ip, standing);
+      if (standing === "late") late.add(ip);
+      else late.delete(ip);
+    }
+    const waitedMs = clock.monotonicMs() - startMs;
+    if (late.size === 0 || waitedMs >= timeoutMs) {
+      const result = resultOf(standings);
+      view.end(result, waitedMs);
+      return result;
+    }
+    if (waitedMs >= lookAtMs) {
+      if (fleet.revision < revision) live.askRevision();
+      view.progress(resultOf(standings), waitedMs);
+      lookAtMs = waitedMs + LOOK_EVERY_MS;
+    }
+    await changes.pause(Math.min(lookAtMs, timeoutMs) - waitedMs, io.signal);
+  }
+}
+
+function standingOf(ip: string, fleet: FleetKeys): Standing {
+  const host = fleetHost(fleet, ip);
+  const { status } = host;
+  if (status === undefined) return "away";
+  const wanted = listsOf(host, fleet);
+  const outcome = outcomeOf(host, wanted);
+  if (outcome === "refused") return { reason: status.config.failed?.reason ?? "" };
+  if (outcome === "waiting" || (outcome === "none" && !runsNothing(status, wanted))) return "late";
+  if (status.groups !== undefined) return "applied";
+  const missed = listsMeantFor(host, fleet).lists.flatMap(({ group }) => group ?? []);
+  return missed.length === 0
+    ? "applied"
+    : { reason: unfollowedGroups(status, missed), followsNoGroups: true };
+}
+
+/** A deleted key has no revision left that a status could name. */
+function runsNothing({ config, totals }: AgentStatus, wanted: HostLists): boolean {
+  return config.digest === undefined ? totals.tasks === 0 : config.digest === wanted.digest;
+}
+
+function resultOf(standings: ReadonlyMap<string, Standing>): WaitResult {
+  const result: WaitResult = { applied: [], refused: [], away: [], late: [] };
+  for (const [ip, standing] of standings) {
+    if (typeof standing === "string") result[standing].push(ip);
+    else result.refused.push({ ip, ...standing });
+  }
+  return result;
+}
