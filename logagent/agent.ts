@@ -33,6 +33,7 @@ import { buildStatus } from "./status/build-status.ts";
 import { NO_CONFIG } from "./status/config-state.ts";
 import { HttpKeeper } from "./status/http-keeper.ts";
 import { type AgentMetrics, createMetrics } from "./status/metrics.ts";
+import { Silence } from "./status/silence.ts";
 import { openStoreClient } from "./store-client.ts";
 import type { Supervisor } from "./task/supervisor.ts";
 
@@ -101,8 +102,15 @@ export async function runAgent(
     random,
     log,
   });
-  const conditions = (): readonly Condition[] =>
-    [member, folder, http].flatMap((part) => part?.conditions ?? []);
+  const silence = new Silence();
+  const conditions = (): readonly Condition[] => [
+    ...[member, folder, http].flatMap((part) => part?.conditions ?? []),
+    ...silence.look({
+      linesAcked: supervisor.linesAcked,
+      digest: view.config().applied?.digest,
+      atMs: clock.monotonicMs(),
+    }),
+  ];
   const sinkErrors = (): number => metrics.sinkErrors;
   const view = viewOf(config, { member, supervisor, sink, checkpoints, memory, conditions, sinkErrors });
   const metrics: AgentMetrics = createMetrics(view, supervisor);

@@ -22,6 +22,9 @@ const SINK_ERRORS_MAX = 3;
 const RISES_MIN = 3;
 const BACKLOG_BYTES_MIN = 1024 * 1024;
 const TOPIC_WAITING = "topic-waiting:";
+const SILENT = "silent-since-change";
+/** A line that has waited so long shows that the sink is the reason of a silence. */
+const SINK_WAIT_MS_MIN = 5_000;
 
 /** How a host's backlog has gone since it runs its present lists. */
 export interface Trend {
@@ -68,6 +71,7 @@ const GATES: readonly Gate[] = [
   { name: "late", says: "did not apply in time", trouble: lateness },
   { name: "lost", says: "lost bytes", trouble: loss },
   { name: "sink", says: "cannot deliver", trouble: sinkTrouble },
+  { name: "sink", says: "stopped shipping", trouble: silence },
   { name: "lag", says: "fell behind", trouble: lag },
 ];
 
@@ -159,6 +163,13 @@ function sinkTrouble({ before, isBeforeKnown, now }: Observed): string | undefin
   }
   const { rise, usual } = riseOf(({ totals }) => totals.sinkErrors ?? 0, { before, now });
   return waited.length === 0 && rise > SINK_ERRORS_MAX + usual ? counted(rise, "sink error") : undefined;
+}
+
+/** Only reached hosts have the flag. So an outage of the sink is left to the gates that can see it on the others too. */
+function silence({ outcome, now }: Observed): string | undefined {
+  if (outcome !== "applied" || !now?.flags.includes(SILENT)) return undefined;
+  if (waitingTopics(now).length > 0 || now.totals.oldestUnackedAgeMs >= SINK_WAIT_MS_MIN) return undefined;
+  return "no line since the change; if that is meant, apply with --max-failing 100%";
 }
 
 function lag({ before, now, trend }: Observed, { lagMs }: Gates): string | undefined {

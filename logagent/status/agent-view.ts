@@ -27,7 +27,8 @@ export interface Condition {
     | "http-not-served"
     | "identity-not-written"
     | "identity-contested"
-    | "own-config-unused";
+    | "own-config-unused"
+    | "silent-since-change";
   readonly detail: string;
 }
 

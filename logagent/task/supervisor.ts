@@ -59,6 +59,11 @@ export class Supervisor {
     return this.#endedCounts;
   }
 
+  /** Of all tasks since the start. */
+  get linesAcked(): number {
+    return this.tasks.reduce((sum, { status }) => sum + status.linesAcked, this.#endedCounts.linesAcked);
+  }
+
   /** Starts what is new before it returns, and begins to stop what is gone. Another `sender` replaces all tasks. Does nothing once closed. */
   apply(entries: readonly Entry[], sender: Sender): void {
     if (this.#isClosed) return;

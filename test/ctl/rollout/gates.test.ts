@@ -61,6 +61,7 @@ function trendOf(backlogs: readonly number[]): Partial<Subject> {
 const refusing = (reason: string) => later({}, { config: { applied: 7, failed: { revision: 9, reason } } });
 const WAITING = later({ sinkErrors: 50 }, { flags: ["topic-waiting:web"] });
 const LOSS = { path: "/a.log", from: 0, to: 70, reason: "deleted", at: "2026-01-02T03:06:00Z" };
+const SILENT = { flags: ["silent-since-change"] };
 const GONE = { now: undefined, outcome: undefined };
 
 const CASES: readonly (readonly [string, readonly Subject[], readonly string[]])[] = [
@@ -82,6 +83,16 @@ const CASES: readonly (readonly [string, readonly Subject[], readonly string[]])
   ],
   ["a host that takes its time", [host({ outcome: "waiting", waitedMs: 59_000 })], []],
   ["a host that takes too long", [host({ outcome: "waiting", waitedMs: 60_000 })], ["late"]],
+  ["a host that ships nothing any more", [host({ now: later({}, SILENT) }), other()], ["sink"]],
+  ["a silence of an earlier change", [host({ outcome: "waiting", now: later({}, SILENT) })], []],
+  [
+    "a silence while the sink is away for all",
+    [
+      host({ now: later({ oldestUnackedAgeMs: 40_000 }, SILENT) }),
+      other({ now: later({ oldestUnackedAgeMs: 40_000 }) }),
+    ],
+    [],
+  ],
   ["a death", [host(GONE), other()], ["dead"]],
   ["a restart", [host({ now: later({}, { instance: { id: "a2", host: "web-1", pid: 78 } }) })], ["dead"]],
   ["one death in a hundred", [host(GONE), ...many(99, host())], []],
