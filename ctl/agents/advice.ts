@@ -80,6 +80,7 @@ const ADVICE: readonly Row[] = [
     "warning",
     "run logctl fleet enroll for it again; it then takes up its groups within five minutes",
   ],
+  [/^silent-since-change$/, "warning", "see logctl explain for it; logctl rollout undo takes a change back"],
   [/^own-config-unused$/, "warning", "delete one of the two configs"],
   [/^address-missing$/, "warning", "look at its network, or set ip: in its config"],
   [
