@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { nearestHint } from "../../conf/nearest.ts";
+import { addPrefixOption } from "../prefix-option.ts";
 import { type Filters, type Lag, readLag, SORT_COLUMNS, type SortColumn, STATES } from "./selection.ts";
 
 export interface AgentsOptions extends Filters {
@@ -20,8 +21,7 @@ export function addAgentsOptions(command: Command): Command {
     "print only agents that are dead or refused their config, and exit with 1 if there are any",
   ).conflicts([...FLEET_OPTIONS.filter((name) => name !== "group"), "watch"]);
   const sort = new Option("--sort <column>", "the worst or the largest first").choices(SORT_COLUMNS);
-  return command
-    .option("--prefix <key>", "where the agents' keys are", "/logagent")
+  return addPrefixOption(command)
     .addOption(check)
     .option("--group <names>", "only agents in one of these groups", moreNames)
     .option("--state <states>", `only agents in one of these states: ${STATES.join(", ")}`, moreStates)

@@ -34,7 +34,7 @@ export function addAgents(program: Command, session: Session): void {
   );
   command.action(async (ip: string | undefined) => {
     const options = command.opts<AgentsOptions>();
-    const wanted = { ...options, prefix: options.prefix.replace(/\/+$/, ""), ip };
+    const wanted = { ...options, ip };
     const ofFleet = FLEET_OPTIONS.find((name) => options[name] !== undefined);
     if (ip !== undefined && ofFleet !== undefined)
       throw new UsageError(

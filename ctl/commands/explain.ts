@@ -3,6 +3,7 @@ import { readIdentity, unknownAgent } from "../agents/read-fleet.ts";
 import { explain } from "../explain/explanation.ts";
 import { explanationText } from "../explain/explanation-text.ts";
 import { readRunningLists } from "../fleet/running-lists.ts";
+import { addPrefixOption } from "../prefix-option.ts";
 import type { Session } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
 
@@ -12,13 +13,13 @@ export function addExplain(program: Command, session: Session): void {
     .command("explain <ip>")
     .description(
       "Shows the list that an agent runs, and for each entry the key and revision that it comes from",
-    )
-    .option("--prefix <key>", "where the agents' keys are", "/logagent");
+    );
+  addPrefixOption(command);
   command.action(async (ip: string) => {
     const { formatName, signal, io } = session;
     if (!["simple", "table", "json"].includes(formatName))
       throw new UsageError(`${formatName} not supported as output format`);
-    const prefix = command.opts<{ readonly prefix: string }>().prefix.replace(/\/+$/, "");
+    const { prefix } = command.opts<{ readonly prefix: string }>();
     const source = { client: await session.client(), prefix, nowMs: Date.now(), signal };
     const { fleet, reports } = await readIdentity(source, ip);
     // Of agents that share the identity, the one that holds its status key.

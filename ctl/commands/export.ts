@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { readFleetKeys } from "../fleet/fleet-keys.ts";
 import { exportFleet, exportJson, exportText } from "../plan/export-fleet.ts";
 import { FILE_BYTES_MAX } from "../plan/fleet-file.ts";
+import { addPrefixOption } from "../prefix-option.ts";
 import type { Session } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
 import { printable } from "../words.ts";
@@ -10,14 +11,14 @@ import { printable } from "../words.ts";
 export function addExport(program: Command, session: Session): void {
   const command = program
     .command("export")
-    .description("Prints the groups, members and lists of the fleet as a fleet.yaml")
-    .option("--prefix <key>", "where the agents' keys are", "/logagent");
+    .description("Prints the groups, members and lists of the fleet as a fleet.yaml");
+  addPrefixOption(command);
   command.action(async () => {
     const { io, formatName, signal } = session;
     if (formatName !== "simple" && formatName !== "json")
       throw new UsageError(`${formatName} not supported as output format`);
     session.promptsOnStderr = true;
-    const prefix = command.opts<{ readonly prefix: string }>().prefix.replace(/\/+$/, "");
+    const { prefix } = command.opts<{ readonly prefix: string }>();
     const exported = exportFleet(await readFleetKeys({ client: await session.client(), prefix, signal }));
     const text = formatName === "json" ? exportJson(exported) : exportText(exported);
     io.out(text);

@@ -7,6 +7,7 @@ import { parseEndpoint } from "../../store/client/endpoint.ts";
 import { type Enrolled, enroll } from "../enroll/enroll.ts";
 import { flagWithNo } from "../flags.ts";
 import { statusKeyOf } from "../fleet/agent-key.ts";
+import { addPrefixOption, DEFAULT_PREFIX } from "../prefix-option.ts";
 import type { Session } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
 
@@ -18,7 +19,6 @@ interface EnrollFlags {
   readonly newPassword: boolean;
 }
 
-const DEFAULT_PREFIX = "/logagent";
 /** What an agent takes as its `ip`. */
 const IDENTITY = /^[A-Za-z0-9][A-Za-z0-9._:-]{0,252}$/;
 /** In hexadecimal they stay below the 72 bytes that bcrypt reads. */
@@ -34,20 +34,19 @@ export function addFleet(program: Command, session: Session): void {
       "Makes a user and a role with the least rights of one agent, and prints what goes into its agent.yaml",
     )
     .requiredOption("--ip <identity>", "the agent's address or name")
-    .option("--prefix <key>", "where the agents' keys are", DEFAULT_PREFIX)
     .option("--name <user>", "the user's name, if it is not logagent-<identity>")
     .addOption(
       flagWithNo("--no-password", "the agent logs in by a certificate whose common name is the user's"),
     )
     .option("--new-password", "replace the password of an agent that is enrolled already", false);
-  command.action(async () => {
+  addPrefixOption(command).action(async () => {
     const flags = command.opts<EnrollFlags>();
     check(flags, session);
     session.promptsOnStderr = true;
     const { auth } = await session.client();
     const role = `logagent-${flags.ip}`;
     const user = flags.name ?? role;
-    const keys = hostKeys(flags.prefix.replace(/\/+$/, ""), flags.ip);
+    const keys = hostKeys(flags.prefix, flags.ip);
     const password = flags.noPassword ? undefined : randomBytes(PASSWORD_BYTES).toString("hex");
     const { enabled } = await auth.status(session);
     const enrolled = await enroll(
@@ -99,7 +98,7 @@ async function placeOf(session: Session): Promise<object> {
 }
 
 function keysOf(flags: EnrollFlags): object {
-  const prefix = flags.prefix.replace(/\/+$/, "");
+  const { prefix } = flags;
   const key = hostKeys(prefix, "%s").list;
   return prefix === DEFAULT_PREFIX ? {} : { key, statusKey: statusKeyOf(key) };
 }

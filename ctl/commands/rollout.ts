@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { countOption } from "../count-option.ts";
 import { readFleetKeys } from "../fleet/fleet-keys.ts";
+import { addPrefixOption } from "../prefix-option.ts";
 import { pauseRollout, resumeRollout, undoRollout } from "../rollout/engine/engine.ts";
 import { readHistory } from "../rollout/history/history.ts";
 import {
@@ -17,7 +18,6 @@ import type { Ports } from "../rollout/keys/ports.ts";
 import {
   addMessageOption,
   addPaceOptions,
-  addPrefixOption,
   addWaitOptions,
   checkWaitFlags,
   type PaceFlags,

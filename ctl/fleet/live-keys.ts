@@ -10,7 +10,6 @@ export class LiveKeys implements AsyncDisposable {
   readonly #store: FleetStore & { readonly client: Pick<StoreClient, "watch"> };
   readonly #closing = new AbortController();
   readonly #listeners = new Set<KeysListener>();
-  readonly #progressRequests = new EventTarget();
   #keys = new Map<string, KeyValue>();
   #revision = 0;
   #following: Promise<void> | undefined;
@@ -43,11 +42,6 @@ export class LiveKeys implements AsyncDisposable {
     return { [Symbol.dispose]: () => this.#listeners.delete(listener) };
   }
 
-  /** Asks the store how far it is, because a write outside the fleet brings no event. A watch that is behind gets no answer. */
-  askRevision(): void {
-    this.#progressRequests.dispatchEvent(new Event("request"));
-  }
-
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing.abort(new Error("the keys are no longer followed"));
     await this.#following;
@@ -64,9 +58,8 @@ export class LiveKeys implements AsyncDisposable {
     const { client, prefix, signal } = this.#store;
     for (;;) {
       const range = { key: `${prefix}/`, prefix: true, startRevision: this.#revision + 1 };
-      for await (const item of client.watch({ ...range, progressRequests: this.#progressRequests, signal })) {
+      for await (const item of client.watch({ ...range, signal })) {
         if (item.kind === "events") this.#take(item.events, item.revision);
-        else if (item.kind === "progress") this.#take([], Math.max(this.#revision, item.revision));
       }
       await this.#read();
       this.#tell(undefined);

@@ -32,25 +32,24 @@ for (const [name, start] of Object.entries(STORES)) {
       const live = await LiveKeys.open({ client, prefix: fleet.prefix, signal });
       const clock = new ManualClock();
       const lines: string[] = [];
-      const wait = (ips: readonly string[], revision: number, until = signal) => {
+      const wait = async (ips: readonly string[], revision: number, until = signal) => {
+        await seen(revision);
         const io = {
           out: (text: unknown) => void lines.push(String(text)),
           isTerminal: false,
           signal: until,
         };
-        return waitForHosts({ live, ips, revision, timeoutMs: TIMEOUT_MS, io, clock });
+        return waitForHosts({ live, ips, timeoutMs: TIMEOUT_MS, io, clock });
       };
       const seen = (revision: number) => eventually(() => assert.ok(live.current.revision >= revision));
       return { ...fleet, clock, lines, wait, seen, [Symbol.asyncDispose]: () => live[Symbol.asyncDispose]() };
     };
 
-    test("waits for a write that it has not seen, and for hosts that come back or die meanwhile", async () => {
+    test("waits for hosts that come back or die meanwhile", async () => {
       await using fleet = await scene();
-      let revision = 0;
-      for (const ip of ["a", "b", "dies"]) revision = await fleet.apply(ip);
-      await fleet.seen(revision);
-      const waiting = fleet.wait(["a", "b", "dies", "back", "gone"], revision + 1);
-      await fleet.put("groups/all/collect_config", listOf("one"));
+      for (const ip of ["a", "b", "dies"]) await fleet.apply(ip);
+      const revision = await fleet.put("groups/all/collect_config", listOf("one"));
+      const waiting = fleet.wait(["a", "b", "dies", "back", "gone"], revision);
       await fleet.apply("back");
       await fleet.apply("a");
       await fleet.refuse("b", "not inside\x1b allow");
@@ -73,11 +72,9 @@ for (const [name, start] of Object.entries(STORES)) {
       for (const ip of ["a", "slow"]) await fleet.apply(ip);
       await fleet.tell("old", { config: { applied } });
       await fleet.tell("old-idle", { config: { applied }, totals: { ...statusOf().totals, tasks: 0 } });
-      const waiting = fleet.wait(
-        ["a", "slow", "old", "old-idle"],
-        await fleet.remove("groups/all/collect_config"),
-      );
-      await fleet.seen(await fleet.apply("a"));
+      await fleet.remove("groups/all/collect_config");
+      const waiting = fleet.wait(["a", "slow", "old", "old-idle"], await fleet.apply("a"));
+      await eventually(() => assert.ok(fleet.lines.length > 0));
       fleet.clock.advance(TIMEOUT_MS);
       assert.deepEqual(await waiting, { ...NOBODY, applied: ["a", "old-idle"], late: ["slow", "old"] });
     });
@@ -96,21 +93,10 @@ for (const [name, start] of Object.entries(STORES)) {
       });
     });
 
-    test("reaches the revision of a write outside the fleet", async () => {
-      await using fleet = await scene();
-      await fleet.apply("a");
-      const waiting = fleet.wait(["a"], (await client.put("/elsewhere", "", { signal })).header.revision);
-      await eventually(() => {
-        fleet.clock.advance(1_000);
-        assert.match(fleet.lines.join(""), /1 of 1 host applied/);
-      });
-      assert.deepEqual(await waiting, { ...NOBODY, applied: ["a"] });
-    });
-
     test("throws the reason of its signal", async () => {
       await using fleet = await scene();
       const ending = new AbortController();
-      const waiting = fleet.wait(["a"], 1e9, ending.signal);
+      const waiting = fleet.wait(["a"], 0, ending.signal);
       ending.abort(new Error("enough"));
       await assert.rejects(waiting, /enough/);
     });

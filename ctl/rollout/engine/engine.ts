@@ -7,13 +7,13 @@
  * - `readStanding()` in seat.ts and `readHistory()` in history.ts only read.
  *
  * All take {@link Ports} and nothing else of the world, and may be killed at any moment. They throw what the client throws, the signal's
- * reason, and CodedError: "ECHANGED" (somebody changed a key), "EBUSY" (another rollout, or another steerer), "ENOROLLOUT", "ETOOLATE".
+ * reason, and CodedError: "ECHANGED" (somebody changed a key), "EBUSY" (another rollout, or another steerer), "ENOROLLOUT", "ETOOLATE", "EFULL".
  *
  *     one transaction ──────────────────────────▸ applied
  *     staging ─▸ stepping (if any) ─▸ settling ─▸ applied
  *        └──────────┴───────────────▸ sweeping ─▸ taken back
  */
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError, errorCode } from "../../../base/errors.ts";
 import type { FleetKeys } from "../../fleet/fleet-keys.ts";
 import { type Ending, newChange, readRecord, recordKey } from "../history/history.ts";
 import { refuseOverwriting } from "../history/overwriting.ts";
@@ -31,7 +31,7 @@ import {
   type Standing,
   TRIES_MAX,
 } from "../keys/seat.ts";
-import { stagingWrites } from "../keys/staged-keys.ts";
+import { setSwitch, stagingWrites } from "../keys/staged-keys.ts";
 import { applyDirectly, clearWay, inOneTransaction } from "./direct.ts";
 import { steer } from "./steer.ts";
 
@@ -123,10 +123,26 @@ export async function undoRollout(given: Ports, message: string): Promise<Ending
     }
     await using seat = new Seat(ports, { id, seen });
     const isOpen = state.phase === "staging" || state.phase === "stepping";
-    if (await seat.write(isOpen ? sweepingBegins(ports.prefix, state, why) : {}))
+    const write = isOpen ? sweepingBegins(ports.prefix, state, why) : {};
+    if (await seat.write(write).catch((error) => deleteSwitchIfFull(ports, { seen, error })))
       return await steer({ ports, seat, id });
   }
   throw busyError(seen);
+}
+
+/** A store at its quota takes no record, but it still deletes. Throws CodedError "EFULL" when that has taken the hosts back; else `error`. */
+async function deleteSwitchIfFull(
+  { client, prefix, signal }: Ports,
+  { seen, error }: { readonly seen: Standing; readonly error: unknown },
+): Promise<never> {
+  if (errorCode(error) !== "NoSpace" || seen.state?.phase !== "stepping") throw error;
+  const compare = [unchanged(rolloutKeys(prefix).state, seen.stateRevision)];
+  if (!(await client.txn({ compare, success: [setSwitch(prefix, null)] }, { signal })).succeeded) throw error;
+  const next = "Run logctl rollout undo again when it has room";
+  throw new CodedError(
+    "EFULL",
+    `all hosts go back to the old lists, but the store is full and cannot record that. ${next}`,
+  );
 }
 
 /** Resolves when the lock is free, or its holder has shown that it lives: by a write, or by outlasting its lease. */

@@ -1,7 +1,9 @@
 /** The options that `plan`, `apply` and `rollout` share. */
+
 import { type Command, InvalidArgumentError } from "commander";
 import { parseGoDuration } from "../../../conf/go-duration.ts";
 import { formatDuration } from "../../go-text.ts";
+import { addPrefixOption } from "../../prefix-option.ts";
 import { UsageError } from "../../usage-error.ts";
 import { DEFAULT_GATES, type GateName } from "../gates/gates.ts";
 import type { HostLimit, Pace } from "../keys/records.ts";
@@ -38,10 +40,6 @@ const GATE_FLAGS = [
   { gate: "lag", flag: "--max-lagging", attribute: "maxLagging", may: "fall behind" },
   { gate: "dead", flag: "--max-dead", attribute: "maxDead", may: "die or restart" },
 ] as const satisfies readonly { gate: GateName; flag: string; attribute: string; may: string }[];
-
-export function addPrefixOption(command: Command): Command {
-  return command.option("--prefix <key>", "where the agents' keys are", "/logagent");
-}
 
 /** Those of `plan` and `apply` that say what is wanted. */
 export function addFileOptions(command: Command): Command {

@@ -81,7 +81,7 @@ async function runOf(session: Session, prefix: string): Promise<Run> {
   const { credentials } = await session.clientOptions();
   const ports = {
     client: await session.client(),
-    prefix: prefix.replace(/\/+$/, ""),
+    prefix,
     user: credentials !== undefined && "user" in credentials ? credentials.user : localUser(env),
     clock: systemClock,
     random: systemRandom,

@@ -13,10 +13,9 @@ import { type Refusal, type WaitResult, WaitView } from "./wait-view.ts";
 export type { WaitResult } from "./wait-view.ts";
 
 export interface WaitOptions {
+  /** Opened after the caller's write. Before it, each host would seem to run what the keys say. */
   readonly live: LiveKeys;
   readonly ips: readonly string[];
-  /** Of the caller's write. No host is judged before `live` has it: each would seem to run what the keys say. */
-  readonly revision?: number | undefined;
   readonly timeoutMs: number;
   readonly io: ScreenIo & Pick<Io, "signal">;
   readonly clock: Clock;
@@ -24,7 +23,7 @@ export interface WaitOptions {
 
 type Standing = "applied" | "away" | "late" | Omit<Refusal, "ip">;
 
-/** How often the progress is shown at most, and the store is asked for a revision that has not come. */
+/** How often the progress is shown at most. */
 const LOOK_EVERY_MS = 250;
 
 /**
@@ -32,7 +31,7 @@ const LOOK_EVERY_MS = 250;
  * progress, and at the end names the hosts that have not applied. Throws the signal's reason, and why `live` has ended.
  */
 export async function waitForHosts(options: WaitOptions): Promise<WaitResult> {
-  const { live, ips, revision = 0, timeoutMs, io, clock } = options;
+  const { live, ips, timeoutMs, io, clock } = options;
   const startMs = clock.monotonicMs();
   const standings = new Map<string, Standing>(ips.map((ip) => [ip, "late"]));
   const late = new Set(ips);
@@ -41,7 +40,7 @@ export async function waitForHosts(options: WaitOptions): Promise<WaitResult> {
   for (let lookAtMs = 0; ; ) {
     io.signal.throwIfAborted();
     const fleet = live.current;
-    const changed = fleet.revision < revision ? [] : changes.take();
+    const changed = changes.take();
     for (const ip of changed === "all" ? standings.keys() : changed) {
       if (!standings.has(ip)) continue;
       const standing = standingOf(ip, fleet);
@@ -56,7 +55,6 @@ export async function waitForHosts(options: WaitOptions): Promise<WaitResult> {
       return result;
     }
     if (waitedMs >= lookAtMs) {
-      if (fleet.revision < revision) live.askRevision();
       view.progress(resultOf(standings), waitedMs);
       lookAtMs = waitedMs + LOOK_EVERY_MS;
     }

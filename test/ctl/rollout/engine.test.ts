@@ -253,6 +253,19 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.deepEqual(await bed.values(), { [ALL]: list("old") });
     });
 
+    test("an undo takes the hosts back although the store is full", async () => {
+      const { bed, interrupt } = await baking();
+      await interrupt();
+      const full = bed.intercepted(async (send, _, { success = [] }) => {
+        if (success.every(({ kind }) => kind !== "put")) return send();
+        throw new ClientError("NoSpace", "database space exceeded", { detail: "", retryable: false });
+      });
+      await assert.rejects(undoRollout(bed.ports({ client: full }), ""), { code: "EFULL" });
+      assert.equal((await bed.values())["groups/all/rollout"], undefined);
+      assert.equal((await undoRollout(bed.ports(), "")).outcome, "taken back");
+      await bed.assertOnlyHistoryIsLeft();
+    });
+
     test("a switch that is deleted by hand takes the rollout back", async () => {
       const { bed, ending } = await baking();
       await bed.delete("groups/all/rollout");
