@@ -3,22 +3,22 @@ import { systemClock } from "../../base/clock.ts";
 import { hostKeys } from "../../conf/fleet/keys.ts";
 import { ClientError } from "../../store/client/client-error.ts";
 import type { ConnectionState } from "../../store/client/types.ts";
-import { agentPage } from "../fleet/agent-page.ts";
-import { type AgentsOptions, addAgentsOptions, FLEET_OPTIONS } from "../fleet/agents-options.ts";
-import { checkText, failingAgents } from "../fleet/check.ts";
-import { countGroups, countsLine, groupsTable } from "../fleet/counts.ts";
-import { groupHint } from "../fleet/group-findings.ts";
+import { agentPage } from "../agents/agent-page.ts";
+import { agentsWriter } from "../agents/agents-format.ts";
+import { type AgentsOptions, addAgentsOptions, FLEET_OPTIONS } from "../agents/agents-options.ts";
+import { checkText, failingAgents } from "../agents/check.ts";
+import { countGroups, countsLine, groupsTable } from "../agents/counts.ts";
+import { groupHint } from "../agents/group-findings.ts";
+import { noSuchAgent, readAgent, readFleet, unknownAgent } from "../agents/read-fleet.ts";
+import type { AgentReport } from "../agents/report.ts";
+import { hasProblem, isInGroup, selectAgents } from "../agents/selection.ts";
+import { watchAgents } from "../agents/watch-agents.ts";
+import { changesView, type Overview, overviewView, screenView } from "../agents/watch-views.ts";
 import { LiveKeys } from "../fleet/live-keys.ts";
-import { oneLine } from "../fleet/one-line.ts";
-import { noSuchAgent, readAgent, readFleet } from "../fleet/read-fleet.ts";
-import type { AgentReport } from "../fleet/report.ts";
-import { canRedraw } from "../fleet/screen.ts";
-import { hasProblem, isInGroup, selectAgents } from "../fleet/selection.ts";
-import { watchAgents } from "../fleet/watch-agents.ts";
-import { changesView, type Overview, overviewView, screenView } from "../fleet/watch-views.ts";
-import { agentsWriter } from "../format/agents-format.ts";
 import { goJson } from "../format/go-json.ts";
+import { oneLine } from "../one-line.ts";
 import { printedError } from "../printed-error.ts";
+import { canRedraw } from "../screen.ts";
 import type { Session } from "../session.ts";
 import { CommandFailed, UsageError } from "../usage-error.ts";
 
@@ -34,7 +34,7 @@ export function addAgents(program: Command, session: Session): void {
   );
   command.action(async (ip: string | undefined) => {
     const options = command.opts<AgentsOptions>();
-    const wanted = { ...options, prefix: options.prefix.replace(/\/+$/, ""), ip };
+    const wanted = { ...options, ip };
     const ofFleet = FLEET_OPTIONS.find((name) => options[name] !== undefined);
     if (ip !== undefined && ofFleet !== undefined)
       throw new UsageError(
@@ -66,7 +66,11 @@ async function showFleet(session: Session, wanted: Wanted): Promise<void> {
 async function showAgent(session: Session, wanted: Wanted & { readonly ip: string }): Promise<void> {
   const write = agentsWriter(session.formatName, session.formatOptions);
   const agents = await read(session, wanted);
-  if (agents.length === 0) throw nothingFound(wanted);
+  if (agents.length === 0)
+    throw await unknownAgent(
+      { client: await session.client(), prefix: wanted.prefix, signal: session.signal },
+      wanted.ip,
+    );
   const configKey = hostKeys(wanted.prefix, wanted.ip).list;
   const isForPeople = ["simple", "table"].includes(session.formatName);
   if (!isForPeople) write(agents);

@@ -1,9 +1,9 @@
+import type { EntryDiff, FieldDiff } from "../lists/diff-entries.ts";
+import { counted, printable, someOf } from "../words.ts";
 import type { GroupsDiff } from "./changes.ts";
 import { nameOf } from "./check-changes.ts";
-import type { EntryDiff, FieldDiff } from "./diff-entries.ts";
 import type { Reach } from "./effects.ts";
 import type { Plan, PlannedChange } from "./make-plan.ts";
-import { counted, printable, someOf } from "./words.ts";
 
 const SIGNS = { add: "+", change: "~", remove: "-" } as const;
 
@@ -103,8 +103,9 @@ function unnamedLines({ unnamed: { groups, hostLists } }: Plan): readonly string
 }
 
 function summary({ changes, reach, refusals }: Plan): string {
-  if (changes.length === 0) return "Plan: no changes.";
+  const refused = refusals.length > 0 ? " It would be refused." : "";
+  if (changes.length === 0) return `Plan: no changes.${refused}`;
   const count = (action: string) => changes.filter((change) => actionOf(change) === action).length;
   const keys = `${counted(count("add"), "key")} to add, ${count("change")} to change, ${count("remove")} to delete`;
-  return `Plan: ${keys}, on ${reachText(reach)}.${refusals.length > 0 ? " It would be refused." : ""}`;
+  return `Plan: ${keys}, on ${reachText(reach)}.${refused}`;
 }

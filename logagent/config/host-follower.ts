@@ -1,4 +1,3 @@
-import { errorMessage } from "../../base/errors.ts";
 import type { Host } from "../../conf/fleet/host-lists.ts";
 import {
   ALL,
@@ -55,7 +54,7 @@ export class HostFollower {
   readonly #deps: HostFollowerDeps;
   readonly #follower: KeyFollower;
   #groups: readonly string[];
-  #denial: string | undefined;
+  #isDenied = false;
   /** The next stream asks for the own list alone. The one after it tries all keys again. */
   #isOwnNext = false;
   #isOwnOnly = false;
@@ -81,9 +80,9 @@ export class HostFollower {
     return this.#follower.isFailing;
   }
 
-  /** Why the agent follows its own list alone, though its fleet may have groups. */
-  get denial(): string | undefined {
-    return this.#denial;
+  /** The store lets the agent read its own list, and not the keys of groups. */
+  get isDeniedGroups(): boolean {
+    return this.#isDenied;
   }
 
   startOver(): void {
@@ -137,9 +136,15 @@ export class HostFollower {
     const keys = new Map(kvs.map((kv) => [kv.key.toString("utf8"), kv]));
     this.#hasStaged = [...keys.keys()].some((key) => isStagedKey(key, host));
     this.#isReached = reaches(keys.get(switchKey(host.keys.prefix)), host);
-    if (!this.#isOwnOnly) this.#denial = undefined;
+    this.#isDenied = this.#isOwnOnly && host.hasFleet;
     const covers = (key: string) => ranges.some((range) => range.key === key);
-    const read = { revision: header.revision, keys, deleted: deletedKeys(events), yieldMs, covers };
+    const read = {
+      revision: header.revision,
+      keys,
+      deleted: deletedKeys(events, header.revision),
+      yieldMs,
+      covers,
+    };
     await onRead({ ...read, isFirst: events.length === 0 }, signal);
     return header.revision;
   }
@@ -157,7 +162,6 @@ export class HostFollower {
       this.#deps.onFailure(error);
       return;
     }
-    this.#denial = errorMessage(error);
     this.#isOwnNext = true;
     this.startOver();
   }
@@ -172,6 +176,8 @@ function isStagedKey(key: string, { keys }: Host): boolean {
   return key === stagedKey(keys.list) || settingOfKey(keys.prefix, key)?.isStaged === true;
 }
 
-function deletedKeys(events: readonly WatchEvent[]): ReadonlySet<string> {
-  return new Set(events.flatMap(({ type, kv }) => (type === "delete" ? kv.key.toString("utf8") : [])));
+/** A deletion that lies ahead of the read was told by another store than the one that has answered. */
+function deletedKeys(events: readonly WatchEvent[], readRevision: number): ReadonlySet<string> {
+  const deletions = events.filter(({ type, kv }) => type === "delete" && kv.modRevision <= readRevision);
+  return new Set(deletions.map(({ kv }) => kv.key.toString("utf8")));
 }

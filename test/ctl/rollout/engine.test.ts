@@ -1,15 +1,16 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
+import { errorCode } from "../../../base/errors.ts";
 import {
   applyChanges,
   finishLeftovers,
   pauseRollout,
   resumeRollout,
   undoRollout,
-} from "../../../ctl/rollout/engine.ts";
-import { HISTORY_CHANGES_MAX, putRecord, readHistory } from "../../../ctl/rollout/history.ts";
-import { readStanding, Seat } from "../../../ctl/rollout/seat.ts";
-import { readRolloutStatus, statusText } from "../../../ctl/rollout/status.ts";
+} from "../../../ctl/rollout/engine/engine.ts";
+import { HISTORY_CHANGES_MAX, putRecord, readHistory } from "../../../ctl/rollout/history/history.ts";
+import { readStanding, Seat } from "../../../ctl/rollout/keys/seat.ts";
+import { readRolloutStatus, statusText } from "../../../ctl/rollout/terminal/status.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import { openClient, STORES } from "../../support/scene.ts";
@@ -165,6 +166,21 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.deepEqual(await bed.values(), { ...ownLists(130, "new"), "h7/collect_config": list("hand") });
     });
 
+    test("an undo while the values move into the plain keys is too late, and disturbs nothing", async () => {
+      const bed = new Bed(client);
+      let undo: Promise<unknown> | undefined;
+      const slow = bed.intercepted(async (send) => {
+        if ((await readStanding(bed.ports())).state?.phase !== "settling") return send();
+        if (undo !== undefined) return undo.then(send);
+        undo = undoRollout(bed.ports({ user: "bob" }), "").catch(errorCode);
+        await bed.says(/ann holds the lock/);
+        return send();
+      });
+      const ending = await applyChanges(bed.ports({ client: slow }), await bed.request(ownLists(130, "new")));
+      assert.equal(ending.outcome, "applied");
+      assert.equal(await undo, "ETOOLATE");
+    });
+
     test("what was put or deleted by hand is overwritten only by who has seen it", async () => {
       const bed = new Bed(client);
       const apply = async (topic: string, more = {}) =>
@@ -227,6 +243,26 @@ for (const [name, start] of Object.entries(STORES)) {
         new RegExp(`all/collect_config \\(revision ${revision}\\) meanwhile`),
       );
       assert.deepEqual(await bed.values(), { [ALL]: list("hand") });
+      await bed.assertOnlyHistoryIsLeft();
+    });
+
+    test("a put of the old value takes a rollout back too", async () => {
+      const { bed, ending } = await baking();
+      await bed.put(ALL, list("old"));
+      assert.equal((await ending).outcome, "taken back");
+      assert.deepEqual(await bed.values(), { [ALL]: list("old") });
+    });
+
+    test("an undo takes the hosts back although the store is full", async () => {
+      const { bed, interrupt } = await baking();
+      await interrupt();
+      const full = bed.intercepted(async (send, _, { success = [] }) => {
+        if (success.every(({ kind }) => kind !== "put")) return send();
+        throw new ClientError("NoSpace", "database space exceeded", { detail: "", retryable: false });
+      });
+      await assert.rejects(undoRollout(bed.ports({ client: full }), ""), { code: "EFULL" });
+      assert.equal((await bed.values())["groups/all/rollout"], undefined);
+      assert.equal((await undoRollout(bed.ports(), "")).outcome, "taken back");
       await bed.assertOnlyHistoryIsLeft();
     });
 

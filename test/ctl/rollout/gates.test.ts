@@ -7,14 +7,14 @@ import {
   type Trend,
   toleratedTrouble,
   trendWith,
-} from "../../../ctl/rollout/gates.ts";
+} from "../../../ctl/rollout/gates/gates.ts";
 import {
   type Move,
   nextMove,
   RETURN_MS,
   type Situation,
   type Subject,
-} from "../../../ctl/rollout/next-move.ts";
+} from "../../../ctl/rollout/gates/next-move.ts";
 import { statusOf } from "../fleet-keys.ts";
 
 const MB = 1_000_000;
@@ -61,10 +61,16 @@ function trendOf(backlogs: readonly number[]): Partial<Subject> {
 const refusing = (reason: string) => later({}, { config: { applied: 7, failed: { revision: 9, reason } } });
 const WAITING = later({ sinkErrors: 50 }, { flags: ["topic-waiting:web"] });
 const LOSS = { path: "/a.log", from: 0, to: 70, reason: "deleted", at: "2026-01-02T03:06:00Z" };
+const SILENT = { flags: ["silent-since-change"] };
 const GONE = { now: undefined, outcome: undefined };
 
 const CASES: readonly (readonly [string, readonly Subject[], readonly string[]])[] = [
   ["a host that is well", [host()], []],
+  [
+    "an old refusal of an entry that has got another number",
+    [host({ outcome: "refused", before: refusing("entry 1: x"), now: refusing("entry 2: x") })],
+    [],
+  ],
   [
     "one refusal among many",
     [host({ outcome: "refused", now: refusing("x") }), ...many(500, host())],
@@ -82,6 +88,16 @@ const CASES: readonly (readonly [string, readonly Subject[], readonly string[]])
   ],
   ["a host that takes its time", [host({ outcome: "waiting", waitedMs: 59_000 })], []],
   ["a host that takes too long", [host({ outcome: "waiting", waitedMs: 60_000 })], ["late"]],
+  ["a host that ships nothing any more", [host({ now: later({}, SILENT) }), other()], ["sink"]],
+  ["a silence of an earlier change", [host({ outcome: "waiting", now: later({}, SILENT) })], []],
+  [
+    "a silence while the sink is away for all",
+    [
+      host({ now: later({ oldestUnackedAgeMs: 40_000 }, SILENT) }),
+      other({ now: later({ oldestUnackedAgeMs: 40_000 }) }),
+    ],
+    [],
+  ],
   ["a death", [host(GONE), other()], ["dead"]],
   ["a restart", [host({ now: later({}, { instance: { id: "a2", host: "web-1", pid: 78 } }) })], ["dead"]],
   ["one death in a hundred", [host(GONE), ...many(99, host())], []],
@@ -97,6 +113,17 @@ const CASES: readonly (readonly [string, readonly Subject[], readonly string[]])
     "sink errors at their old pace",
     [host({ before: earlier({ sinkErrors: 20 }), now: later({ sinkErrors: 45 }) })],
     [],
+  ],
+  [
+    "trouble at the pace of a status that may be from after the step",
+    [
+      host({
+        isBeforeKnown: false,
+        before: earlier({ sinkErrors: 20, bytesLost: 20, oldestUnackedAgeMs: 40_000 }),
+        now: later({ sinkErrors: 45, bytesLost: 45, oldestUnackedAgeMs: 100_000 }),
+      }),
+    ],
+    ["lost", "sink", "lag"],
   ],
   ["lost bytes", [host({ now: later({ bytesLost: 1 }) })], ["lost"]],
   [
@@ -205,6 +232,12 @@ test("nextMove() begins the bake when the reached hosts have applied, and bakes 
 test("nextMove() takes another host when the only one cannot tell", () => {
   const stuck = host({ outcome: "refused", before: refusing("x"), now: refusing("x") });
   assert.partialDeepStrictEqual(moveAfter([[0, [stuck, other()]]]), { kind: "step", step: 0 });
+});
+
+test("nextMove() takes a rollout back that no host can try, because all refuse already", () => {
+  const stuck = host({ outcome: "refused", before: refusing("x"), now: refusing("x") });
+  const why = "no host can try the change, because each refuses its config already. a: x";
+  assert.deepEqual(moveAfter([[0, [stuck]]]), { kind: "take back", why });
 });
 
 test("nextMove() takes a refusal back at once, also in a pause", () => {

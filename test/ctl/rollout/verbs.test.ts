@@ -104,6 +104,37 @@ test("rollout undo takes back a put by hand, and can return to it", async () => 
   assert.deepEqual(await bed.values(), { "h1/collect_config": list("hand") });
 });
 
+test("rollout undo deletes no list whose earlier value the history never saw", async () => {
+  const { bed, run, apply } = newFleet();
+  await bed.put("h1/collect_config", list("old"));
+  await apply({ web: group("a") });
+  await bed.put("h1/collect_config", list("hand"));
+  const { code, text } = await run("rollout undo --host h1");
+  assert.equal(code, 1);
+  assert.match(text, /does not know what \S+h1\/collect_config held before/);
+  assert.equal((await bed.values())["h1/collect_config"], list("hand"));
+});
+
+test("rollout undo goes back to a value with a mistake only if it is forced", async () => {
+  const { bed, run, ok, apply } = newFleet();
+  await bed.put(WEB, "[oops");
+  await apply({ web: group("a") });
+  assert.match((await run("rollout undo web")).text, /the old value of \S+ has a mistake: not JSON/);
+  assert.equal((await bed.values())[WEB], list("a"));
+  await ok("rollout undo web --force");
+  assert.equal((await bed.values())[WEB], "[oops");
+});
+
+test("apply takes a file with a revision that the store has not reached as one that has seen nothing", async () => {
+  const { bed, run } = newFleet();
+  await bed.put(WEB, list("hand"));
+  const { text } = await run(
+    "apply -f -",
+    JSON.stringify({ revision: 999_999, groups: { web: group("a") } }),
+  );
+  assert.match(text, /somebody changed \S+ \(revision \d+\) by hand/);
+});
+
 test("apply stops at a refusal of the plan unless it is forced, and --wait names a host that is away", async () => {
   const { bed, run } = newFleet();
   const file = "groups: {web: {members: [h1], collect: [{path: /var/log/a.log}]}}";
@@ -126,12 +157,12 @@ test("apply and rollout say what is wrong with a command", async () => {
     ["apply -f - --steps 1% --max-dead 101%", 2, /a number of hosts, or a share/],
     ["apply -f - --bake 2m", 2, /need --steps/],
     ["apply -f - --timeout 2m", 2, /needs --wait/],
-    ["apply -f - -w json", 2, /not supported/],
+    ["apply -f - -w fields", 2, /not supported/],
     ["rollout undo --to 3", 2, /need a group/],
     ["rollout diff", 2, /needs a group/],
     ["rollout history web --host h1", 2, /exclude each other/],
     ["rollout undo web --to 1", 1, /revision 1 is no applied change of group web, expected one of \d+/],
-    ["rollout undo wep", 1, /no applied change of group wep/],
+    ["rollout undo wep", 1, /has group wep, did you mean web/],
     ["rollout undo", 1, /no rollout is running/],
     ["rollout pause", 1, /no rollout is running/],
     ["rollout resume", 1, /no rollout is running/],
@@ -140,4 +171,15 @@ test("apply and rollout say what is wrong with a command", async () => {
     assert.equal(result.code, code, words);
     assert.match(result.text, expected);
   }
+});
+
+// The last test, because the store asks for a login afterwards.
+test("the history has the store's login as the user", async () => {
+  for (const words of ["user add root:secret", "auth enable"])
+    assert.equal((await logctl(words.split(" "), { endpoint: store.endpoint })).code, 0);
+  const { ok, apply } = newFleet();
+  await apply({ web: group("a") }, "--user=root:secret");
+  assert.partialDeepStrictEqual(JSON.parse(await ok("rollout history -w json --user=root:secret")), [
+    { user: "root" },
+  ]);
 });

@@ -1,16 +1,17 @@
 /** What operators do with `logctl`. */
 import { errorCode } from "../../../base/errors.ts";
+import { readFleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import {
   applyChanges,
   finishLeftovers,
   pauseRollout,
   resumeRollout,
   undoRollout,
-} from "../../../ctl/rollout/engine.ts";
-import { DEFAULT_GATES } from "../../../ctl/rollout/gates.ts";
-import type { Ending } from "../../../ctl/rollout/history.ts";
-import { type Ports, readFleetNow } from "../../../ctl/rollout/ports.ts";
-import type { Pace } from "../../../ctl/rollout/records.ts";
+} from "../../../ctl/rollout/engine/engine.ts";
+import { DEFAULT_GATES } from "../../../ctl/rollout/gates/gates.ts";
+import type { Ending } from "../../../ctl/rollout/history/history.ts";
+import type { Ports } from "../../../ctl/rollout/keys/ports.ts";
+import type { Pace } from "../../../ctl/rollout/keys/records.ts";
 import { hold } from "../../support/violation.ts";
 import { anySetting, type Setting, type WorldEvent } from "./fleet-events.ts";
 import { badList, FAULTS, type Fault, GROUPS, goodList, memberList } from "./lists.ts";
@@ -72,7 +73,7 @@ export function paceOf(steps: readonly number[], bakeMs: number): Pace {
 export function apply(world: World, { settings, pace, fault }: Wish): Terminal {
   return command(world, "apply", async (ports) => {
     await finishLeftovers(ports);
-    const fleet = await readFleetNow(ports);
+    const fleet = await readFleetKeys(ports);
     const changes = [...new Map(settings)]
       .map(([key, after]) => ({ key, after, before: fleet.keys.get(key) }))
       .filter(({ before, after }) => before?.value.toString() !== after);
