@@ -11,13 +11,14 @@ import { isReached, readSwitch } from "../../conf/fleet/staging.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { isDenied } from "../../store/client/client-error.ts";
 import type { KeyValue, WatchEvent, WatchedRange } from "../../store/client/types.ts";
-import { KeyFollower, type KeyFollowerDeps } from "./key-follower.ts";
+import { KeyFollower, type KeyFollowerDeps, type News } from "./key-follower.ts";
 
 /**
  * A key of a group makes all its hosts read at once, and the time of that read shows how many they are. What can wait then waits for
- * `least` to `most` times as long, so that the store serves the last host's read before the first host's status.
+ * `least` to `most` times as long, so that the store serves the last host's read before the first host's status. A host that
+ * needs no read cannot tell how many they are, and counts with `unaskedMs`.
  */
-const YIELD = { least: 2, most: 4, readMsMax: 750 } as const;
+const YIELD = { least: 2, most: 4, readMsMax: 750, unaskedMs: 400 } as const;
 
 /** An agent under one identity. */
 export interface FollowedHost extends Host {
@@ -48,7 +49,7 @@ export interface HostFollowerDeps extends Pick<KeyFollowerDeps, "onFailure" | "c
 /**
  * Follows a host's own keys and those of its groups, on one stream. An event only says that something has changed. All keys are then
  * read in one transaction, because the events of one revision come range by range: a path that moves from one group to another would
- * be in neither for a moment.
+ * be in neither for a moment. The read is left out where the store says that the stream has told all.
  */
 export class HostFollower {
   readonly #deps: HostFollowerDeps;
@@ -61,6 +62,8 @@ export class HostFollower {
   /** A read sets these two, and an event may raise them. Events of different ranges come in any order. */
   #hasStaged = false;
   #isReached = false;
+  /** Of the last read. */
+  #keys: ReadonlyMap<string, KeyValue> = new Map();
 
   constructor(deps: HostFollowerDeps) {
     this.#deps = deps;
@@ -68,7 +71,7 @@ export class HostFollower {
     this.#follower = new KeyFollower({
       store: deps.store,
       ranges: () => this.#nextRanges(),
-      read: (signal, stream) => this.#read(signal, stream),
+      read: (signal, news) => this.#read(signal, news),
       matters: (event) => this.#matters(event),
       onFailure: (error) => this.#failed(error),
       clock: deps.clock,
@@ -125,28 +128,34 @@ export class HostFollower {
     return this.#hasStaged && this.#isReached;
   }
 
-  async #read(signal: AbortSignal, stream: Parameters<KeyFollowerDeps["read"]>[1]): Promise<number> {
-    const { store, host, onRead, clock } = this.#deps;
-    const { ranges, events } = stream;
-    const success = ranges.map((range) => ({ kind: "range" as const, ...range }));
-    const askedAtMs = clock.monotonicMs();
-    const { header, responses } = await store.txn({ success }, { signal });
-    const yieldMs = this.#yieldMs(events, clock.monotonicMs() - askedAtMs);
-    const kvs = responses.flatMap((response) => (response.kind === "range" ? response.kvs : []));
-    const keys = new Map(kvs.map((kv) => [kv.key.toString("utf8"), kv]));
+  async #read(signal: AbortSignal, { ranges, events, complete }: News): Promise<number> {
+    const { host, onRead } = this.#deps;
+    const { revision, keys, readMs } =
+      complete === undefined
+        ? await this.#ask(ranges, signal)
+        : {
+            revision: complete.revision,
+            keys: withEvents(this.#keys, complete.events),
+            readMs: YIELD.unaskedMs,
+          };
+    this.#keys = keys;
     this.#hasStaged = [...keys.keys()].some((key) => isStagedKey(key, host));
     this.#isReached = reaches(keys.get(switchKey(host.keys.prefix)), host);
     this.#isDenied = this.#isOwnOnly && host.hasFleet;
     const covers = (key: string) => ranges.some((range) => range.key === key);
-    const read = {
-      revision: header.revision,
-      keys,
-      deleted: deletedKeys(events, header.revision),
-      yieldMs,
-      covers,
-    };
-    await onRead({ ...read, isFirst: events.length === 0 }, signal);
-    return header.revision;
+    const read = { revision, keys, deleted: deletedKeys(events, revision), covers };
+    await onRead({ ...read, yieldMs: this.#yieldMs(events, readMs), isFirst: events.length === 0 }, signal);
+    return revision;
+  }
+
+  async #ask(ranges: readonly WatchedRange[], signal: AbortSignal) {
+    const { store, clock } = this.#deps;
+    const success = ranges.map((range) => ({ kind: "range" as const, ...range }));
+    const askedAtMs = clock.monotonicMs();
+    const { header, responses } = await store.txn({ success }, { signal });
+    const kvs = responses.flatMap((response) => (response.kind === "range" ? response.kvs : []));
+    const keys = new Map(kvs.map((kv) => [kv.key.toString("utf8"), kv]));
+    return { revision: header.revision, keys, readMs: clock.monotonicMs() - askedAtMs };
   }
 
   #yieldMs(events: readonly WatchEvent[], readMs: number): number {
@@ -165,6 +174,18 @@ export class HostFollower {
     this.#isOwnNext = true;
     this.startOver();
   }
+}
+
+function withEvents(
+  before: ReadonlyMap<string, KeyValue>,
+  events: readonly WatchEvent[],
+): Map<string, KeyValue> {
+  const keys = new Map(before);
+  for (const { type, kv } of events) {
+    if (type === "put") keys.set(kv.key.toString("utf8"), kv);
+    else keys.delete(kv.key.toString("utf8"));
+  }
+  return keys;
 }
 
 function reaches(switchKv: KeyValue | undefined, host: Host): boolean {

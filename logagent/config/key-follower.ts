@@ -8,15 +8,21 @@ import type { WatchEvent, WatchedRange } from "../../store/client/types.ts";
 
 const RETRY = { baseMs: 250, maxMs: 10_000 } as const;
 
+/** Why the keys are read. */
+export interface News {
+  readonly ranges: readonly WatchedRange[];
+  /** None: the stream is new. */
+  readonly events: readonly WatchEvent[];
+  /** The stream has told of every change since the last read. So the keys at `revision` follow from that read and these events. */
+  readonly complete?: { readonly revision: number; readonly events: readonly WatchEvent[] };
+}
+
 export interface KeyFollowerDeps {
   readonly store: Pick<StoreClient, "watch">;
   /** Asked for each stream. */
   readonly ranges: () => readonly [WatchedRange, ...WatchedRange[]];
-  /** Reads the keys, and returns the store's revision at that read. A new stream has no events. */
-  readonly read: (
-    signal: AbortSignal,
-    stream: { readonly ranges: readonly WatchedRange[]; readonly events: readonly WatchEvent[] },
-  ) => Promise<number>;
+  /** Reads the keys, and returns the store's revision at that read. */
+  readonly read: (signal: AbortSignal, news: News) => Promise<number>;
   /** Whether an event is worth a read. Absent: each is. */
   readonly matters?: (event: WatchEvent) => boolean;
   /** It is tried again. */
@@ -77,10 +83,20 @@ export class KeyFollower {
     // A deletion is told even if a read has seen its effect: it proves that the store has had the key.
     const isNews = (event: WatchEvent) =>
       (event.kv.modRevision > readRevision || event.type === "delete") && matters(event);
+    /** The newest event of each key since the last read. */
+    const unread = new Map<string, WatchEvent>();
     for await (const item of store.watch({ ...first, besides, resumes: false, signal })) {
       const events = item.kind === "events" ? item.events : [];
-      if (item.kind === "created" || events.some(isNews))
-        readRevision = await read(signal, { ranges, events });
+      for (const event of events)
+        if (event.kv.modRevision > readRevision) unread.set(event.kv.key.toString("latin1"), event);
+      if (item.kind === "created" || events.some(isNews)) {
+        const isComplete = item.kind === "events" && item.isComplete && item.revision > readRevision;
+        const complete = isComplete && {
+          complete: { revision: item.revision, events: [...unread.values()] },
+        };
+        readRevision = await read(signal, { ranges, events, ...complete });
+        unread.clear();
+      }
       signal.throwIfAborted();
       this.#isFailing = false;
     }

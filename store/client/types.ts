@@ -40,6 +40,8 @@ export type WatchItem =
       readonly kind: "events";
       readonly revision: number;
       readonly events: readonly WatchEvent[];
+      /** Only `logstore` says so, and only with `besides`: every range has now had its events up to `revision`, and no later one. */
+      readonly isComplete?: true;
       readonly header: Header;
     }
   | { readonly kind: "progress"; readonly revision: number; readonly header: Header }

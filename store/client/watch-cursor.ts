@@ -60,7 +60,13 @@ export class WatchCursor {
     const last = events.at(-1);
     if (last === undefined) return undefined;
     this.#nextRevision = last.kv.modRevision + 1;
-    return { kind: "events", revision: last.kv.modRevision, events, header };
+    return {
+      kind: "events",
+      revision: last.kv.modRevision,
+      events,
+      header,
+      ...(response.complete && { isComplete: true }),
+    };
   }
 
   #progress(header: Header): WatchItem | undefined {

@@ -1,6 +1,7 @@
 import type { ClientDuplexStream } from "@grpc/grpc-js";
 import { backoffMs } from "../../base/backoff.ts";
 import { invariant } from "../../base/invariant.ts";
+import { COMPLETE_WATCH_KEY } from "../proto/complete-watch.ts";
 import { WatchCreateRequest_FilterType, type WatchRequest, type WatchResponse } from "../proto/gen/rpc.ts";
 import { callMetadata, type Token } from "./auth-token.ts";
 import { backoffLimits, type CallContext, callUnary, isLearnerAmongOthers } from "./call.ts";
@@ -82,6 +83,7 @@ async function* watchStream(context: CallContext, stream: StreamOptions): AsyncG
   const metadata = callMetadata(stream.token);
   // A member cut off from the leader then ends the stream, instead of leaving it silent.
   metadata.set("hasleader", "true");
+  if (options.besides !== undefined) metadata.set(COMPLETE_WATCH_KEY, "true");
   const call = connection.stream(METHODS.watch, metadata);
   const onAbort = () => call.cancel();
   signal.addEventListener("abort", onAbort, { once: true });

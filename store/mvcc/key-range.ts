@@ -16,3 +16,7 @@ export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   if (rangeEnd.length === 1 && rangeEnd[0] === 0) return { start, end: undefined, single: false };
   return { start, end: latin1FromBytes(rangeEnd), single: false };
 }
+
+export function isInRange(key: string, { start, end, single }: KeyRange): boolean {
+  return single ? key === start : key >= start && (end === undefined || key < end);
+}

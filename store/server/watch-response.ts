@@ -15,6 +15,7 @@ export interface WatchNotice {
   readonly compactRevision?: number;
   readonly cancelReason?: string;
   readonly fragment?: boolean;
+  readonly complete?: boolean;
   /** Marshalled `mvccpb.Event` each. */
   readonly events?: readonly Uint8Array[];
 }
@@ -29,17 +30,24 @@ export function encodeWatchResponse(headers: ResponseHeaders, notice: WatchNotic
   if (notice.cancelReason !== undefined) fields.uint32((6 << 3) | 2).string(notice.cancelReason);
   if (notice.fragment === true) fields.uint32(7 << 3).bool(true);
   for (const event of notice.events ?? []) fields.uint32(EVENTS_TAG).bytes(event);
+  if (notice.complete === true) fields.uint32(1000 << 3).bool(true);
   return fields.finish();
 }
 
-/** A response for each piece. It is marshalled when it is taken. */
+/** A response for each piece. It is marshalled when it is taken. `isComplete`: only of the pieces of one revision. */
 export function* encodeEvents(
   headers: ResponseHeaders,
-  watchId: number,
+  { watchId, isComplete }: { readonly watchId: number; readonly isComplete: boolean },
   pieces: Iterable<EventPiece>,
 ): Generator<Buffer> {
   for (const { revision, events, fragment } of pieces)
-    yield encodeWatchResponse(headers, { watchId, revision, events, fragment });
+    yield encodeWatchResponse(headers, {
+      watchId,
+      revision,
+      events,
+      fragment,
+      complete: isComplete && !fragment,
+    });
 }
 
 /** The part of a watcher's events that goes into one response. */

@@ -1,4 +1,6 @@
 import { sleepUnlessAborted } from "../../base/clock.ts";
+import type { Change } from "../mvcc/types.ts";
+import { COMPLETE_WATCH_KEY } from "../proto/complete-watch.ts";
 import { STORE_ERRORS } from "../proto/errors.ts";
 import { type WatchCreateRequest, WatchCreateRequest_FilterType, WatchRequest } from "../proto/gen/rpc.ts";
 import type { WatchOutput, WatchSpec } from "../watch/types.ts";
@@ -23,6 +25,8 @@ const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 const EMPTY_RANGE = "mvcc: watcher range is empty";
 /** What a response without events is counted as in the queue. */
 const NOTICE_BYTES = 64;
+/** Watchers of a stream times changes of a revision. Above it, no response is marked as complete. */
+const COMPLETE_CHECKS_MAX = 1_024;
 const FROM_FIRST_KEY = Buffer.from([0]);
 
 /** One Watch stream: its watchers, and what waits to be sent to its client. */
@@ -183,20 +187,27 @@ export class WatchStream implements EntryHost, GuardedStream {
   #queueEvents(
     watchId: number,
     entry: WatchEntry,
-    { batches, through }: Extract<WatchOutput, { kind: "events" }>,
+    { batches, through, changes }: Extract<WatchOutput, { kind: "events" }>,
   ): void {
     const { headers, responseBytesMax } = this.#options;
     const { fragment } = entry;
+    const isComplete = changes !== undefined && this.#isCompleteWith(entry, changes);
     entry.quiet = false;
     this.#queue.put({
       bytes: batches.reduce((total, batch) => total + eventsBytes(batch.events), NOTICE_BYTES),
       encode: () =>
         encodeEvents(
           headers,
-          watchId,
+          { watchId, isComplete },
           cutIntoPieces(batches, { bytesMax: responseBytesMax, fragment, through }),
         ),
     });
+  }
+
+  #isCompleteWith(entry: WatchEntry, changes: readonly Change[]): boolean {
+    if (!this.#context.metadata.has(COMPLETE_WATCH_KEY)) return false;
+    if (this.#entries.size * changes.length > COMPLETE_CHECKS_MAX) return false;
+    return this.#entries.values().every((one) => one === entry || one.watcher?.awaitsNoneOf(changes));
   }
 
   /** Queues a response without events. */

@@ -1,4 +1,5 @@
-import { type KeyRange, keyRange } from "../mvcc/key-range.ts";
+import { isInRange, type KeyRange, keyRange } from "../mvcc/key-range.ts";
+import type { Change } from "../mvcc/types.ts";
 import type { Wanted } from "./event-encoding.ts";
 import type { Watcher, WatchOutlet, WatchSpec } from "./types.ts";
 
@@ -6,6 +7,8 @@ import type { Watcher, WatchOutlet, WatchSpec } from "./types.ts";
 export interface WatcherHost {
   revision(): number;
   isSynced(watcher: HubWatcher): boolean;
+  /** It is told of each revision as that is applied. */
+  isInStep(watcher: HubWatcher): boolean;
   resume(watcher: HubWatcher): void;
   end(watcher: HubWatcher): void;
 }
@@ -35,6 +38,10 @@ export class HubWatcher implements Watcher {
 
   get synced(): boolean {
     return this.#host.isSynced(this) && this.#startRevision <= this.#host.revision();
+  }
+
+  awaitsNoneOf(changes: readonly Change[]): boolean {
+    return this.#host.isInStep(this) && !changes.some(({ key }) => isInRange(key, this.range));
   }
 
   resume(): void {

@@ -40,6 +40,7 @@ export class MvccWatchHub implements WatchHub {
   readonly #host: WatcherHost = {
     revision: () => this.#history.revision,
     isSynced: (watcher) => !this.#isTelling && this.#synced.has(watcher),
+    isInStep: (watcher) => this.#synced.has(watcher),
     resume: (watcher) => {
       if (this.#slow.delete(watcher)) this.#place(watcher);
     },
@@ -84,7 +85,7 @@ export class MvccWatchHub implements WatchHub {
         if (!this.#synced.has(watcher) || watcher.nextRevision > revision) continue;
         const batch = yield* events.batch(revision, watcher.wanted);
         if (batch === undefined) continue;
-        const output: WatchOutput = outputs.get(batch) ?? { kind: "events", batches: [batch] };
+        const output: WatchOutput = outputs.get(batch) ?? { kind: "events", batches: [batch], changes };
         outputs.set(batch, output);
         if (!watcher.outlet.offer(output)) this.#setAside(watcher, revision);
       }

@@ -24,8 +24,14 @@ export interface EventBatch {
 }
 
 export type WatchOutput =
-  /** `through`: history was read up to this revision, and has no further event for the watcher. */
-  | { readonly kind: "events"; readonly batches: readonly EventBatch[]; readonly through?: number }
+  | {
+      readonly kind: "events";
+      readonly batches: readonly EventBatch[];
+      /** History was read up to this revision, and has no further event for the watcher. */
+      readonly through?: number;
+      /** The events are of the revision that has just been applied, and these are all its changes. */
+      readonly changes?: readonly Change[];
+    }
   /** Every event up to `revision` has been given. */
   | { readonly kind: "progress"; readonly revision: number }
   | { readonly kind: "compacted"; readonly compactRevision: number };
@@ -41,6 +47,8 @@ export interface Watcher {
   resume(): void;
   /** True when every event up to the store's revision has been given: progress may be told. */
   readonly synced: boolean;
+  /** Of the revision that is being told: it has every earlier event, and none of these changes concerns it. */
+  awaitsNoneOf(changes: readonly Change[]): boolean;
   /** Offers "progress" at the store's revision; false, and nothing is offered, when not synced or the outlet is full. */
   tellProgress(): boolean;
   /** Idempotent; nothing is offered after it. */

@@ -309,6 +309,11 @@ export interface WatchResponse {
   fragment: boolean;
   /** by ascending mod_revision; a revision is never split without fragment */
   events: Event[];
+  /**
+   * Ours, and only on a stream that asks for it (complete-watch.ts): with this response, every watcher of the stream has all its
+   * events up to the last revision in it.
+   */
+  complete?: boolean | undefined;
 }
 
 export interface LeaseGrantRequest {
@@ -2616,6 +2621,7 @@ function createBaseWatchResponse(): WatchResponse {
     cancelReason: "",
     fragment: false,
     events: [],
+    complete: undefined,
   };
 }
 
@@ -2644,6 +2650,9 @@ export const WatchResponse: MessageFns<WatchResponse> = {
     }
     for (const v of message.events) {
       Event.encode(v!, writer.uint32(90).fork()).join();
+    }
+    if (message.complete !== undefined) {
+      writer.uint32(8000).bool(message.complete);
     }
     return writer;
   },
@@ -2725,6 +2734,14 @@ export const WatchResponse: MessageFns<WatchResponse> = {
             message.events.push(Event.decode(reader, reader.uint32()));
             continue;
           }
+          case 1000: {
+            if (tag !== 8000) {
+              break;
+            }
+
+            message.complete = reader.bool();
+            continue;
+          }
         }
         reader.skip(tag);
       }
@@ -2750,6 +2767,7 @@ export const WatchResponse: MessageFns<WatchResponse> = {
     message.cancelReason = object.cancelReason ?? "";
     message.fragment = object.fragment ?? false;
     message.events = object.events?.map((e) => Event.fromPartial(e)) || [];
+    message.complete = object.complete ?? undefined;
     return message;
   },
 };

@@ -10,6 +10,8 @@ export class WatchStream implements Disposable {
   readonly #watchers: readonly Watcher[];
   /** For each range, the revisions that are on their way. */
   readonly #queues: WatchItem[][] = [];
+  /** Of what was taken. */
+  #newest = 0;
 
   constructor(history: History, options: WatchOptions, onEvents: () => void) {
     const { besides = [], startRevision = 0, filters = [], prevKv } = options;
@@ -41,7 +43,14 @@ export class WatchStream implements Disposable {
   /** All that waits for one of the ranges. */
   take(random: Random): readonly WatchItem[] {
     const waiting = this.#queues.filter((queue) => queue.length > 0);
-    return waiting[Math.floor(random.next() * waiting.length)]?.splice(0) ?? [];
+    const items = waiting[Math.floor(random.next() * waiting.length)]?.splice(0) ?? [];
+    const last = items.at(-1);
+    if (last?.kind !== "events") return items;
+    this.#newest = Math.max(this.#newest, last.revision);
+    // Every other revision stands for a store that does not mark what is complete.
+    const isComplete =
+      this.#queues.length > 1 && this.isEmpty && last.revision === this.#newest && last.revision % 2 === 0;
+    return isComplete ? items.with(-1, { ...last, isComplete }) : items;
   }
 
   [Symbol.dispose](): void {

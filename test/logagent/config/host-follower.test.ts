@@ -22,6 +22,7 @@ const ALL_HOSTS = JSON.stringify({ id: "r1", percent: 100 });
 class LateStore {
   readonly clock = new SettlingClock();
   readMs = 0;
+  transactions = 0;
   readonly #keys = new Map<string, KeyValue>();
   readonly #stream = new EventEmitter();
   #revision = 1;
@@ -36,12 +37,13 @@ class LateStore {
     return { type: value === undefined ? "delete" : "put", kv, prevKv: undefined };
   }
 
-  async tell(event: WatchEvent): Promise<void> {
-    this.#stream.emit("event", event);
+  async tell(event: WatchEvent, mark: { readonly isComplete?: true } = {}): Promise<void> {
+    this.#stream.emit("event", event, mark);
     await this.clock.advance(0);
   }
 
   async txn(): Promise<TxnResult> {
+    this.transactions += 1;
     this.clock.jump(this.readMs);
     const [header, kvs] = [this.#header, [...this.#keys.values()]];
     return { header, succeeded: true, responses: [{ kind: "range", header, kvs, more: false, count: 0 }] };
@@ -49,8 +51,8 @@ class LateStore {
 
   async *watch({ signal }: WatchOptions): AsyncIterable<WatchItem> {
     yield { kind: "created", revision: this.#revision, header: this.#header };
-    for await (const events of on(this.#stream, "event", { signal }))
-      yield { kind: "events", revision: this.#revision, header: this.#header, events };
+    for await (const [event, mark] of on(this.#stream, "event", { signal }))
+      yield { kind: "events", revision: this.#revision, header: this.#header, events: [event], ...mark };
   }
 
   get #header() {
@@ -82,6 +84,18 @@ async function withFollower(act: (store: LateStore, reads: readonly HostRead[]) 
 }
 
 suite("HostFollower", () => {
+  test("asks for nothing when the stream has told all, and knows the events that it had passed over", () =>
+    withFollower(async (store, reads) => {
+      await store.tell(store.change(stagedKey(LIST), "{}"));
+      await store.tell(store.change(SWITCH, ALL_HOSTS), { isComplete: true });
+      await store.tell(store.change(SWITCH), { isComplete: true });
+      assert.deepEqual(
+        reads.map(({ keys }) => [...keys.keys()]),
+        [[stagedKey(LIST), SWITCH], [stagedKey(LIST)]],
+      );
+      assert.equal(store.transactions, 1);
+    }));
+
   test("reads nothing of a rollout until the switch reaches its host, and reads again when the switch goes", () =>
     withFollower(async (store, reads) => {
       await store.tell(store.change(stagedKey(LIST), "{}"));

@@ -78,6 +78,20 @@ for (const { name, start } of STORES) {
         await watch.end();
       });
 
+      test(`${way}: marks a revision as complete only where no other range has events of it`, async () => {
+        using client = open();
+        const watch = await follow(client, [{ key: key("p"), prefix: true }, { key: key("q") }]);
+        const isMarked = async () => {
+          const item = await watch.next();
+          return item?.kind === "events" && item.isComplete === true;
+        };
+        await putAll(["p1", "p2", "elsewhere"]);
+        assert.equal(await isMarked(), name === "logstore" && way === "directly");
+        await putAll(["p1", "q"]);
+        assert.deepEqual([await isMarked(), await isMarked()], [false, false]);
+        await watch.end();
+      });
+
       test(`${way}: joins the fragments of each range apart`, async () => {
         using client = open();
         const watch = await follow(client, [
