@@ -27,10 +27,11 @@ export async function runLeanAgents(cluster: Cluster, setting: Setting) {
   const endpoint = endpointOf(cluster);
   using client = await clientWithList(cluster);
   const status = await realStatus(cluster, client);
+  const isDirect = await isServedDirectly(client);
   const member = await cluster.leader();
   using stack = new DisposableStack();
   const agents = Array.from({ length: size }, (_, i) => stack.use(new SimulatedAgent(i)));
-  await fewAtATime(agents, (agent) => agent.join(member).then(() => agent.stayBusy(status)));
+  await fewAtATime(agents, (agent) => agent.join(member).then(() => agent.stayBusy(status, { isDirect })));
   await sleep(warmMs);
 
   const revision = async () => (await client.get(SHARED_KEY, CALL)).header.revision;
@@ -66,6 +67,13 @@ async function clientWithList(cluster: Cluster): Promise<StoreClient> {
   const client = StoreClient.create({ endpoints: [endpointOf(cluster)] });
   await client.put(SHARED_KEY, JSON.stringify(entriesOf(cluster, "light")), CALL);
   return client;
+}
+
+/** As an agent finds it out. */
+async function isServedDirectly(client: StoreClient): Promise<boolean> {
+  for await (const item of client.watch({ key: SHARED_KEY, besides: [], resumes: false, ...CALL }))
+    return item.kind === "created" && item.isDirect === true;
+  return false;
 }
 
 /** Of an agent that runs the list. The agent is gone afterwards, and so is its key. */

@@ -24,7 +24,12 @@ const LEASE_TTL_SECONDS = 30;
 const RENEW_MS = 15_000;
 const JITTER = 0.2;
 /** As in status-writer.ts, session.ts and store-client.ts. */
-const PACE = { statusMs: 60_000, readAgainMs: 300_000, pingMs: 600_000 } as const;
+const PACE = {
+  statusMs: 60_000,
+  readAgainMs: 300_000,
+  directReadAgainMs: 3_600_000,
+  pingMs: 600_000,
+} as const;
 const RETRY_MS = 250;
 const TRIES_MAX = 10;
 const STATUS = Buffer.alloc(1_200, "s");
@@ -72,7 +77,7 @@ export class SimulatedAgent implements Disposable {
   }
 
   /** From now on it does all that an agent does whose figures always change, and has done so for long. A renewal stands for a ping. */
-  async stayBusy(status: Buffer): Promise<void> {
+  async stayBusy(status: Buffer, { isDirect }: { readonly isDirect: boolean }): Promise<void> {
     this.#status = status;
     await this.#putStatus(this.#lease);
     // The wait for the beat makes it a whole minute.
@@ -82,7 +87,7 @@ export class SimulatedAgent implements Disposable {
     );
     this.#repeat(
       () => this.#readAgain(),
-      () => PACE.readAgainMs * (1 - Math.random() / 2),
+      () => (isDirect ? PACE.directReadAgainMs : PACE.readAgainMs) * (1 - Math.random() / 2),
     );
     this.#repeat(
       () => this.#renew(),

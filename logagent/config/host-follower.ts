@@ -88,6 +88,11 @@ export class HostFollower {
     return this.#isDenied;
   }
 
+  /** A new stream would show nothing that this one does not tell. */
+  get isCurrent(): boolean {
+    return this.#follower.isDirect && !this.#isDenied;
+  }
+
   startOver(): void {
     this.#follower.startOver();
   }

@@ -39,6 +39,7 @@ export class KeyFollower {
   readonly #deps: KeyFollowerDeps;
   #stream = new AbortController();
   #isFailing = false;
+  #isDirect = false;
 
   constructor(deps: KeyFollowerDeps) {
     this.#deps = deps;
@@ -47,6 +48,11 @@ export class KeyFollower {
   /** The last try to watch or read has failed. */
   get isFailing(): boolean {
     return this.#isFailing;
+  }
+
+  /** It is known that no proxy keeps the present stream open. */
+  get isDirect(): boolean {
+    return this.#isDirect;
   }
 
   /** A proxy may keep a stream open while the store behind it is replaced. */
@@ -86,6 +92,7 @@ export class KeyFollower {
     /** The newest event of each key since the last read. */
     const unread = new Map<string, WatchEvent>();
     for await (const item of store.watch({ ...first, besides, resumes: false, signal })) {
+      if (item.kind === "created") this.#isDirect = item.isDirect === true;
       const events = item.kind === "events" ? item.events : [];
       for (const event of events)
         if (event.kv.modRevision > readRevision) unread.set(event.kv.key.toString("latin1"), event);

@@ -88,6 +88,10 @@ export class RemoteConfig {
     return this.#keyState;
   }
 
+  get isCurrent(): boolean {
+    return this.#follower.isCurrent;
+  }
+
   /** Something suggests that the store is another one. */
   startOver(): void {
     this.#follower.startOver();

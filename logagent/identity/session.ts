@@ -23,6 +23,8 @@ const LEASE_TTL_SECONDS = 30;
 const REVOKE_MS = 2_000;
 /** Behind a proxy, nothing shows a backup that was restored with our lease in it. So the keys are read again this often at least. */
 const READ_AGAIN_MS = 300_000;
+/** Without a proxy only each so many of these reads is done, because new streams are a third of what a fleet costs the store. */
+const DIRECT_READ_EVERY = 12;
 
 interface SessionEvents {
   /** The state of its own keys has changed. */
@@ -105,11 +107,10 @@ export class Session {
 
   async #readNowAndThen(signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#deps;
-    while (!signal.aborted) {
-      await sleepUnlessAborted(clock, untilBeatMs(clock, READ_AGAIN_MS * (1 - random.next() / 2)), {
-        signal,
-      });
-      this.#readAgain();
+    for (let turn = 1; !signal.aborted; turn += 1) {
+      const waitMs = untilBeatMs(clock, READ_AGAIN_MS * (1 - random.next() / 2));
+      await sleepUnlessAborted(clock, waitMs, { signal });
+      if (!this.config.isCurrent || turn % DIRECT_READ_EVERY === 0) this.#readAgain();
     }
   }
 

@@ -35,7 +35,13 @@ export interface WatchEvent {
  * whose history is not the one it followed (a restored backup, another cluster at the same address).
  */
 export type WatchItem =
-  | { readonly kind: "created"; readonly revision: number; readonly header: Header }
+  | {
+      readonly kind: "created";
+      readonly revision: number;
+      readonly header: Header;
+      /** Only with `besides`: `logstore` itself serves the stream, and no gRPC proxy. So the stream ends with that store. */
+      readonly isDirect?: true;
+    }
   | {
       readonly kind: "events";
       readonly revision: number;

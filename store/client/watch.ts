@@ -128,7 +128,8 @@ async function* itemsOf(
   } else if (response.created) {
     context.connections.succeeded(stream.connection);
     const outcome = cursor.created(header);
-    if (outcome === "created") yield { kind: "created", revision: header.revision, header };
+    const direct = response.complete && { isDirect: true as const };
+    if (outcome === "created") yield { kind: "created", revision: header.revision, header, ...direct };
     else if (outcome === "replaced") yield lostHistory(header);
     else if (outcome === "behind") yield* checkHistory(context, { cursor, signal: options.signal });
   } else {

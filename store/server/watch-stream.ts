@@ -132,7 +132,7 @@ export class WatchStream implements EntryHost, GuardedStream {
     const { fragment, progressNotify } = request;
     const entry = new WatchEntry(this, { watchId, fragment, progressNotify, claim: admitted });
     this.#entries.set(watchId, entry);
-    this.#notify({ watchId, created: true });
+    this.#notify({ watchId, created: true, complete: this.#marksComplete });
     entry.watcher = hub.watch(spec, entry);
     catchUp.kick();
     if (progressNotify) this.#startProgress();
@@ -204,9 +204,12 @@ export class WatchStream implements EntryHost, GuardedStream {
     });
   }
 
+  get #marksComplete(): boolean {
+    return this.#context.metadata.has(COMPLETE_WATCH_KEY);
+  }
+
   #isCompleteWith(entry: WatchEntry, changes: readonly Change[]): boolean {
-    if (!this.#context.metadata.has(COMPLETE_WATCH_KEY)) return false;
-    if (this.#entries.size * changes.length > COMPLETE_CHECKS_MAX) return false;
+    if (!this.#marksComplete || this.#entries.size * changes.length > COMPLETE_CHECKS_MAX) return false;
     return this.#entries.values().every((one) => one === entry || one.watcher?.awaitsNoneOf(changes));
   }
 

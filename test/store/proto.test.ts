@@ -274,13 +274,13 @@ describe("store/proto against the published interface", () => {
   /** What only our own log and backend hold is nobody else's to know. */
   const ours = new Set(factsOfOurFiles().filter((fact) => !fact.startsWith("logstore.")));
 
-  test("every fact of ours is published", () => {
+  test("every fact of ours is published, but for a field that only who asks for it gets", () => {
     const asPublished = [...ours].map((fact) =>
       fact.startsWith("etcdserverpb.InternalRaftRequest.") ? fact.replace(" in request", "") : fact,
     );
     assert.deepEqual(
       asPublished.filter((fact) => !published.has(fact)),
-      [],
+      ["etcdserverpb.WatchResponse.complete = 1000 bool in _complete"],
     );
   });
 

@@ -311,7 +311,7 @@ export interface WatchResponse {
   events: Event[];
   /**
    * Ours, and only on a stream that asks for it (complete-watch.ts): with this response, every watcher of the stream has all its
-   * events up to the last revision in it.
+   * events up to the last revision in it. With `created` it only says that the store has understood the request.
    */
   complete?: boolean | undefined;
 }

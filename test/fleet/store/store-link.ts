@@ -96,6 +96,7 @@ export class StoreLink implements Store {
   /** As the real client, it waits for a store, and goes on from the next revision in whichever store answers then. */
   async *watch(options: WatchOptions): AsyncIterable<WatchItem> {
     const { signal } = options;
+    const direct = options.besides && !this.#parts.hidesChange?.() && { isDirect: true as const };
     const watch = new Wakeable(this.#parts.clock);
     this.#watches.add(watch);
     try {
@@ -109,7 +110,7 @@ export class StoreLink implements Store {
           return yield { kind: "compacted", compactRevision: compactedTo, header };
         startRevision ||= header.revision + 1;
         using stream = new WatchStream(history, { ...options, startRevision }, () => watch.wake());
-        if (isFirst) yield { kind: "created", revision: header.revision, header };
+        if (isFirst) yield { kind: "created", revision: header.revision, header, ...direct };
         while (connection === this.#connection) {
           for (const item of await this.#next(stream, { watch, signal })) {
             if (connection !== this.#connection) break;

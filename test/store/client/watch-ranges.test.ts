@@ -85,6 +85,7 @@ for (const { name, start } of STORES) {
           const item = await watch.next();
           return item?.kind === "events" && item.isComplete === true;
         };
+        assert.equal(watch.isDirect, name === "logstore" && way === "directly");
         await putAll(["p1", "p2", "elsewhere"]);
         assert.equal(await isMarked(), name === "logstore" && way === "directly");
         await putAll(["p1", "q"]);
@@ -140,7 +141,8 @@ for (const { name, start } of STORES) {
 async function follow(client: StoreClient, [first, ...besides]: readonly [WatchedRange, ...WatchedRange[]]) {
   const watch = client.watch({ ...first, besides, resumes: false, signal })[Symbol.asyncIterator]();
   const next = async (): Promise<WatchItem | undefined> => (await watch.next()).value;
-  assert.equal((await next())?.kind, "created");
+  const created = await next();
+  assert.ok(created?.kind === "created");
   /** Sorted, because ranges have no order among each other. */
   const events = async (count: number): Promise<string[]> => {
     const seen: string[] = [];
@@ -151,5 +153,5 @@ async function follow(client: StoreClient, [first, ...besides]: readonly [Watche
     }
     return seen.sort();
   };
-  return { next, events, end: () => watch.return?.() };
+  return { isDirect: created.isDirect === true, next, events, end: () => watch.return?.() };
 }

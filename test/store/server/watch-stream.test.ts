@@ -137,6 +137,7 @@ class Bed {
           get synced() {
             return held.synced;
           },
+          awaitsNoneOf: () => held.synced,
           tellProgress: () => held.synced && outlet.offer({ kind: "progress", revision: STORE_REVISION }),
           cancel: () => {
             held.cancelled = true;

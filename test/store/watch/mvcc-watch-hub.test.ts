@@ -30,6 +30,20 @@ suite("MvccWatchHub.watch()", () => {
     assert.deepEqual(revisions(received.outputs), [3, 4, 5, 6]);
   });
 
+  test("awaits none of a revision's changes only if it has all earlier events, and none is in its range", () => {
+    const bed = new WatchBed();
+    const others = [bed.watch({ key: "x" }), bed.watch({ key: "slow" }), bed.watch({ key: "b", end: "c" })];
+    Object.assign(others[1] ?? {}, { room: 0 });
+    bed.put("slow", "");
+    const seen: unknown[] = [];
+    bed.watch({ key: "a" }).onOutput = (output) => {
+      const changes = output.kind === "events" ? (output.changes ?? []) : [];
+      seen.push(...others.map(({ watcher }) => watcher?.awaitsNoneOf(changes)));
+    };
+    bed.write({ put: "a", value: "" }, { put: "b1", value: "" });
+    assert.deepEqual(seen, [true, false, false]);
+  });
+
   test("from a revision of the future waits for it, and is not synced before", () => {
     const bed = new WatchBed();
     const received = bed.watch({ key: "a", startRevision: 4 });
