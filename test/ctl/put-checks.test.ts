@@ -90,7 +90,7 @@ suite("logctl put holds a list against what its agent tells", () => {
     const env = { NODE_OPTIONS: `--import=${trace}`, ETCDCTL_ENDPOINTS: endpoint };
     const { code, stdout } = await runBin("logctl", ["put", "key", "value"], { env, fromSource: true });
     assert.equal(code, 0);
-    assert.match(stdout, /\/ctl\/fleet\/guard-put\.ts$/m);
+    assert.match(stdout, /\/ctl\/guards\/guard-put\.ts$/m);
     assert.doesNotMatch(stdout, /check-config|list-checks|agent-status|\/base\/glob/);
   });
 });

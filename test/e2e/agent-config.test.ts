@@ -120,6 +120,8 @@ suite("logagent run, with etcd as its store", () => {
     });
 
     const revision = await putConfig(bed, [bed.entry("c.log", "topic-c"), bed.entry("a.log", "moved")]);
+    // A line that comes before the agent has the list still goes to the old topic.
+    await eventually(async () => assert.equal((await bed.status(client)).config.applied, revision));
     await bed.append("a.log", "a3\n");
     await bed.append("b.log", "b2\n");
     await bed.append("c.log", "c1\n");
@@ -130,7 +132,6 @@ suite("logagent run, with etcd as its store", () => {
     });
     assert.equal(await bed.delivered("topic-a"), "a1\na2\n");
     assert.equal(await bed.delivered("topic-b"), "b1\n");
-    await eventually(async () => assert.equal((await bed.status(client)).config.applied, revision));
 
     await client.delete(bed.configKey, { signal });
     await eventually(async () => assert.deepEqual(await bed.tasks(), []));
