@@ -33,6 +33,8 @@ export interface SocketOwner {
   schedule(client: ClientSocket): void;
   /** Asks for a call of `wake()` within `pingAckMs`. */
   scheduleSoon(client: ClientSocket): void;
+  /** Asks for each tick, until one finds the connection at rest. */
+  keepAwake(client: ClientSocket): void;
   forget(client: ClientSocket): void;
 }
 
@@ -48,6 +50,7 @@ export class ClientSocket implements ConnectionHost {
   readonly #connection: Connection;
   #hasSpoken = false;
   #isScheduled = false;
+  #isResting = false;
   #overMs = 0;
 
   constructor(socket: Duplex, client: Client, owner: SocketOwner) {
@@ -64,6 +67,7 @@ export class ClientSocket implements ConnectionHost {
   wake(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
+    this.#stir();
     this.#owner.schedule(this);
   }
 
@@ -82,17 +86,20 @@ export class ClientSocket implements ConnectionHost {
     if (this.#connection.isOver) socket.end();
   }
 
-  tick(ms: number): void {
+  /** Returns true if nothing is under way that needs the next tick on time. */
+  tick(ms: number): boolean {
     if (this.#connection.isOver) {
       this.#overMs += ms;
       if (this.#overMs > HTTP2_LIMITS.lingerMs) this.destroy();
-      return;
+      return false;
     }
     try {
-      this.#connection.tick(ms);
+      this.#isResting = this.#connection.tick(ms);
     } catch (error) {
+      this.#isResting = false;
       this.#fail(error);
     }
+    return this.#isResting;
   }
 
   drain(): void {
@@ -107,7 +114,13 @@ export class ClientSocket implements ConnectionHost {
     this.#owner.forget(this);
   }
 
+  #stir(): void {
+    if (this.#isResting) this.#owner.keepAwake(this);
+    this.#isResting = false;
+  }
+
   #receive(chunk: Buffer): void {
+    this.#stir();
     if (!this.#hasSpoken) this.#chooseProtocol(chunk);
     try {
       if (this.#connection.receive(chunk) <= HTTP2_LIMITS.framesPerTurn) return;

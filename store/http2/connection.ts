@@ -100,17 +100,18 @@ export class Connection implements FrameHandler {
     this.#watchdog.sent(this.#sender.writeTo(writer));
   }
 
-  /** Lets time pass. Throws ConnectionError, which is for `close()`. */
-  tick(ms: number): void {
+  /** Lets time pass. Returns true if it waits for nothing: no greeting, no room to send, no answer to a ping. Throws ConnectionError, which is for `close()`. */
+  tick(ms: number): boolean {
     if (this.#state === "greeting") {
       this.#greetingMs += ms;
-      if (this.#greetingMs < HTTP2_LIMITS.handshakeMs) return;
+      if (this.#greetingMs < HTTP2_LIMITS.handshakeMs) return false;
       throw new ConnectionError(ERROR.none, "The client sent no settings");
     }
     this.#lastOldId = this.#lastStreamId;
     this.#hpack.dropCache();
     const { unsentBytes } = this.#sender.streams;
     if (this.#watchdog.tick({ ms, unsentBytes })) this.#sender.send(PING);
+    return this.#state === "open" && unsentBytes === 0 && !this.#watchdog.awaitsPingAnswer;
   }
 
   /** Takes no new streams, and tells the open ones to end. The client learns which calls it may safely try elsewhere. */

@@ -5,11 +5,15 @@ import { HTTP2_LIMITS } from "./http2-limits.ts";
 
 const TICK_MS_MAX = 1_000;
 const TICK_MS_MIN = 50;
+/** A connection that rests gets this many ticks as one. To visit 10,000 each second would take a percent of a core. */
+const RESTING_TICKS = 10;
 
 /** Serves HTTP/2 on the sockets that it is given. They share their timers and one writer. */
 export class Http2Server implements SocketOwner {
   readonly options: SocketOwner["options"];
   readonly #clients = new Set<ClientSocket>();
+  /** Those of them that get each tick. */
+  readonly #awake = new Set<ClientSocket>();
   readonly #writer = new FrameWriter();
   readonly #scheduled: ClientSocket[] = [];
   readonly #soon = new Set<ClientSocket>();
@@ -21,7 +25,9 @@ export class Http2Server implements SocketOwner {
 
   /** Takes over any byte stream: a TCP socket, or a TLS socket whose ALPN chose "h2". */
   accept(socket: Duplex, client: Client): void {
-    this.#clients.add(new ClientSocket(socket, client, this));
+    const accepted = new ClientSocket(socket, client, this);
+    this.#clients.add(accepted);
+    this.#awake.add(accepted);
     this.#ticker ??= this.#startTicks();
   }
 
@@ -45,7 +51,12 @@ export class Http2Server implements SocketOwner {
     this.#soon.add(client);
   }
 
+  keepAwake(client: ClientSocket): void {
+    if (this.#clients.has(client)) this.#awake.add(client);
+  }
+
   forget(client: ClientSocket): void {
+    this.#awake.delete(client);
     this.#clients.delete(client);
     if (this.#clients.size > 0) return;
     clearInterval(this.#ticker);
@@ -67,8 +78,14 @@ export class Http2Server implements SocketOwner {
     const { intervalMs, timeoutMs } = this.options.keepalive;
     const wantedMs = intervalMs > 0 ? Math.min(intervalMs, timeoutMs, TICK_MS_MAX) : TICK_MS_MAX;
     const ms = Math.max(TICK_MS_MIN, wantedMs);
+    // A short wait for a ping needs each tick.
+    const mayRest = intervalMs === 0 || intervalMs >= RESTING_TICKS * RESTING_TICKS * ms;
+    let ticks = 0;
     return setInterval(() => {
-      for (const client of this.#clients) client.tick(ms);
+      ticks += 1;
+      const resting = ticks % RESTING_TICKS === 0 ? this.#clients.difference(this.#awake) : [];
+      for (const client of this.#awake) if (client.tick(ms) && mayRest) this.#awake.delete(client);
+      for (const client of resting) if (!client.tick(RESTING_TICKS * ms)) this.keepAwake(client);
     }, ms);
   }
 }

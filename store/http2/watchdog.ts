@@ -30,6 +30,10 @@ export class Watchdog {
     return this.#isOverloaded || this.#stalledMs >= HTTP2_LIMITS.stalledRefuseMs;
   }
 
+  get awaitsPingAnswer(): boolean {
+    return this.#sincePingMs !== undefined;
+  }
+
   heard(): void {
     this.#wasHeard = true;
   }
