@@ -37,6 +37,14 @@ const storeSchema = z.strictObject({
     .describe(
       "Key that holds this agent's status for as long as it lives; a second agent of the identity uses one below it.",
     ),
+  leaseSeconds: z
+    .int()
+    .min(15)
+    .max(600)
+    .default(30)
+    .describe(
+      "How long a dead agent still shows as alive. A longer time costs the store less; bake rollouts for longer than this.",
+    ),
   tls: z.strictObject(tlsFiles).prefault({}).describe("For https and unixs endpoints."),
   username: z.string().default("").describe("Empty: no login."),
   password: z.string().default("").describe("Better set by its variable than in the file."),

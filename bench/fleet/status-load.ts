@@ -9,12 +9,9 @@ import { fewAtATime } from "../store/fleet-load.ts";
 import { SHARED_KEY, SimulatedAgent } from "../store/simulated-agent.ts";
 import { Crowds, endpointOf, entriesOf, PREFIX } from "./crowds.ts";
 
-/**
- * A window holds one status of each agent. After `settleMs` a real agent has spent its first burst of statuses, and its periodic reads
- * have begun. After `warmMs` the store has collected the garbage of the joins, or `logctl` has read all keys.
- */
-const FULL = { size: 10_000, windowMs: 60_000, settleMs: 150_000, warmMs: 20_000 };
-const QUICK = { size: 200, windowMs: 5_000, settleMs: 1_000, warmMs: 2_000 };
+/** After `warmMs` the store has collected the garbage of the joins, or `logctl` has read all keys. */
+const FULL = { size: 10_000, windowMs: 45_000, warmMs: 25_000 };
+const QUICK = { size: 200, windowMs: 5_000, warmMs: 2_000 };
 const CALL = { signal: new AbortController().signal };
 
 export function scaleOf({ isQuick }: Setting): typeof FULL {
@@ -22,7 +19,11 @@ export function scaleOf({ isQuick }: Setting): typeof FULL {
 }
 
 /** Lean clients send the traffic of busy agents, and leave the cores to the store, as agents on other machines do. */
-export async function runLeanAgents(cluster: Cluster, setting: Setting) {
+export async function runLeanAgents(
+  cluster: Cluster,
+  setting: Setting,
+  lease: { readonly leaseSeconds: number },
+) {
   const { size, windowMs, warmMs } = scaleOf(setting);
   const endpoint = endpointOf(cluster);
   using client = await clientWithList(cluster);
@@ -30,7 +31,7 @@ export async function runLeanAgents(cluster: Cluster, setting: Setting) {
   const isDirect = await isServedDirectly(client);
   const member = await cluster.leader();
   using stack = new DisposableStack();
-  const agents = Array.from({ length: size }, (_, i) => stack.use(new SimulatedAgent(i)));
+  const agents = Array.from({ length: size }, (_, i) => stack.use(new SimulatedAgent(i, lease)));
   await fewAtATime(agents, (agent) => agent.join(member).then(() => agent.stayBusy(status, { isDirect })));
   await sleep(warmMs);
 
@@ -47,20 +48,7 @@ export async function runLeanAgents(cluster: Cluster, setting: Setting) {
     percentOf(() => usageOf(watcher.pid).cpuSeconds, windowMs),
   ]);
   assert.ok(!agents.some(({ hasLostLease }) => hasLostLease), "each agent still has its status");
-  return { percent, watchedPercent, logctlPercent, statuses, statusBytes: status.length };
-}
-
-/** The agent's own code makes the traffic, and competes with the store for the cores and their caches. */
-export async function runLightAgents(cluster: Cluster, setting: Setting) {
-  const { size, windowMs, settleMs } = scaleOf(setting);
-  using client = await clientWithList(cluster);
-  await using crowds = await Crowds.start(cluster, { kind: "light", size });
-  await crowds.ready(size);
-  await sleep(settleMs);
-  const percent = await percentOf(() => cluster.cpuSeconds, windowMs);
-  const { count } = await client.range(`${PREFIX}/10.`, { prefix: true, countOnly: true, ...CALL });
-  assert.equal(count, size, "each agent still has its status");
-  return { percent };
+  return { percent, watchedPercent, logctlPercent, statuses };
 }
 
 async function clientWithList(cluster: Cluster): Promise<StoreClient> {

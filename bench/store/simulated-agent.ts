@@ -20,12 +20,10 @@ import { rangeOf } from "./lean-load.ts";
 const PREFIX = "/logagent";
 /** Every agent follows it. */
 export const SHARED_KEY = groupListKey(PREFIX, ALL);
-const LEASE_TTL_SECONDS = 30;
-const RENEW_MS = 15_000;
 const JITTER = 0.2;
 /** As in status-writer.ts, session.ts and store-client.ts. */
 const PACE = {
-  statusMs: 60_000,
+  statusMs: 300_000,
   readAgainMs: 300_000,
   directReadAgainMs: 3_600_000,
   pingMs: 600_000,
@@ -48,6 +46,7 @@ export class SimulatedAgent implements Disposable {
   hasLostLease = false;
   readonly #statusKey: string;
   readonly #ranges: readonly Range[];
+  readonly #leaseSeconds: number;
   #client: LeanClient | undefined;
   #lease = 0n;
   #renewals = 0;
@@ -56,7 +55,8 @@ export class SimulatedAgent implements Disposable {
   readonly #timers = new Set<NodeJS.Timeout>();
   readonly #watches: number[] = [];
 
-  constructor(number: number) {
+  constructor(number: number, { leaseSeconds } = { leaseSeconds: 30 }) {
+    this.#leaseSeconds = leaseSeconds;
     const ip = `10.0.${number >> 8}.${number & 0xff}`;
     const { list, groups, questions } = hostKeys(PREFIX, ip);
     this.configKey = list;
@@ -72,15 +72,15 @@ export class SimulatedAgent implements Disposable {
     await Promise.all([this.#followConfig(), this.#followRivals(), this.#showStatus()]);
     this.#repeat(
       () => this.#renew(),
-      () => RENEW_MS * (1 - JITTER * Math.random()),
+      () => ((this.#leaseSeconds * 1000) / 2) * (1 - JITTER * Math.random()),
     );
   }
 
-  /** From now on it does all that an agent does whose figures always change, and has done so for long. A renewal stands for a ping. */
+  /** From now on it does all that an agent does that is well, whose counters always change, and has done so for long. A renewal stands for a ping. */
   async stayBusy(status: Buffer, { isDirect }: { readonly isDirect: boolean }): Promise<void> {
     this.#status = status;
     await this.#putStatus(this.#lease);
-    // The wait for the beat makes it a whole minute.
+    // The wait for the beat makes it whole minutes.
     this.#repeat(
       () => this.#putStatus(this.#lease),
       () => PACE.statusMs - 500,
@@ -174,7 +174,7 @@ export class SimulatedAgent implements Disposable {
   async #showStatus(): Promise<void> {
     const before = this.#lease;
     if (before === 0n) {
-      const grant = LeaseGrantRequest.encode({ ID: 0n, TTL: LEASE_TTL_SECONDS }).finish();
+      const grant = LeaseGrantRequest.encode({ ID: 0n, TTL: this.#leaseSeconds }).finish();
       this.#lease = LeaseGrantResponse.decode(await this.#store.call("Lease/LeaseGrant", grant)).ID;
     } else await this.#renew();
     await this.#putStatus(before);

@@ -15,7 +15,7 @@ import type { Machine } from "./machine.ts";
 /** The world of an agent as a member of its fleet. All of it is ports, so that a fleet can be simulated. */
 export interface MemberDeps {
   readonly config: Pick<AgentConfig, "ip" | "groups" | "dataDir" | "allow" | "variables"> & {
-    readonly store: Pick<AgentConfig["store"], "endpoints" | "key" | "statusKey">;
+    readonly store: Pick<AgentConfig["store"], "endpoints" | "key" | "statusKey" | "leaseSeconds">;
   };
   readonly store: Pick<
     StoreClient,

@@ -17,8 +17,6 @@ import type { Sender } from "../task/types.ts";
 import type { MemberDeps } from "./member-deps.ts";
 import { hostOf } from "./member-deps.ts";
 
-/** A status key outlives a crashed agent by this long. The lease is renewed after half of it. */
-const LEASE_TTL_SECONDS = 30;
 /** The store has this long to take back the lease. Otherwise it runs out by itself. */
 const REVOKE_MS = 2_000;
 /** Behind a proxy, nothing shows a backup that was restored with our lease in it. So the keys are read again this often at least. */
@@ -154,10 +152,10 @@ export class Session {
   }
 
   #newLease(): LeaseKeeper {
-    const { store, clock, random, log } = this.#deps;
+    const { store, config, clock, random, log } = this.#deps;
     return LeaseKeeper.start({
       client: store,
-      ttlSeconds: LEASE_TTL_SECONDS,
+      ttlSeconds: config.store.leaseSeconds,
       isOfFleet: true,
       onState: ({ kind }) => {
         this.status.changed();

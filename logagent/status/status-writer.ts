@@ -10,6 +10,7 @@ import type { StoreClient } from "../../store/client/client.ts";
 import { ignoreRefusal } from "../../store/client/client-error.ts";
 import type { LeaseKeeper } from "../../store/client/lease-keeper.ts";
 import { encodeStatus } from "./build-status.ts";
+import { notableFigures } from "./notable-figures.ts";
 import type { PreviousLease } from "./previous-lease.ts";
 import { RivalKey } from "./rival-key.ts";
 import { type ClaimResult, claimStatusKey } from "./status-key.ts";
@@ -32,14 +33,14 @@ const SETTLE_MS = 1_000;
 const FIGURES_MS = 10_000;
 const JITTER = 0.2;
 /**
- * How many times in a row figures may follow each other by FIGURES_MS; a change of the config allows as many again. In the
- * long run it is one write each BUDGET_REFILL_MS. The arithmetic, for 10,000 agents with statuses of 1 KB: all of them busy
- * for ever are 10,000 / 60 s = 167 puts a second and 0.6 GB of history an hour, which a store with hourly compaction holds
- * in its quota of 2 GiB; a config for all of them at once is (1 + 1 + 6) x 10,000 / 60 s = 1,333 puts a second for a
- * minute. Every 10 s without an end would be 1,000 a second and 3.6 GB an hour, more than the quota.
+ * How many times in a row figures may follow each other by FIGURES_MS; a change of the config allows as many again. In the long run
+ * notable figures are written once a minute, and the counters of an agent that is well every five. With 10,000 agents that is 33 puts a
+ * second, and 167 when all are in trouble. Each 10 s would be 1,000 a second, and more history in an hour than the store's quota holds.
  */
-const BUDGET_BURST = 6;
-const BUDGET_REFILL_MS = 60_000;
+const BUDGETS = {
+  notable: { burst: 6, refillMs: 60_000 },
+  routine: { burst: 6, refillMs: 300_000 },
+} as const;
 /** Figures at which nothing changed are confirmed this often: 10,000 agents are 17 puts a second. */
 const CONFIRM_MS = 600_000;
 /** A flag that comes and goes costs no more than a write in this time. */
@@ -60,6 +61,7 @@ interface Written {
   readonly flags: string;
   /** Everything but the time. */
   readonly figures: string;
+  readonly notable: string;
   readonly atMs: number;
   /** The next figures, when they have changed. */
   readonly figuresAtMs: number;
@@ -88,7 +90,10 @@ export class StatusWriter {
   #beatAtMs: number | undefined;
   #alertUntilMs = 0;
   readonly #rival: RivalKey;
-  readonly #budget = new WriteBudget({ burst: BUDGET_BURST, refillMs: BUDGET_REFILL_MS });
+  readonly #budgets = {
+    notable: new WriteBudget(BUDGETS.notable),
+    routine: new WriteBudget(BUDGETS.routine),
+  };
 
   constructor(deps: StatusWriterDeps) {
     this.#deps = deps;
@@ -143,11 +148,13 @@ export class StatusWriter {
       config: JSON.stringify(status.config),
       flags: JSON.stringify([status.flags, status.details, this.#connections]),
       figures: JSON.stringify(figures),
+      notable: notableFigures(status),
     };
     const atMs = clock.monotonicMs();
     const isNews = this.#isNews(next, atMs);
-    if (!isNews && !this.#areFiguresDue(next.figures, atMs)) return true;
-    if (next.config !== this.#written?.config) this.#budget.fill();
+    if (!isNews && !this.#areFiguresDue(next, atMs)) return true;
+    if (next.config !== this.#written?.config)
+      for (const budget of Object.values(this.#budgets)) budget.fill();
     if (!(await this.#write(encodeStatus(status), lease, signal))) return false;
     if (next.flags !== this.#written?.flags) this.#alertUntilMs = 0;
     if (this.#written && next.config !== this.#written.config) this.#alertUntilMs = atMs + FLAGS_MS;
@@ -158,7 +165,7 @@ export class StatusWriter {
     return true;
   }
 
-  #areFiguresDue(figures: string, atMs: number): boolean {
+  #areFiguresDue({ figures, notable }: Pick<Written, "figures" | "notable">, atMs: number): boolean {
     const written = this.#written;
     if (written === undefined) return true;
     const hasSettled = this.#untilSettledMs() <= 0;
@@ -166,8 +173,9 @@ export class StatusWriter {
     const haveChanged = figures !== written.figures;
     if (hasSettled && haveChanged) return true;
     if (this.#beatAtMs === undefined) {
+      const budget = this.#budgets[notable === written.notable ? "routine" : "notable"];
       const isOld = atMs >= written.atMs + CONFIRM_MS;
-      if (!isOld && !(haveChanged && atMs >= written.figuresAtMs && this.#budget.tryTake(atMs))) return false;
+      if (!isOld && !(haveChanged && atMs >= written.figuresAtMs && budget.tryTake(atMs))) return false;
       this.#beatAtMs = atMs + untilBeatMs(this.#deps.clock);
     }
     return atMs >= this.#beatAtMs;

@@ -84,6 +84,7 @@ export class SimAgent {
       endpoints: ["store"],
       key: "/logagent/%s/collect_config",
       statusKey: "/logagent/%s/status",
+      leaseSeconds: 30,
     };
     const member: FleetMember = await FleetMember.open({
       config: { ip: server.ip, groups: [], dataDir: DATA_DIR, allow: ["/**"], variables: {}, store },

@@ -145,7 +145,7 @@ export class Host implements Reader {
     });
     // A key without the identity in it has no place for groups, so the agent follows it alone, as the release does.
     const key = this.isOld ? ownKey(ip) : ownKey("%s");
-    const store = { endpoints: ["store"], key, statusKey: `${PREFIX}/%s/status` };
+    const store = { endpoints: ["store"], key, statusKey: `${PREFIX}/%s/status`, leaseSeconds: 30 };
     const deps: MemberDeps = {
       config: { ip, groups: [...groups], dataDir: DATA_DIR, allow: ["/var/log/**"], variables: {}, store },
       store: link,

@@ -96,7 +96,7 @@ async function withWriter(
     readonly store: OneKeyStore;
     readonly clock: SettlingClock;
     readonly writer: StatusWriter;
-    readonly view: { config: typeof APPLIED; flags: boolean; bytes: number };
+    readonly view: { config: typeof APPLIED; flags: boolean; bytes: number; behind: number };
     readonly lease: { id: bigint; lost: bigint[]; noted: bigint[] };
     readonly messages: () => string[];
   }) => Promise<void>,
@@ -107,7 +107,7 @@ async function withWriter(
   store.puts = 0;
   const clock = new SettlingClock();
   const { log, lines } = recordedLog();
-  const view = { config: APPLIED, flags: false, bytes: 0 };
+  const view = { config: APPLIED, flags: false, bytes: 0, behind: 0 };
   const lease = { id: 0xan, lost: [] as bigint[], noted: [] as bigint[] };
   const writer = new StatusWriter({
     client: store,
@@ -130,7 +130,7 @@ async function withWriter(
           hasIdentityConflict: () => writer.hasConflict,
           nowMs: () => clock.wallMs(),
           config: () => view.config,
-          tasks: () => [taskStatus({ bytesRead: view.bytes })],
+          tasks: () => [taskStatus({ bytesRead: view.bytes, bytesBehind: view.behind })],
           checkpointFailure: () => (view.flags ? "disk full" : undefined),
         }),
       ),
@@ -278,7 +278,7 @@ suite("StatusWriter", () => {
       assert.equal(store.status().totals.bytesRead, 11);
     }));
 
-  test("writes figures that change within a quarter of a minute, and in the long run once a minute", () =>
+  test("writes figures that change within a quarter of a minute, and in the long run every five minutes", () =>
     withWriter(async ({ store, clock, view }) => {
       await clock.advance(MINUTE_MS);
       view.bytes += 1;
@@ -289,6 +289,23 @@ suite("StatusWriter", () => {
         view.bytes += 1;
         await clock.advance(1_000);
       }
+      const puts = store.puts - before;
+      assert.ok(puts >= 4 && puts <= 4 + 6, `${puts} writes in twenty minutes`);
+    }));
+
+  test("writes a backlog soon also after a busy hour, and in the long run once a minute", () =>
+    withWriter(async ({ store, clock, view }) => {
+      const pass = async (seconds: number, figure: "bytes" | "behind") => {
+        for (let second = 0; second < seconds; second += 5) {
+          view[figure] += 1_000_000;
+          await clock.advance(5_000);
+        }
+      };
+      await pass(3_600, "bytes");
+      const before = store.puts;
+      await pass(20, "behind");
+      assert.ok(store.status().totals.bytesBehind > 0);
+      await pass(1_180, "behind");
       const puts = store.puts - before;
       assert.ok(puts >= 20 && puts <= 20 + 6, `${puts} writes in twenty minutes`);
     }));
