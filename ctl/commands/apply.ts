@@ -67,7 +67,9 @@ async function apply(run: Run, flags: Flags): Promise<void> {
       "nothing is changed, because the plan is refused. Mend the file, or go on with --force",
     );
   if (obstacle !== undefined) throw new CommandFailed(printable(`nothing is changed: ${obstacle}`));
-  if (changes.length > 0) await makeChange(run, { fleet, changes, message, pace, seenRevision, overwrite });
+  const request = { fleet, changes, message, pace, seenRevision, overwrite };
+  const { revision } = changes.length > 0 ? await makeChange(run, request) : fleet;
+  const written = pace === undefined ? { before: fleet, revision } : undefined;
   const hosts = changes.length === 0 ? fleetHosts(fleet) : plan.affected;
-  await waitIfAsked(run, flags, { ips: hosts.map(({ ip }) => ip) });
+  await waitIfAsked(run, flags, { ips: hosts.map(({ ip }) => ip), written });
 }

@@ -19,10 +19,14 @@ export class LiveKeys implements AsyncDisposable {
     this.#store = { ...store, signal: AbortSignal.any([store.signal, this.#closing.signal]) };
   }
 
-  /** Resolves when the keys are read. Throws what the client throws. */
-  static async open(store: FleetStore & { readonly client: Pick<StoreClient, "watch"> }): Promise<LiveKeys> {
+  /** Resolves when the keys are read. With `known` it reads nothing, and goes on from those. Throws what the client throws. */
+  static async open(
+    store: FleetStore & { readonly client: Pick<StoreClient, "watch"> },
+    known?: FleetKeys,
+  ): Promise<LiveKeys> {
     const live = new LiveKeys(store);
-    await live.#read();
+    if (known === undefined) await live.#read();
+    else [live.#keys, live.#revision] = [new Map(known.keys), known.revision];
     live.#following = live.#follow().catch((error) => {
       live.#failure = { error };
       live.#tell(undefined);

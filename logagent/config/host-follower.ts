@@ -18,7 +18,7 @@ import { KeyFollower, type KeyFollowerDeps, type News } from "./key-follower.ts"
  * `least` to `most` times as long, so that the store serves the last host's read before the first host's status. A host that
  * needs no read cannot tell how many they are, and counts with `unaskedMs`.
  */
-const YIELD = { least: 2, most: 4, readMsMax: 750, unaskedMs: 400 } as const;
+const YIELD = { least: 2, most: 4, readMsMax: 750, unaskedMs: 500 } as const;
 
 /** An agent under one identity. */
 export interface FollowedHost extends Host {

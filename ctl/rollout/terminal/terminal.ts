@@ -1,7 +1,9 @@
 /** Joins the engine to a command line. */
 import { CodedError } from "../../../base/errors.ts";
+import { Wakeable } from "../../../base/wakeable.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import { isReadOnly } from "../../../store/client/encode-operations.ts";
+import type { FleetKeys } from "../../fleet/fleet-keys.ts";
 import { LiveKeys } from "../../fleet/live-keys.ts";
 import { formatSeconds } from "../../go-text.ts";
 import { CommandFailed } from "../../usage-error.ts";
@@ -16,6 +18,15 @@ import { waitForHosts } from "./wait.ts";
 
 /** The key of a dead agent stays for 30 s, and a busy one may write its figures only once a minute. */
 const SHORT_BAKE_MS = 60_000;
+
+/** After this the keys are read anew. */
+const CATCH_UP_MS_MAX = 5_000;
+
+/** A change, and the keys shortly before it. */
+interface Written {
+  readonly before: FleetKeys;
+  readonly revision: number;
+}
 
 /** Runs a call that writes, with the ports that it gets. If it is cut off after a write, the person hears how to go on. */
 export async function writing<Value>(
@@ -100,14 +111,34 @@ export function endingLine({ outcome, revision, what, why }: Ending): string {
 export async function waitIfAsked(
   { session, ports, io, result }: Run,
   flags: WaitFlags,
-  whom: { readonly ips: readonly string[] } | { readonly ending: Ending },
+  whom:
+    | { readonly ips: readonly string[]; readonly written?: Written | undefined }
+    | { readonly ending: Ending },
 ): Promise<void> {
   if (!flags.wait) return;
-  await using live = await LiveKeys.open(ports);
+  await using live = await keysAfter(ports, "ips" in whom ? whom.written : undefined);
   const ips = "ips" in whom ? whom.ips : await hostsOf(ports, { ...whom, live });
   const timeoutMs = flags.timeout ?? WAIT_TIMEOUT_DEFAULT_MS;
   result.hosts = await waitForHosts({ live, ips, timeoutMs, io, clock: ports.clock });
   if (result.hosts.applied.length < ips.length) session.exitCode = 1;
+}
+
+/** To catch up from the keys of the plan costs far less than to read every status again. */
+async function keysAfter(ports: Ports, written: Written | undefined): Promise<LiveKeys> {
+  if (written === undefined) return LiveKeys.open(ports);
+  await using unlessKept = new AsyncDisposableStack();
+  const live = unlessKept.use(await LiveKeys.open(ports, written.before));
+  const changed = new Wakeable(ports.clock);
+  using _listening = live.listen(() => changed.wake());
+  const endsAtMs = ports.clock.monotonicMs() + CATCH_UP_MS_MAX;
+  while (live.current.revision < written.revision) {
+    const leftMs = endsAtMs - ports.clock.monotonicMs();
+    if (leftMs <= 0) return await LiveKeys.open(ports);
+    await changed.pause(leftMs, ports.signal);
+    ports.signal.throwIfAborted();
+  }
+  unlessKept.move();
+  return live;
 }
 
 async function hostsOf(
