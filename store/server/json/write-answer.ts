@@ -31,7 +31,7 @@ export function* writeAnswer(type: DescMessage, bytes: Uint8Array): Generator<un
     if (field.fieldKind === "list") {
       texts[index] = texts[index] === undefined ? text : `${texts[index]},${text}`;
       yield;
-    } else texts[index] = field.oneof === undefined && text === zeroOf(field) ? undefined : text;
+    } else texts[index] = text === zeroOf(field) ? undefined : text;
   }
   let members = "";
   for (const [index, { name, fieldKind }] of type.fields.entries()) {
@@ -65,7 +65,9 @@ function plainText(field: DescField, reader: BinaryReader): string {
   }
 }
 
+/** Undefined: the field is written whenever it is there. */
 function zeroOf(field: DescField): string | undefined {
+  if (field.oneof !== undefined || field.proto.proto3Optional) return undefined;
   if (field.enum !== undefined) return `"${field.enum.value[0]?.name}"`;
   return field.scalar === undefined ? undefined : ZERO[field.scalar];
 }
