@@ -2,7 +2,13 @@ import { CodedError } from "../base/errors.ts";
 import { type Entry, entrySchema } from "./collect-config.ts";
 import { decodeText } from "./decode-text.ts";
 import { parseFields, shownValue } from "./field-issues.ts";
-import { type MergedList, mergeLists, type PlacedEntry, type WrittenList } from "./fleet/merge-lists.ts";
+import {
+  idleOffEntries,
+  type MergedList,
+  mergeLists,
+  type PlacedEntry,
+  type WrittenList,
+} from "./fleet/merge-lists.ts";
 import { findJsonError } from "./json-syntax.ts";
 import { pathSlips, pathsAmongPatterns } from "./path-slips.ts";
 import { ruleSlips } from "./rule-slips.ts";
@@ -93,16 +99,10 @@ function checkList(merged: MergedList, { checks = [], isStored = false }: ParseO
   };
 }
 
-/** A group's entry may be off for hosts that this one is not among, and an entry with a topic may rest for a while. */
-function offForNothing({ off, hidden }: MergedList): readonly string[] {
-  const effective = new Set(hidden.map(({ by }) => by));
-  return off
-    .filter(
-      (entry) => entry.group === undefined && !effective.has(entry) && !hasField(entry.written, "topic"),
-    )
-    .map(
-      (entry) => `${nameOf(entry)}: it turns nothing off, because no group of this host has just this path`,
-    );
+function offForNothing(merged: MergedList): readonly string[] {
+  return idleOffEntries(merged).map(
+    (entry) => `${nameOf(entry)}: it turns nothing off, because no group of this host has just this path`,
+  );
 }
 
 function hasField(written: unknown, name: string): boolean {

@@ -67,6 +67,19 @@ export function pathValues(variables: Variables): Variables {
   return new Map([...variables].map(([name, value]) => [name, escapeGlob(value)]));
 }
 
+/**
+ * The host's own entries that are off, and hide nothing. A group's entry may be off for other hosts, and an entry with a topic may rest for
+ * a while: these are left out.
+ */
+export function idleOffEntries({ off, hidden }: MergedList): readonly PlacedEntry[] {
+  const effective = new Set(hidden.map(({ by }) => by));
+  const hasTopic = (written: unknown) =>
+    typeof written === "object" && written !== null && "topic" in written;
+  return off.filter(
+    (entry) => entry.group === undefined && !effective.has(entry) && !hasTopic(entry.written),
+  );
+}
+
 /** Who turns an entry off, or writes one for a single host, means to differ. */
 function conflictOf({ entry, by }: MergedList["hidden"][number]): readonly Conflict[] {
   if (by.group === undefined || entry.group === undefined || by.path === undefined || by.isOff) return [];

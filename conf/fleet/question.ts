@@ -2,7 +2,9 @@
  * "Which files match there today?" `logctl plan` puts a question into a host's folder `questions/`, under a lease of its own. The agent
  * overwrites it with the answer, which so goes with that lease. Readers ignore fields that they do not know.
  */
+
 import { z } from "zod";
+import { jsonOf } from "../../base/json-of.ts";
 
 /** Entries in one question. */
 export const QUESTION_ENTRIES_MAX = 50;
@@ -38,18 +40,15 @@ export type Answer = Readonly<z.output<typeof answerSchema>>;
 
 /** Undefined: the value is something else, or too large. */
 export function readQuestion(value: Uint8Array): Question | undefined {
-  return questionSchema.safeParse(jsonOf(value)).data;
+  return questionSchema.safeParse(boundedJson(value)).data;
 }
 
 /** Undefined: as for {@link readQuestion}. */
 export function readAnswer(value: Uint8Array): Answer | undefined {
-  return answerSchema.safeParse(jsonOf(value)).data;
+  return answerSchema.safeParse(boundedJson(value)).data;
 }
 
-function jsonOf(value: Uint8Array): unknown {
-  try {
-    return value.length > QUESTION_BYTES_MAX ? undefined : JSON.parse(Buffer.from(value).toString("utf8"));
-  } catch {
-    return undefined; // anybody may have put anything there
-  }
+/** Anybody may have put anything there. */
+function boundedJson(value: Uint8Array): unknown {
+  return value.length > QUESTION_BYTES_MAX ? undefined : jsonOf(value);
 }

@@ -2,8 +2,10 @@
  * How many keys change at once. A rollout writes each new value beside the old one, where it does nothing. Then one small key, the
  * switch, says for which share of the hosts the new values count. What a host runs follows from the keys alone.
  */
+
 import { hash } from "node:crypto";
 import { z } from "zod";
+import { jsonOf } from "../../base/json-of.ts";
 
 /** The value of the switch. Readers ignore other fields. */
 const switchSchema = z.object({
@@ -48,12 +50,4 @@ export function isReached(host: { readonly ip: string }, rollout: Switch): boole
 /** 16 hex digits that tell values apart. */
 export function digestOf(value: Uint8Array | string): string {
   return hash("sha256", value).slice(0, 16);
-}
-
-function jsonOf(value: Uint8Array | undefined): unknown {
-  try {
-    return value === undefined ? undefined : JSON.parse(Buffer.from(value).toString("utf8"));
-  } catch {
-    return undefined; // only `logctl` writes these keys
-  }
 }

@@ -5,7 +5,14 @@ import type { KeyValue } from "../../store/client/types.ts";
 import { STATUS_KEY } from "../fleet/agent-key.ts";
 import type { KnownKeys } from "../fleet/fleet-keys.ts";
 import { byKey } from "../fleet/fleet-keys.ts";
-import { type ConfigOutcome, listsMeantFor, listsOf, outcomeOf, readStatus } from "../fleet/hosts.ts";
+import {
+  type ConfigOutcome,
+  followsGroups,
+  listsMeantFor,
+  listsOf,
+  outcomeOf,
+  readStatus,
+} from "../fleet/hosts.ts";
 import type { AgentTask } from "./agent-tasks.ts";
 import {
   type Finding,
@@ -160,7 +167,7 @@ function agentReport(
   const status = read === undefined || "unreadable" in read ? undefined : read;
   const host = { ip: id, status };
   const wanted = listsOf(host, fleet);
-  const meant = status === undefined || status.groups !== undefined ? wanted : listsMeantFor(host, fleet);
+  const meant = followsGroups(host) ? wanted : listsMeantFor(host, fleet);
   const groups = meant.groups.filter((group) => group !== ALL);
   const config =
     fleet.areGroupsHidden && status?.groups !== undefined

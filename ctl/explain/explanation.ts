@@ -9,7 +9,7 @@ import type { Conflict, PlacedEntry } from "../../conf/fleet/merge-lists.ts";
 import { placeOf, readSwitch } from "../../conf/fleet/staging.ts";
 import type { AgentReport } from "../agents/report.ts";
 import type { KnownKeys } from "../fleet/fleet-keys.ts";
-import { type ConfigOutcome, type FleetHost, listsMeantFor, listsOf } from "../fleet/hosts.ts";
+import { type ConfigOutcome, type FleetHost, followsGroups, listsMeantFor, listsOf } from "../fleet/hosts.ts";
 import { type ListPlace, mergedFor, type RunningLists } from "../fleet/running-lists.ts";
 import { unfollowedGroups } from "../fleet/unfollowed-groups.ts";
 import { orProblem } from "../lists/entries.ts";
@@ -118,7 +118,7 @@ function rolloutOf(
   const now = readSwitch(keys.get(key)?.value);
   if (now === undefined) return {};
   // An agent that follows no groups gets a staged list of its own at the end, when that is moved into the plain key.
-  const isOld = host.status !== undefined && host.status.groups === undefined;
+  const isOld = !followsGroups(host);
   const listsAt = (percent: number) => {
     const moved = { value: Buffer.from(JSON.stringify({ ...now, percent })), modRevision: 0 };
     const meant = listsMeantFor(host, {

@@ -47,16 +47,21 @@ export function fleetHost({ prefix, keys }: Omit<FleetKeys, "revision">, ip: str
   return { ip, status: status === undefined || "unreadable" in status ? undefined : status };
 }
 
-/** An agent that follows no groups reads its own plain key, and nothing else. One that is away is taken for a new one. */
+/** False for an agent that is too old, or may not read groups. One that is away is taken for a new one. */
+export function followsGroups({ status }: Pick<FleetHost, "status">): boolean {
+  return status === undefined || status.groups !== undefined;
+}
+
+/** An agent that follows no groups reads its own plain key, and nothing else. */
 export function listsOf(
-  { ip, status }: FleetHost,
+  host: FleetHost,
   fleet: { readonly prefix: string; readonly keys: Snapshot },
 ): HostLists {
-  const keys = hostKeys(fleet.prefix, ip);
-  const ownOnly = { get: (key: string) => (key === keys.list ? fleet.keys.get(key) : undefined) };
-  const followsGroups = status === undefined || status.groups !== undefined;
-  const lists = hostLists({ ip, keys, groups: status?.groups ?? [] }, followsGroups ? fleet.keys : ownOnly);
-  return followsGroups ? lists : { ...lists, groups: [] };
+  if (followsGroups(host)) return listsMeantFor(host, fleet);
+  const { prefix } = fleet;
+  const { list } = hostKeys(prefix, host.ip);
+  const keys = { get: (key: string) => (key === list ? fleet.keys.get(key) : undefined) };
+  return { ...listsMeantFor(host, { prefix, keys }), groups: [] };
 }
 
 /** What the keys give to a host, whether or not its agent follows groups. */

@@ -1,9 +1,11 @@
 /** What would a change do to one host? Thousands of hosts have the same lists and the same rules, and are judged once. */
+
 import type { StatusAccepts } from "../../conf/agent-status.ts";
 import { shownValue } from "../../conf/field-issues.ts";
 import type { HostLists } from "../../conf/fleet/host-lists.ts";
 import {
   type Conflict,
+  idleOffEntries,
   type MergedList,
   mergeLists,
   type PlacedEntry,
@@ -200,13 +202,8 @@ function conflictName({ path, groups }: Conflict): string {
   return JSON.stringify([path, ...groups.toSorted()]);
 }
 
-/** An entry with a topic may rest for a while. */
-function idleOff({ off, hidden }: MergedList): readonly string[] {
-  const effective = new Set(hidden.map(({ by }) => by));
-  return off.flatMap((entry) => {
-    const isResting = isSection(entry.written) && "topic" in entry.written;
-    return entry.group === undefined && !effective.has(entry) && !isResting ? (entry.path ?? []) : [];
-  });
+function idleOff(merged: MergedList): readonly string[] {
+  return idleOffEntries(merged).flatMap(({ path }) => path ?? []);
 }
 
 function remembered<Key, Value>(known: Map<Key, Value>, key: Key, compute: () => Value): Value {

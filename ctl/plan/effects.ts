@@ -1,7 +1,8 @@
 /** Which hosts do the changes reach, and what becomes of them? */
+
 import type { Stored } from "../../conf/fleet/host-lists.ts";
 import { groupListKey, hostKeys } from "../../conf/fleet/keys.ts";
-import { type FleetHost, fleetHosts, listsOf } from "../fleet/hosts.ts";
+import { type FleetHost, fleetHosts, followsGroups, listsOf } from "../fleet/hosts.ts";
 import { HostJudge, type Verdict } from "../lists/judge-hosts.ts";
 import { byName } from "../words.ts";
 import type { Change, Comparison } from "./changes.ts";
@@ -59,7 +60,7 @@ export function effectsOf(
     const [before, after] = [listsOf(host, today), listsOf(host, planned)];
     if (before.lists.length > 0) hostsWithLists += 1;
     const own = hostKeys(prefix, host.ip);
-    const isOld = host.status !== undefined && host.status.groups === undefined;
+    const isOld = !followsGroups(host);
     const { groups } = isOld ? listsOf({ ip: host.ip, status: undefined }, planned) : after;
     // A list that goes concerns those who have run it.
     const left = before.groups

@@ -18,16 +18,7 @@ interface Reader {
   readonly isLastGood?: boolean;
 }
 
-/** One list as the agent with this config and identity runs it. Throws as {@link readLists}. */
-export function readCollectConfig(
-  value: Uint8Array,
-  config: Asking,
-  reader: Reader & { readonly ip: string },
-): MergedConfig {
-  return readLists({ lists: [{ group: undefined, value }], refusal: undefined }, config, reader);
-}
-
-/** The same of all lists of a host. Throws CodedError "EBADCONFIG" for any mistake. */
+/** The lists of a host as the agent with this config and identity runs them. Throws CodedError "EBADCONFIG" for any mistake. */
 export function readLists(
   {
     lists,

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { sleepUnlessAborted } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
+import { jsonOf } from "../../base/json-of.ts";
 import { LogLimits } from "../../base/log-limits.ts";
 import type { Abortable } from "../../base/until-aborted.ts";
 import { keyRange } from "../client/key-range.ts";
@@ -92,12 +93,4 @@ function memberOf(value: string): Member | undefined {
   const record = recordSchema.safeParse(jsonOf(value)).data;
   const name = metadataSchema.safeParse(jsonOf(String(record?.Metadata))).data?.name ?? "";
   return record && Member.fromPartial({ name, clientURLs: [record.Addr] });
-}
-
-function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

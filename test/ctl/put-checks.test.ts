@@ -3,9 +3,10 @@ import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import { errorMessage } from "../../base/errors.ts";
 import { checkConfig } from "../../ctl/lists/check-config.ts";
-import { readCollectConfig } from "../../logagent/config/entry-checks.ts";
+import { readLists } from "../../logagent/config/entry-checks.ts";
 import { shownRules } from "../../logagent/status/shown-rules.ts";
 import type { StoreClient } from "../../store/client/client.ts";
+import { ownList } from "../logagent/config/own-list.ts";
 import { eventually, runBin } from "../support/process.ts";
 import {
   AGENT_IP,
@@ -130,7 +131,7 @@ test("checkConfig() says of each list what its agent says", () => {
             { path: "/run/prod/x", topic: "t" },
           ]),
         );
-        const byAgent = said(() => readCollectConfig(value, config, { ip: "w" }));
+        const byAgent = said(() => readLists(ownList(value), config, { ip: "w" }));
         const byPut = said(() => checkConfig(value, accepts));
         // What the status does not show is left to the agent.
         if (!value.includes(variable("long"))) assert.equal(byPut, byAgent);

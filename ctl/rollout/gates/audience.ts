@@ -5,7 +5,7 @@ import { mergeLists } from "../../../conf/fleet/merge-lists.ts";
 import { digestOf, placeOf } from "../../../conf/fleet/staging.ts";
 import { readEntries } from "../../../conf/parse-collect-config.ts";
 import type { FleetKeys } from "../../fleet/fleet-keys.ts";
-import { type FleetHost, fleetHosts, listsOf } from "../../fleet/hosts.ts";
+import { type FleetHost, fleetHosts, followsGroups, listsOf } from "../../fleet/hosts.ts";
 import { withEdits } from "../keys/edits.ts";
 import type { Edit } from "../keys/records.ts";
 
@@ -63,8 +63,7 @@ export class Audience {
     const wanted = listsOf(host, { prefix: this.#prefix, keys: this.#after });
     const facts = { place: placeOf(host, { id: this.#id }), wanted };
     if (old.digest === wanted.digest) return { kind: "none", ...facts };
-    if (host.status !== undefined && host.status.groups === undefined)
-      return { kind: "at the end", ...facts };
+    if (!followsGroups(host)) return { kind: "at the end", ...facts };
     return { kind: this.#entriesOf(old) === this.#entriesOf(wanted) ? "text" : "entries", ...facts };
   }
 

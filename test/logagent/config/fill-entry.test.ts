@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { hostname } from "node:os";
 import { suite, test } from "node:test";
-import { entryChecks, readCollectConfig } from "../../../logagent/config/entry-checks.ts";
+import { entryChecks, readLists } from "../../../logagent/config/entry-checks.ts";
 import { textsOfFile } from "../../../logagent/rules/file-texts.ts";
 import { keyOfAll, recordKeys } from "../../../logagent/rules/record-key.ts";
+import { ownList } from "./own-list.ts";
 
 const CONFIG = {
   allow: ["/var/log/**"],
@@ -17,7 +18,7 @@ const v = (text: string) => text.replaceAll(/#(\w+)/g, (_, name: string) => `$\{
 
 function read(...entries: readonly Record<string, unknown>[]) {
   const list = entries.map((entry) => ({ path: "/var/log/a", topic: "t", ...entry }));
-  return readCollectConfig(Buffer.from(v(JSON.stringify(list))), CONFIG, { ip: IP });
+  return readLists(ownList(Buffer.from(v(JSON.stringify(list)))), CONFIG, { ip: IP });
 }
 
 const refusal = (...entries: readonly Record<string, unknown>[]) => {
@@ -65,8 +66,8 @@ suite("the variables of a collect config", () => {
       { path: "/var/log/b", topic: "t" },
     ];
     const value = Buffer.from(v(JSON.stringify(list)));
-    assert.throws(() => readCollectConfig(value, CONFIG, { ip: IP }), /has the unknown variable/);
-    const { entries, warnings } = readCollectConfig(value, CONFIG, { ip: IP, isLastGood: true });
+    assert.throws(() => readLists(ownList(value), CONFIG, { ip: IP }), /has the unknown variable/);
+    const { entries, warnings } = readLists(ownList(value), CONFIG, { ip: IP, isLastGood: true });
     assert.deepEqual(
       entries.map(({ path }) => path),
       [v("/var/log/#nosuch/a"), "/var/log/b"],

@@ -4,6 +4,7 @@ import { request as httpsRequest } from "node:https";
 import { z } from "zod";
 import type { Clock } from "../../../../base/clock.ts";
 import { errorMessage } from "../../../../base/errors.ts";
+import { jsonOf } from "../../../../base/json-of.ts";
 import { readTlsFiles } from "../../../../base/tls-files.ts";
 import { DeliveryError } from "../../destination.ts";
 import { rootCause, tlsFileError } from "../kafka-errors.ts";
@@ -131,15 +132,6 @@ async function textOf(stream: AsyncIterable<Buffer>): Promise<string> {
     if (bytes.length > TOKEN_BYTES_MAX) throw new Error(`it has more than ${TOKEN_BYTES_MAX} bytes`);
   }
   return bytes.toString();
-}
-
-/** The parser's own message would quote the text. */
-function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }
 
 function tokenError(source: string, cause: unknown): DeliveryError {
