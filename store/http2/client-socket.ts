@@ -67,7 +67,6 @@ export class ClientSocket implements ConnectionHost {
   wake(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    this.#stir();
     this.#owner.schedule(this);
   }
 
@@ -79,11 +78,15 @@ export class ClientSocket implements ConnectionHost {
   flush(writer: FrameWriter): void {
     this.#isScheduled = false;
     const socket = this.#socket;
-    if (!socket.writable || socket.writableNeedDrain) return;
+    if (!socket.writable || socket.writableNeedDrain) {
+      this.#stir();
+      return;
+    }
     this.#connection.writeTo(writer);
     if (writer.length > 0 && !socket.write(writer.take())) socket.once("drain", () => this.wake());
     // Reading goes on. A close with unread bytes would reset the connection, and the client could lose our last frames.
     if (this.#connection.isOver) socket.end();
+    if (!this.#connection.isAtRest) this.#stir();
   }
 
   /** Returns true if nothing is under way that needs the next tick on time. */
@@ -120,10 +123,11 @@ export class ClientSocket implements ConnectionHost {
   }
 
   #receive(chunk: Buffer): void {
-    this.#stir();
     if (!this.#hasSpoken) this.#chooseProtocol(chunk);
     try {
-      if (this.#connection.receive(chunk) <= HTTP2_LIMITS.framesPerTurn) return;
+      const frames = this.#connection.receive(chunk);
+      if (!this.#connection.isAtRest) this.#stir();
+      if (frames <= HTTP2_LIMITS.framesPerTurn) return;
       this.#socket.pause();
       setImmediate(() => this.#socket.resume());
     } catch (error) {
@@ -143,6 +147,7 @@ export class ClientSocket implements ConnectionHost {
   }
 
   #fail(error: unknown): void {
+    this.#stir();
     this.#owner.options.onFailure(this.#client.peer, error);
     this.#connection.close(
       error instanceof ConnectionError ? error : new ConnectionError(ERROR.internal, "Internal error"),

@@ -77,6 +77,16 @@ export class Connection implements FrameHandler {
     return this.#state === "closed" || (this.#state === "draining" && this.#sender.streams.size === 0);
   }
 
+  /** True if a late tick does no harm: no stream is new, no answer is held back, and the client has wasted little. */
+  get isAtRest(): boolean {
+    return (
+      this.#state === "open" &&
+      this.#lastOldId === this.#lastStreamId &&
+      !this.#sender.isBlocked &&
+      this.#watchdog.isAtRest
+    );
+  }
+
   /** Sends the server's preface. */
   greet(): void {
     this.#sender.send(serverSettings(this.#streamsMax));
@@ -100,7 +110,7 @@ export class Connection implements FrameHandler {
     this.#watchdog.sent(this.#sender.writeTo(writer));
   }
 
-  /** Lets time pass. Returns true if it waits for nothing: no greeting, no room to send, no answer to a ping. Throws ConnectionError, which is for `close()`. */
+  /** Lets time pass. Returns true if the next tick may be late. Throws ConnectionError, which is for `close()`. */
   tick(ms: number): boolean {
     if (this.#state === "greeting") {
       this.#greetingMs += ms;
@@ -111,7 +121,7 @@ export class Connection implements FrameHandler {
     this.#hpack.dropCache();
     const { unsentBytes } = this.#sender.streams;
     if (this.#watchdog.tick({ ms, unsentBytes })) this.#sender.send(PING);
-    return this.#state === "open" && unsentBytes === 0 && !this.#watchdog.awaitsPingAnswer;
+    return unsentBytes === 0 && this.isAtRest;
   }
 
   /** Takes no new streams, and tells the open ones to end. The client learns which calls it may safely try elsewhere. */

@@ -5,8 +5,10 @@ import { HTTP2_LIMITS } from "./http2-limits.ts";
 
 const TICK_MS_MAX = 1_000;
 const TICK_MS_MIN = 50;
-/** A connection that rests gets this many ticks as one. To visit 10,000 each second would take a percent of a core. */
-const RESTING_TICKS = 10;
+/** A connection that rests gets up to this many ticks as one. To visit 10,000 each second would take a percent of a core. */
+const RESTING_TICKS_MAX = 60;
+/** The ping of a silent client may be late by this part of its interval. */
+const PING_LATENESS = 0.05;
 
 /** Serves HTTP/2 on the sockets that it is given. They share their timers and one writer. */
 export class Http2Server implements SocketOwner {
@@ -78,14 +80,14 @@ export class Http2Server implements SocketOwner {
     const { intervalMs, timeoutMs } = this.options.keepalive;
     const wantedMs = intervalMs > 0 ? Math.min(intervalMs, timeoutMs, TICK_MS_MAX) : TICK_MS_MAX;
     const ms = Math.max(TICK_MS_MIN, wantedMs);
-    // A short wait for a ping needs each tick.
-    const mayRest = intervalMs === 0 || intervalMs >= RESTING_TICKS * RESTING_TICKS * ms;
+    const latenessMs = intervalMs > 0 ? intervalMs * PING_LATENESS : Number.POSITIVE_INFINITY;
+    const restingTicks = Math.min(RESTING_TICKS_MAX, Math.ceil(latenessMs / ms));
     let ticks = 0;
     return setInterval(() => {
       ticks += 1;
-      const resting = ticks % RESTING_TICKS === 0 ? this.#clients.difference(this.#awake) : [];
-      for (const client of this.#awake) if (client.tick(ms) && mayRest) this.#awake.delete(client);
-      for (const client of resting) if (!client.tick(RESTING_TICKS * ms)) this.keepAwake(client);
+      const resting = ticks % restingTicks === 0 ? this.#clients.difference(this.#awake) : [];
+      for (const client of this.#awake) if (client.tick(ms)) this.#awake.delete(client);
+      for (const client of resting) if (!client.tick(restingTicks * ms)) this.keepAwake(client);
     }, ms);
   }
 }

@@ -34,6 +34,7 @@ export class Sender implements StreamOwner {
   #owesTableSize = false;
   #highestResetId = 0;
   #hasDataSincePing = false;
+  #wasBlocked = false;
 
   constructor(host: Host) {
     this.#host = host;
@@ -45,6 +46,12 @@ export class Sender implements StreamOwner {
 
   get waitingControlFrames(): number {
     return this.#control?.length ?? 0;
+  }
+
+  /** True from when a write leaves bytes behind until all are sent. It is cheap while none has. */
+  get isBlocked(): boolean {
+    this.#wasBlocked &&= this.#streams.unsentBytes > 0;
+    return this.#wasBlocked;
   }
 
   /** True if frames of this closed stream may have crossed a reset of ours (RFC 9113 §5.1). */
@@ -139,6 +146,7 @@ export class Sender implements StreamOwner {
     }
     while (this.#ready !== undefined && !isFull(writer)) frames += this.#writeRound(this.#ready, writer);
     this.#writeControl(writer);
+    this.#wasBlocked ||= this.#ready !== undefined;
     if (isFull(writer)) this.#host.wake();
     return frames;
   }
@@ -189,6 +197,7 @@ export class Sender implements StreamOwner {
   }
 
   #awaitTurn(stream: Stream): void {
+    this.#wasBlocked ||= stream.unsentBytes > 0;
     if (stream.unsentBytes === 0) {
       stream.body = undefined;
       stream.listener?.onRoom();

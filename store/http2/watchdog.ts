@@ -30,8 +30,10 @@ export class Watchdog {
     return this.#isOverloaded || this.#stalledMs >= HTTP2_LIMITS.stalledRefuseMs;
   }
 
-  get awaitsPingAnswer(): boolean {
-    return this.#sincePingMs !== undefined;
+  /** True if it awaits no answer to a ping, and the client needs no refill of its budget. */
+  get isAtRest(): boolean {
+    const isRich = this.#budget > HTTP2_LIMITS.wastedFrames - HTTP2_LIMITS.wastedFramesPerSecond;
+    return isRich && this.#sincePingMs === undefined && !this.isStalled;
   }
 
   heard(): void {
