@@ -17,7 +17,13 @@ import type { LeaseRenewals } from "./lease-renewals.ts";
 import { TIME_TO_LIVE_CALL } from "./peer-calls.ts";
 import type { Proposals } from "./proposals.ts";
 import type { ResponseHeaders } from "./response-header.ts";
-import type { CallContext, Handler, ServiceTable, StreamHandler } from "./service.ts";
+import {
+  type CallContext,
+  eachRequest,
+  type Handler,
+  type ServiceTable,
+  type StreamHandler,
+} from "./service.ts";
 
 /** Lease ids are positive int64. */
 const LEASE_ID_MASK = 0x7fff_ffff_ffff_ffffn;
@@ -80,8 +86,8 @@ async function revoke(
 
 /** Answers in the order of the requests; a lease that is gone is TTL 0, not an error. */
 function keepAlive({ renewals, headers, replica, callers }: LeaseServiceOptions): StreamHandler {
-  return async (requests, respond, context) => {
-    for await (const bytes of requests) {
+  return (requests, respond, context) =>
+    eachRequest(requests, async (bytes) => {
       const { ID } = decodeRequest(LeaseKeepAliveRequest, bytes);
       const preparing = callers.prepare(context);
       if (preparing !== undefined) await preparing;
@@ -92,8 +98,7 @@ function keepAlive({ renewals, headers, replica, callers }: LeaseServiceOptions)
       await respond(
         headers.before(revision, LeaseKeepAliveResponse.encode({ header: undefined, ID, TTL }).finish()),
       );
-    }
-  };
+    });
 }
 
 /** What is left is the leader's to say; the keys are the same here, and may be more than an answer between members holds. */

@@ -28,10 +28,30 @@ export type UnaryHandler = (request: Uint8Array, context: CallContext) => Promis
 
 /** Requests come as they arrive; `respond` resolves when the transport has room for more. Returning ends the stream with OK. */
 export type StreamHandler = (
-  requests: AsyncIterable<Uint8Array>,
+  requests: Requests,
   respond: (message: Uint8Array) => Promise<void>,
   context: CallContext,
 ) => Promise<void>;
+
+export interface Requests extends AsyncIterable<Uint8Array> {
+  /** See {@link eachRequest}. Not every adapter has it. */
+  forEach?(handle: (request: Uint8Array) => Promise<void>): Promise<void>;
+}
+
+/**
+ * Handles one request after the other, as `for await` does. That loop waits with a new promise for each request. On a stream that
+ * speaks seldom the promise grows old, and only a full collection frees it. An adapter may do without.
+ */
+export function eachRequest(
+  requests: Requests,
+  handle: (request: Uint8Array) => Promise<void>,
+): Promise<void> {
+  return requests.forEach?.(handle) ?? iterate(requests, handle);
+}
+
+async function iterate(requests: Requests, handle: (request: Uint8Array) => Promise<void>): Promise<void> {
+  for await (const request of requests) await handle(request);
+}
 
 /** An answer that is not in the store's table: a gRPC status of its own. */
 export class CallError extends Error {

@@ -1,14 +1,20 @@
 import { invariant } from "../../../base/invariant.ts";
 import { Cancellation } from "../../replica/cancellation.ts";
-import type { StreamHandler } from "../service.ts";
+import type { Requests, StreamHandler } from "../service.ts";
 import type { Call, Exchange } from "./call.ts";
 
 const HAS_ROOM = Promise.resolve();
 
+/** Waits for the next request. */
+interface Reader {
+  resolve(result: IteratorResult<Uint8Array>): void;
+  reject(reason: unknown): void;
+}
+
 /** Runs a stream's handler, and is the iterator of its requests. A generator would cost each idle watch much more memory. */
-export class StreamExchange implements Exchange, AsyncIterableIterator<Uint8Array> {
+export class StreamExchange implements Exchange, Requests, AsyncIterableIterator<Uint8Array> {
   readonly #call: Call;
-  #reader: PromiseWithResolvers<IteratorResult<Uint8Array>> | undefined;
+  #reader: Reader | undefined;
   #room: PromiseWithResolvers<void> | undefined;
   #isUnpacking = false;
 
@@ -38,13 +44,20 @@ export class StreamExchange implements Exchange, AsyncIterableIterator<Uint8Arra
 
   /** Rejects with the signal's reason when the call is over. */
   next(): Promise<IteratorResult<Uint8Array>> {
-    const reason = Cancellation.reasonOf(this.#call);
-    if (reason !== undefined) return Promise.reject(reason);
-    invariant(this.#reader === undefined, "a handler reads one request at a time");
     const reader = Promise.withResolvers<IteratorResult<Uint8Array>>();
-    this.#reader = reader;
-    this.onRequestBytes();
+    this.#read(reader);
     return reader.promise;
+  }
+
+  forEach(handle: (request: Uint8Array) => Promise<void>): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const read = () => this.#read(reader);
+      const reader: Reader = {
+        resolve: ({ done, value }) => (done ? resolve() : void handle(value).then(read, reject)),
+        reject,
+      };
+      read();
+    });
   }
 
   onRequestBytes(): void {
@@ -70,11 +83,21 @@ export class StreamExchange implements Exchange, AsyncIterableIterator<Uint8Arra
     this.#room = undefined;
   }
 
+  #read(reader: Reader): void {
+    invariant(this.#reader === undefined, "a handler reads one request at a time");
+    const reason = Cancellation.reasonOf(this.#call);
+    if (reason === undefined) {
+      this.#reader = reader;
+      this.onRequestBytes();
+    } else reader.reject(reason);
+  }
+
   #give(result: IteratorResult<Uint8Array>): void {
     if (result.done !== true) this.#call.countReceived(result.value);
-    this.#reader?.resolve(result);
+    const reader = this.#reader;
     this.#reader = undefined;
     this.#isUnpacking = false;
+    reader?.resolve(result);
   }
 
   #respond(message: Uint8Array): Promise<void> {
