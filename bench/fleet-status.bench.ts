@@ -1,33 +1,20 @@
 import { runLeanAgents, scaleOf } from "./fleet/status-load.ts";
-import type { Benchmark, Row } from "./runner/row.ts";
+import type { Benchmark } from "./runner/row.ts";
 import { inTurns } from "./runner/turns.ts";
 import { beside, bothStores } from "./store/cluster.ts";
 
 const SHARE = { unit: "% of a core", better: "less" } as const;
 const goal = { figure: 5 };
-/** The default of `store.leaseSeconds`, and what docs/capacity.md advises for such a fleet. */
-const LEASES_SECONDS = [30, 120];
 
 /** What busy agents cost one member while no config changes. It needs a hard limit of more than 10,000 open files. */
 export const benchmark: Benchmark = async (setting) => {
   const agents = `${scaleOf(setting).size.toLocaleString("en-US")} busy agents`;
-  const rows: Row[] = [];
-  for (const leaseSeconds of LEASES_SECONDS) {
-    const stores = await bothStores(setting, { members: 1 }, (one) =>
-      runLeanAgents(one, setting, { leaseSeconds }),
-    );
-    const figures = await inTurns(stores, setting);
-    rows.push(
-      {
-        work: `${agents} with leases of ${leaseSeconds} s: the store's CPU`,
-        ...SHARE,
-        ...beside(figures, "percent"),
-        goal,
-      },
-      { work: "the same with `logctl agents --watch`", ...SHARE, ...beside(figures, "watchedPercent") },
-      { work: "the CPU of that `logctl`", ...SHARE, ours: figures.ours.logctlPercent },
-      { work: "statuses written", unit: "a second", better: "less", ours: figures.ours.statuses },
-    );
-  }
-  return rows;
+  const stores = await bothStores(setting, { members: 1 }, (one) => runLeanAgents(one, setting));
+  const figures = await inTurns(stores, setting);
+  return [
+    { work: `${agents}: the store's CPU`, ...SHARE, ...beside(figures, "percent"), goal },
+    { work: "the same with `logctl agents --watch`", ...SHARE, ...beside(figures, "watchedPercent") },
+    { work: "the CPU of that `logctl`", ...SHARE, ours: figures.ours.logctlPercent },
+    { work: "statuses written", unit: "a second", better: "less", ours: figures.ours.statuses },
+  ];
 };

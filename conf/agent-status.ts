@@ -84,7 +84,7 @@ export const statusAcceptsSchema = z.object({
 
 /**
  * The value of `<key's folder>/status`, which an agent writes under its lease: on change, a second after it, and every ten
- * seconds to five minutes while figures change (an agent at which nothing happens confirms its figures every ten minutes).
+ * seconds to ten minutes while figures change (an agent at which nothing happens confirms its figures every ten minutes).
  * Readers ignore fields they do not know, so that a newer agent shows in an older `logctl`; hence the objects are not
  * strict.
  */

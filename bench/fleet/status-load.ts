@@ -9,9 +9,9 @@ import { fewAtATime } from "../store/fleet-load.ts";
 import { SHARED_KEY, SimulatedAgent } from "../store/simulated-agent.ts";
 import { Crowds, endpointOf, entriesOf, PREFIX } from "./crowds.ts";
 
-/** After `warmMs` the store has collected the garbage of the joins, or `logctl` has read all keys. */
-const FULL = { size: 10_000, windowMs: 45_000, warmMs: 25_000 };
-const QUICK = { size: 200, windowMs: 5_000, warmMs: 2_000 };
+/** After `warmMs` the store has collected the garbage of the joins. After `readMs` logctl has read all keys. */
+const FULL = { size: 10_000, warmMs: 140_000, windowMs: 120_000, readMs: 10_000, watchedMs: 40_000 };
+const QUICK = { size: 200, warmMs: 2_000, windowMs: 5_000, readMs: 2_000, watchedMs: 5_000 };
 const CALL = { signal: new AbortController().signal };
 
 export function scaleOf({ isQuick }: Setting): typeof FULL {
@@ -19,19 +19,15 @@ export function scaleOf({ isQuick }: Setting): typeof FULL {
 }
 
 /** Lean clients send the traffic of busy agents, and leave the cores to the store, as agents on other machines do. */
-export async function runLeanAgents(
-  cluster: Cluster,
-  setting: Setting,
-  lease: { readonly leaseSeconds: number },
-) {
-  const { size, windowMs, warmMs } = scaleOf(setting);
+export async function runLeanAgents(cluster: Cluster, setting: Setting) {
+  const { size, warmMs, windowMs, readMs, watchedMs } = scaleOf(setting);
   const endpoint = endpointOf(cluster);
   using client = await clientWithList(cluster);
   const status = await realStatus(cluster, client);
   const isDirect = await isServedDirectly(client);
   const member = await cluster.leader();
   using stack = new DisposableStack();
-  const agents = Array.from({ length: size }, (_, i) => stack.use(new SimulatedAgent(i, lease)));
+  const agents = Array.from({ length: size }, (_, i) => stack.use(new SimulatedAgent(i)));
   await fewAtATime(agents, (agent) => agent.join(member).then(() => agent.stayBusy(status, { isDirect })));
   await sleep(warmMs);
 
@@ -42,10 +38,10 @@ export async function runLeanAgents(
 
   const [node, ...logctl] = await setting.command("logctl");
   await using watcher = await startProcess(node, [...logctl, "--endpoints", endpoint, "agents", "--watch"]);
-  await sleep(warmMs);
+  await sleep(readMs);
   const [watchedPercent, logctlPercent] = await Promise.all([
-    percentOf(() => cluster.cpuSeconds, windowMs),
-    percentOf(() => usageOf(watcher.pid).cpuSeconds, windowMs),
+    percentOf(() => cluster.cpuSeconds, watchedMs),
+    percentOf(() => usageOf(watcher.pid).cpuSeconds, watchedMs),
   ]);
   assert.ok(!agents.some(({ hasLostLease }) => hasLostLease), "each agent still has its status");
   return { percent, watchedPercent, logctlPercent, statuses };

@@ -20,10 +20,11 @@ import { rangeOf } from "./lean-load.ts";
 const PREFIX = "/logagent";
 /** Every agent follows it. */
 export const SHARED_KEY = groupListKey(PREFIX, ALL);
-const JITTER = 0.2;
-/** As in status-writer.ts, session.ts and store-client.ts. */
+const LEASE_SECONDS = 30;
+/** As in lease-keeper.ts, status-writer.ts, session.ts and store-client.ts. */
 const PACE = {
-  statusMs: 300_000,
+  renewMs: 20_000,
+  statusMs: 600_000,
   readAgainMs: 300_000,
   directReadAgainMs: 3_600_000,
   pingMs: 600_000,
@@ -46,7 +47,6 @@ export class SimulatedAgent implements Disposable {
   hasLostLease = false;
   readonly #statusKey: string;
   readonly #ranges: readonly Range[];
-  readonly #leaseSeconds: number;
   #client: LeanClient | undefined;
   #lease = 0n;
   #renewals = 0;
@@ -55,8 +55,7 @@ export class SimulatedAgent implements Disposable {
   readonly #timers = new Set<NodeJS.Timeout>();
   readonly #watches: number[] = [];
 
-  constructor(number: number, { leaseSeconds } = { leaseSeconds: 30 }) {
-    this.#leaseSeconds = leaseSeconds;
+  constructor(number: number) {
     const ip = `10.0.${number >> 8}.${number & 0xff}`;
     const { list, groups, questions } = hostKeys(PREFIX, ip);
     this.configKey = list;
@@ -72,7 +71,7 @@ export class SimulatedAgent implements Disposable {
     await Promise.all([this.#followConfig(), this.#followRivals(), this.#showStatus()]);
     this.#repeat(
       () => this.#renew(),
-      () => ((this.#leaseSeconds * 1000) / 2) * (1 - JITTER * Math.random()),
+      () => PACE.renewMs - 500,
     );
   }
 
@@ -174,7 +173,7 @@ export class SimulatedAgent implements Disposable {
   async #showStatus(): Promise<void> {
     const before = this.#lease;
     if (before === 0n) {
-      const grant = LeaseGrantRequest.encode({ ID: 0n, TTL: this.#leaseSeconds }).finish();
+      const grant = LeaseGrantRequest.encode({ ID: 0n, TTL: LEASE_SECONDS }).finish();
       this.#lease = LeaseGrantResponse.decode(await this.#store.call("Lease/LeaseGrant", grant)).ID;
     } else await this.#renew();
     await this.#putStatus(before);

@@ -34,12 +34,12 @@ const FIGURES_MS = 10_000;
 const JITTER = 0.2;
 /**
  * How many times in a row figures may follow each other by FIGURES_MS; a change of the config allows as many again. In the long run
- * notable figures are written once a minute, and the counters of an agent that is well every five. With 10,000 agents that is 33 puts a
+ * notable figures are written once a minute, and the counters of an agent that is well every ten. With 10,000 agents that is 17 puts a
  * second, and 167 when all are in trouble. Each 10 s would be 1,000 a second, and more history in an hour than the store's quota holds.
  */
 const BUDGETS = {
   notable: { burst: 6, refillMs: 60_000 },
-  routine: { burst: 6, refillMs: 300_000 },
+  routine: { burst: 6, refillMs: 600_000 },
 } as const;
 /** Figures at which nothing changed are confirmed this often: 10,000 agents are 17 puts a second. */
 const CONFIRM_MS = 600_000;

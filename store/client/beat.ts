@@ -1,6 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 
-const BEAT_MS = 1_000;
+export const BEAT_MS = 1_000;
 
 /**
  * `ms`, and then on to the next whole second of the wall clock. A request that comes alone costs a store several times what it costs

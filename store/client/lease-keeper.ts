@@ -2,7 +2,7 @@ import { backoffMs } from "../../base/backoff.ts";
 import { type Clock, systemClock } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { type Random, systemRandom } from "../../base/random.ts";
-import { untilBeatMs } from "./beat.ts";
+import { BEAT_MS, untilBeatMs } from "./beat.ts";
 import type { StoreClient } from "./client.ts";
 import { ClientError } from "./client-error.ts";
 
@@ -15,7 +15,7 @@ export type LeaseState =
 export interface LeaseKeeperOptions {
   readonly client: Pick<StoreClient, "leaseGrant" | "leaseKeepAlive" | "leaseRevoke">;
   readonly ttlSeconds: number;
-  /** For one of thousands, with a TTL of many seconds: it renews after about half of it, on the beat of beat.ts, on one stream. */
+  /** For one of thousands, with a TTL of many seconds: it renews after two thirds of it, on the beat of beat.ts, on one stream. */
   readonly isOfFleet?: boolean;
   readonly clock?: Clock;
   readonly random?: Random;
@@ -31,7 +31,7 @@ const JITTER = 0.2;
 const RETRY = { baseMs: 200, maxMs: 10_000 };
 
 /**
- * Holds a lease for as long as it runs: grants one, renews it every TTL/3 or TTL/2, and when the store says that it is
+ * Holds a lease for as long as it runs: grants one, renews it after one or two thirds of its TTL, and when the store says that it is
  * gone, grants another. Only the store decides that: after a long silence the first renewal that gets through tells.
  */
 export class LeaseKeeper implements AsyncDisposable {
@@ -138,9 +138,9 @@ export class LeaseKeeper implements AsyncDisposable {
     const either = AbortSignal.any([lease.signal, this.#gone.signal]);
     const keepsStream = this.#options.isOfFleet;
     try {
-      for (;;) {
+      for (let isFirst = true; ; isFirst = false) {
         const thirdMs = (lease.ttlSeconds * 1000) / 3;
-        await this.#clock.sleep(this.#untilRenewalMs(lease.ttlSeconds * 1000), { signal: either });
+        await this.#clock.sleep(this.#untilRenewalMs(thirdMs, { isFirst }), { signal: either });
         const answer = await this.#persist(
           either,
           () => this.#options.client.leaseKeepAlive(lease.id, { signal: either, keepsStream }),
@@ -154,9 +154,11 @@ export class LeaseKeeper implements AsyncDisposable {
     }
   }
 
-  #untilRenewalMs(ttlMs: number): number {
-    const share = 1 - JITTER * this.#random.next();
-    return this.#options.isOfFleet ? untilBeatMs(this.#clock, (ttlMs / 2) * share) : (ttlMs / 3) * share;
+  /** A fleet is spread once, by its first renewals. Each early one after that would only cost the store. */
+  #untilRenewalMs(thirdMs: number, { isFirst }: { readonly isFirst: boolean }): number {
+    if (!this.#options.isOfFleet) return thirdMs * (1 - JITTER * this.#random.next());
+    const share = isFirst ? this.#random.next() : 1;
+    return untilBeatMs(this.#clock, Math.max(0, 2 * thirdMs * share - BEAT_MS));
   }
 
   /** Runs `act` until it succeeds, with waits in between, whatever the store's reason is: a person may mend it meanwhile. */

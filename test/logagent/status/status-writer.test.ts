@@ -278,19 +278,19 @@ suite("StatusWriter", () => {
       assert.equal(store.status().totals.bytesRead, 11);
     }));
 
-  test("writes figures that change within a quarter of a minute, and in the long run every five minutes", () =>
+  test("writes figures that change within a quarter of a minute, and in the long run every ten minutes", () =>
     withWriter(async ({ store, clock, view }) => {
       await clock.advance(MINUTE_MS);
       view.bytes += 1;
       await clock.advance(15_000);
       assert.equal(store.status().totals.bytesRead, 1);
       const before = store.puts;
-      for (let second = 0; second < 1_200; second += 1) {
+      for (let second = 0; second < 2_400; second += 2) {
         view.bytes += 1;
-        await clock.advance(1_000);
+        await clock.advance(2_000);
       }
       const puts = store.puts - before;
-      assert.ok(puts >= 4 && puts <= 4 + 6, `${puts} writes in twenty minutes`);
+      assert.ok(puts >= 4 && puts <= 4 + 6, `${puts} writes in forty minutes`);
     }));
 
   test("writes a backlog soon also after a busy hour, and in the long run once a minute", () =>

@@ -13,13 +13,14 @@ test("untilBeatMs() ends at the first whole second that is not too early", () =>
   );
 });
 
-test("LeaseKeeper of a fleet renews at whole seconds, with about half of the TTL left", async () => {
+test("LeaseKeeper of a fleet renews at whole seconds, with a third of the TTL left at least", async () => {
   const clock = new SettlingClock();
   await clock.advance(300);
   const header = { clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1 };
   const timesMs: number[] = [];
   const answer = async () => {
     timesMs.push(clock.monotonicMs());
+    await clock.sleep(5, {});
     return { header, id: 1n, ttlSeconds: 30 };
   };
   await using _keeper = LeaseKeeper.start({
@@ -33,5 +34,5 @@ test("LeaseKeeper of a fleet renews at whole seconds, with about half of the TTL
   const renewalsMs = timesMs.slice(1);
   const gapsMs = renewalsMs.slice(1).map((atMs, i) => atMs - (renewalsMs[i] ?? 0));
   assert.ok(renewalsMs.every((atMs) => atMs % 1_000 === 0));
-  assert.deepEqual(new Set(gapsMs), new Set([13_000, 14_000, 15_000]));
+  assert.deepEqual(new Set(gapsMs), new Set([20_000]));
 });
