@@ -41,9 +41,9 @@ const storeSchema = z.strictObject({
     .int()
     .min(15)
     .max(600)
-    .default(30)
+    .optional()
     .describe(
-      "How long a dead agent still shows as alive. A longer time costs the store less; bake rollouts for longer than this.",
+      "How long a dead agent still shows as alive. Absent: 30, and up to 90 in a fleet of more than 900 on logstore. Bake rollouts for longer than this.",
     ),
   tls: z.strictObject(tlsFiles).prefault({}).describe("For https and unixs endpoints."),
   username: z.string().default("").describe("Empty: no login."),

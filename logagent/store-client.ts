@@ -4,7 +4,7 @@ import type { AgentConfig } from "../conf/agent-config.ts";
 import { StoreClient } from "../store/client/client.ts";
 import type { ConnectionState } from "../store/client/types.ts";
 
-/** The renewals of a lease of 30 s find a dead connection within 20 s. Pings beside them would cost the store half as much again. */
+/** The renewals of the lease find a dead connection. Frequent pings beside them would cost the store as much again. */
 const PING_MS = 600_000;
 
 /**

@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls, type SecureContext } from "node:tls";
+import { FLEET_LEASE_KEY } from "../../store/proto/fleet-lease.ts";
 
 const FRAME = { data: 0, headers: 1, reset: 3, settings: 4, ping: 6, windowUpdate: 8 } as const;
 const END_STREAM = 1;
@@ -128,6 +129,7 @@ export class LeanClient implements Disposable {
       "te trailers",
     ];
     if (method === "Watch/Watch") fields.push("hasleader true");
+    if (method === "Lease/LeaseGrant") fields.push(`${FLEET_LEASE_KEY} true`);
     const known = this.#fields.length;
     const bytes = fields.flatMap((field) => {
       if (this.#fields.includes(field)) return 0x80 | (NEWEST_FIELD + this.#fields.indexOf(field));

@@ -21,9 +21,8 @@ const PREFIX = "/logagent";
 /** Every agent follows it. */
 export const SHARED_KEY = groupListKey(PREFIX, ALL);
 const LEASE_SECONDS = 30;
-/** As in lease-keeper.ts, status-writer.ts, session.ts and store-client.ts. */
+/** As in status-writer.ts, session.ts and store-client.ts. */
 const PACE = {
-  renewMs: 20_000,
   statusMs: 600_000,
   readAgainMs: 300_000,
   directReadAgainMs: 3_600_000,
@@ -49,6 +48,7 @@ export class SimulatedAgent implements Disposable {
   readonly #ranges: readonly Range[];
   #client: LeanClient | undefined;
   #lease = 0n;
+  #ttlSeconds = LEASE_SECONDS;
   #renewals = 0;
   #onRenewed: () => void = () => undefined;
   #status: Buffer = STATUS;
@@ -71,7 +71,7 @@ export class SimulatedAgent implements Disposable {
     await Promise.all([this.#followConfig(), this.#followRivals(), this.#showStatus()]);
     this.#repeat(
       () => this.#renew(),
-      () => PACE.renewMs - 500,
+      () => (this.#ttlSeconds * 1000 * 2) / 3 - 500,
     );
   }
 
@@ -174,7 +174,9 @@ export class SimulatedAgent implements Disposable {
     const before = this.#lease;
     if (before === 0n) {
       const grant = LeaseGrantRequest.encode({ ID: 0n, TTL: LEASE_SECONDS }).finish();
-      this.#lease = LeaseGrantResponse.decode(await this.#store.call("Lease/LeaseGrant", grant)).ID;
+      const granted = LeaseGrantResponse.decode(await this.#store.call("Lease/LeaseGrant", grant));
+      this.#lease = granted.ID;
+      this.#ttlSeconds = granted.TTL;
     } else await this.#renew();
     await this.#putStatus(before);
   }

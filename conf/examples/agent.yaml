@@ -14,8 +14,8 @@ store:
   key: /logagent/%s/collect_config
   # Key that holds this agent's status for as long as it lives; a second agent of the identity uses one below it. [LOGAGENT_STORE_STATUS_KEY]
   statusKey: /logagent/%s/status
-  # How long a dead agent still shows as alive. A longer time costs the store less; bake rollouts for longer than this. [LOGAGENT_STORE_LEASE_SECONDS]
-  leaseSeconds: 30
+  # How long a dead agent still shows as alive. Absent: 30, and up to 90 in a fleet of more than 900 on logstore. Bake rollouts for longer than this. [LOGAGENT_STORE_LEASE_SECONDS]
+  # leaseSeconds:
 
   tls:
     # PEM file of the authorities to trust; absent: the system's. [LOGAGENT_STORE_TLS_CA]

@@ -17,6 +17,9 @@ import type { Sender } from "../task/types.ts";
 import type { MemberDeps } from "./member-deps.ts";
 import { hostOf } from "./member-deps.ts";
 
+/** Unless `store.leaseSeconds` or the store says otherwise. */
+const LEASE_SECONDS = 30;
+
 /** The store has this long to take back the lease. Otherwise it runs out by itself. */
 const REVOKE_MS = 2_000;
 /** Behind a proxy, nothing shows a backup that was restored with our lease in it. So the keys are read again this often at least. */
@@ -155,7 +158,8 @@ export class Session {
     const { store, config, clock, random, log } = this.#deps;
     return LeaseKeeper.start({
       client: store,
-      ttlSeconds: config.store.leaseSeconds,
+      ttlSeconds: config.store.leaseSeconds ?? LEASE_SECONDS,
+      mayBeLonger: config.store.leaseSeconds === undefined,
       isOfFleet: true,
       onState: ({ kind }) => {
         this.status.changed();

@@ -3,10 +3,11 @@ import { systemClock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import { type Random, systemRandom } from "../../base/random.ts";
 import { type ClientLimits, clientLimits } from "../../conf/client-config.ts";
+import { FLEET_LEASE_KEY } from "../proto/fleet-lease.ts";
 import { AlarmRequest_AlarmAction, AlarmType } from "../proto/gen/rpc.ts";
 import { AuthCalls } from "./auth-calls.ts";
 import { AuthToken, type Credentials } from "./auth-token.ts";
-import { type CallContext, type CallPlan, callUnary } from "./call.ts";
+import { type CallContext, type CallPlan, callUnary, callWithRetries } from "./call.ts";
 import { ClusterCalls } from "./cluster-calls.ts";
 import type { Connection, MessageLimits, TlsOptions, TlsSource } from "./connection.ts";
 import { Connections } from "./connections.ts";
@@ -146,14 +147,20 @@ export class StoreClient implements Disposable {
     return watch(this.#context, options);
   }
 
-  /** `id` 0n or absent: the store chooses. Asked twice when an answer got lost; the lease nobody knows of runs out. */
+  /**
+   * `id` 0n or absent: the store chooses. `mayBeLonger`: see {@link FLEET_LEASE_KEY}. Asked twice when an answer got lost; the lease
+   * nobody knows of runs out.
+   */
   async leaseGrant(
     ttlSeconds: number,
-    options: CallOptions & { readonly id?: bigint },
+    options: CallOptions & { readonly id?: bigint; readonly mayBeLonger?: boolean },
   ): Promise<LeaseGrantResult> {
     const plan = { what: `grant a lease of ${ttlSeconds} s`, repeatable: true, signal: options.signal };
     const request = { TTL: ttlSeconds, ID: options.id ?? 0n };
-    const answer = await this.#unary(METHODS.leaseGrant, request, plan);
+    const answer = await callWithRetries(this.#context, plan, (attempt) => {
+      if (options.mayBeLonger) attempt.metadata.set(FLEET_LEASE_KEY, "true");
+      return attempt.connection.unary(METHODS.leaseGrant, request, attempt);
+    });
     return { header: headerOf(answer), id: answer.ID, ttlSeconds: answer.TTL };
   }
 

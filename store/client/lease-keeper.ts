@@ -15,6 +15,8 @@ export type LeaseState =
 export interface LeaseKeeperOptions {
   readonly client: Pick<StoreClient, "leaseGrant" | "leaseKeepAlive" | "leaseRevoke">;
   readonly ttlSeconds: number;
+  /** A store with many leases may grant a longer TTL. */
+  readonly mayBeLonger?: boolean;
   /** For one of thousands, with a TTL of many seconds: it renews after two thirds of it, on the beat of beat.ts, on one stream. */
   readonly isOfFleet?: boolean;
   readonly clock?: Clock;
@@ -119,9 +121,8 @@ export class LeaseKeeper implements AsyncDisposable {
   }
 
   async #grant(signal: AbortSignal): Promise<{ readonly id: bigint; readonly ttlSeconds: number }> {
-    const lease = await this.#persist(signal, () =>
-      this.#options.client.leaseGrant(this.#options.ttlSeconds, { signal }),
-    );
+    const { client, ttlSeconds, mayBeLonger = false } = this.#options;
+    const lease = await this.#persist(signal, () => client.leaseGrant(ttlSeconds, { signal, mayBeLonger }));
     this.#gone = new AbortController();
     this.#id = lease.id;
     this.#options.onState?.({ kind: "held", id: lease.id, ttlSeconds: lease.ttlSeconds });

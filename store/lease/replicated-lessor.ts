@@ -59,6 +59,10 @@ export class ReplicatedLessor implements Lessor, LeaseBindings {
     runAtOnce(this.reload());
   }
 
+  get size(): number {
+    return this.#leases.size;
+  }
+
   /**
    * Reads the leases anew from a backend whose content was replaced, in steps. This member does not lead then: there is no
    * deadline, and keys are attached after it, as at the start.

@@ -10,6 +10,8 @@ export interface Lease {
 }
 
 export interface Lessor {
+  /** The number of leases. */
+  readonly size: number;
   /** Leader only: starts deadlines for every lease, extended by its full TTL from now (a new leader extends all). */
   promote(nowMs: number): void;
   demote(): void;

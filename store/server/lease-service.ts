@@ -1,5 +1,7 @@
 import type { Random } from "../../base/random.ts";
+import { fleetTtlSeconds } from "../lease/fleet-ttl.ts";
 import type { Lessor } from "../lease/types.ts";
+import { FLEET_LEASE_KEY } from "../proto/fleet-lease.ts";
 import {
   LeaseGrantRequest,
   LeaseKeepAliveRequest,
@@ -61,7 +63,11 @@ export function leaseService(options: LeaseServiceOptions): ServiceTable {
 
 async function grant(options: LeaseServiceOptions, bytes: Uint8Array, context: CallContext): Promise<Buffer> {
   const request = decodeRequest(LeaseGrantRequest, bytes);
-  const value = request.ID === 0n ? { ...request, ID: freeLeaseId(options) } : request;
+  const ID = request.ID === 0n ? freeLeaseId(options) : request.ID;
+  const TTL = context.metadata.has(FLEET_LEASE_KEY)
+    ? fleetTtlSeconds({ ttlSeconds: request.TTL, leases: options.lessor.size })
+    : request.TTL;
+  const value = ID === request.ID && TTL === request.TTL ? request : { ID, TTL };
   await options.proposals.assertRoom({ $case: "leaseGrant", value }, context);
   const proposal = value === request ? bytes : LeaseGrantRequest.encode(value).finish();
   return options.proposals.answer("leaseGrant", proposal, context);

@@ -16,8 +16,8 @@ import { WAIT_TIMEOUT_DEFAULT_MS, type WaitFlags } from "./options.ts";
 import type { Run } from "./run.ts";
 import { waitForHosts } from "./wait.ts";
 
-/** The key of a dead agent stays for 30 s, and a busy one may write its figures only once a minute. */
-const SHORT_BAKE_MS = 60_000;
+/** The key of a dead agent stays for up to 90 s, and a busy one may write its figures only once a minute. */
+const SHORT_BAKE_MS = 90_000;
 
 /** After this the keys are read anew. */
 const CATCH_UP_MS_MAX = 5_000;
@@ -83,7 +83,7 @@ export async function makeChange(run: Run, request: ChangeRequest): Promise<Endi
   const bakeMs = request.pace?.bakeMs ?? SHORT_BAKE_MS;
   if (bakeMs < SHORT_BAKE_MS) {
     const blind = "may end before a dead agent, a loss or a growing lag shows";
-    run.io.err(`Warning: a bake of ${formatSeconds(bakeMs)} ${blind}; 1m or more sees them\n`);
+    run.io.err(`Warning: a bake of ${formatSeconds(bakeMs)} ${blind}; 90s or more sees them\n`);
   }
   return expectApplied(run, await writing(run, (ports) => applyChanges(ports, request)));
 }

@@ -38,6 +38,17 @@ for (const { name, start } of STORES) {
       await eventually(() => assert.equal(proxy.closedByClient, closed + 1));
     });
 
+    test("gets a longer lease among many only if it allows that, and only of logstore", async () => {
+      await using full = await start();
+      using own = StoreClient.create({ endpoints: [full.endpoint] });
+      await Promise.all(Array.from({ length: 300 }, () => own.leaseGrant(600, { signal })));
+      const granted = async (mayBeLonger: boolean) => {
+        await using keeper = LeaseKeeper.start({ client: own, ttlSeconds: 5, mayBeLonger });
+        return (await own.leaseTimeToLive(await keeper.held({ signal }), { signal })).grantedTtlSeconds;
+      };
+      assert.deepEqual([await granted(false), await granted(true)], [5, name === "logstore" ? 10 : 5]);
+    });
+
     test("keeps a lease beyond its TTL, and revokes it when it is closed", async () => {
       const states: LeaseState[] = [];
       const keeper = LeaseKeeper.start({ client, ttlSeconds: 2, onState: (state) => states.push(state) });
