@@ -1,9 +1,11 @@
 import { z } from "zod";
 import { containerFields } from "./container-field.ts";
 import { excludePathsField, pathField } from "./entry-paths.ts";
+import { type Journal, journalField } from "./journal-field.ts";
 import { lineRuleFields } from "./line-rules.ts";
 import { pathPatternField } from "./path-pattern-field.ts";
 import { checkRecordFields, recordFields, withFormat } from "./record-fields.ts";
+import { type Syslog, syslogField } from "./syslog-field.ts";
 import { topicField } from "./topic-field.ts";
 
 /** Longest line shipped as one record; a longer one is cut into parts, with a WARN and a count, never silently. */
@@ -36,6 +38,49 @@ const entryFields = {
   ...recordFields,
 };
 
+/** An entry with a `path`. What may be of any kind is read by `parseEntry`. */
 export const entrySchema = z.strictObject(entryFields).superRefine(checkRecordFields).overwrite(withFormat);
 
-export type Entry = z.output<typeof entrySchema>;
+/** These are about files, or about finding records in a stream of bytes. A message comes whole. */
+const ONLY_FOR_FILES = {
+  path: true,
+  excludePaths: true,
+  pathPattern: true,
+  container: true,
+  encoding: true,
+  multiline: true,
+  partialLineTimeoutMs: true,
+  ignoreOlderThanSeconds: true,
+} as const;
+
+const messageFields = z.strictObject(entryFields).omit(ONLY_FOR_FILES);
+
+export const journalEntrySchema = messageFields
+  .extend({ journal: journalField })
+  .superRefine(checkRecordFields)
+  .overwrite(withFormat);
+
+/** A port has no past to begin in. */
+export const syslogEntrySchema = messageFields
+  .omit({ from: true })
+  .extend({ syslog: syslogField })
+  .superRefine(checkRecordFields)
+  .overwrite(withFormat);
+
+/** Entries of all kinds have all of these, so that the rules for records need not know the kind. */
+type Fields = z.output<typeof entrySchema>;
+
+export type FileEntry = Fields & { readonly journal?: undefined; readonly syslog?: undefined };
+/** Its `path` is derived, and names no file: `journal:nginx.service`. */
+export type JournalEntry = Fields & { readonly journal: Journal; readonly syslog?: undefined };
+/** Its `path` is derived, and names no file: `syslog:tcp://0.0.0.0:5514`. */
+export type SyslogEntry = Fields & { readonly syslog: Syslog; readonly journal?: undefined };
+
+/** An entry that ships whole messages. */
+export type MessageEntry = JournalEntry | SyslogEntry;
+/** `path` is what an entry of any kind is known by. Code that takes it for a pattern of files asks for a {@link FileEntry}. */
+export type Entry = FileEntry | MessageEntry;
+
+export function isFileEntry(entry: Entry): entry is FileEntry {
+  return entry.journal === undefined && entry.syslog === undefined;
+}

@@ -1,4 +1,4 @@
-import type { Entry } from "./collect-config.ts";
+import { type Entry, isFileEntry } from "./collect-config.ts";
 import { excludedPatterns } from "./excluded-patterns.ts";
 import { shownValue } from "./field-issues.ts";
 import { fillEntry } from "./fill-entry.ts";
@@ -25,7 +25,7 @@ export function listChecks(
   const check: EntryCheck = (entry) => {
     const { entry: filled, refusal, warnings = [] } = fillEntry(entry, variables, options);
     if (refusal !== undefined) return { refusal };
-    const findings = checks.map((one) => one(filled));
+    const findings = (isFileEntry(filled) ? checks : []).map((one) => one(filled));
     const refused = findings.find((finding) => finding.refusal !== undefined)?.refusal;
     const isSame = filled.path === entry.path;
     return {

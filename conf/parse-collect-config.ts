@@ -1,7 +1,7 @@
 import { CodedError } from "../base/errors.ts";
-import { type Entry, entrySchema } from "./collect-config.ts";
+import { type Entry, entrySchema, isFileEntry } from "./collect-config.ts";
 import { decodeText } from "./decode-text.ts";
-import { parseFields, shownValue } from "./field-issues.ts";
+import { shownValue } from "./field-issues.ts";
 import {
   idleOffEntries,
   type MergedList,
@@ -10,6 +10,7 @@ import {
   type WrittenList,
 } from "./fleet/merge-lists.ts";
 import { findJsonError } from "./json-syntax.ts";
+import { parseEntry } from "./parse-entry.ts";
 import { pathSlips, pathsAmongPatterns } from "./path-slips.ts";
 import { ruleSlips } from "./rule-slips.ts";
 import { withWordEdges } from "./stored-patterns.ts";
@@ -21,7 +22,7 @@ export const ENTRIES_MAX = 10_000;
 const SHOWN_ISSUES_MAX = 10;
 
 /** Names of the fields that an entry may have. */
-export const ENTRY_FIELDS: readonly string[] = Object.keys(entrySchema.shape);
+export const ENTRY_FIELDS: readonly string[] = [...Object.keys(entrySchema.shape), "journal", "syslog"];
 /** The same, and what says that an entry does not run. */
 export const LIST_FIELDS: readonly string[] = [...ENTRY_FIELDS, "off"];
 
@@ -127,7 +128,7 @@ function readEntry(
     };
   }
   const { entry: raw, warnings } = isStored ? withWordEdges(written) : { entry: written, warnings: [] };
-  const parsed = parseFields(entrySchema, raw);
+  const parsed = parseEntry(raw);
   if (parsed.kind === "invalid") {
     return { entry: undefined, refusals: parsed.issues.map((issue) => issue.sentence), warnings };
   }
@@ -141,6 +142,7 @@ function readEntry(
 }
 
 function slipsIn(entry: Entry): EntryFinding {
+  if (!isFileEntry(entry)) return { warnings: ruleSlips(entry) };
   const excluded = entry.excludePaths.flatMap((pattern, index) =>
     pathSlips(pattern).map((slip) => `excludePaths[${index}] is ${shownValue(pattern)}: ${slip}`),
   );

@@ -1,6 +1,7 @@
 import { systemClock as clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { AgentConfig } from "../conf/agent-config.ts";
+import { isFileEntry } from "../conf/collect-config.ts";
 import type { CheckpointStore } from "./checkpoint/checkpoint-store.ts";
 import { openFilesLimit } from "./open-files-limit.ts";
 import type { WrittenFiles } from "./own/written-files.ts";
@@ -13,9 +14,9 @@ import { FileClaims } from "./source/shared/file-claims.ts";
 import { LeftFiles } from "./source/shared/left-files.ts";
 import { OpenFiles } from "./source/shared/open-files.ts";
 import type { ScanQueue } from "./source/shared/scan-queue.ts";
+import { startTask } from "./start-task.ts";
 import { Pulse } from "./task/pulse.ts";
 import { Supervisor } from "./task/supervisor.ts";
-import { startTailTask } from "./task/tail-task.ts";
 
 /** The supervisor of an agent's tasks, with all that these share. */
 export function openSupervisor(
@@ -40,10 +41,10 @@ export function openSupervisor(
   const deps = { ...rest, claims, openFiles, deletedFiles, leftFiles, allow, clock, logger };
   const pulse = new Pulse(deps);
   return new Supervisor({
-    startTask: (entry, sender) => startTailTask(entry, { ...deps, ...sender }, pulse),
+    startTask: (entry, sender) => startTask(entry, { ...deps, ...sender, config }, pulse),
     onConfig: (entries) => {
       parts.own.noteEntries(entries);
-      void followPaths(entries, deps);
+      void followPaths(entries.filter(isFileEntry), deps);
     },
     onClose: () => leftFiles.close(),
     onClosed: () => leftFiles.sayAbandoned(),

@@ -1,6 +1,14 @@
+import type { AgentConfig } from "../../conf/agent-config.ts";
 import type { Entry } from "../../conf/collect-config.ts";
+import type { TailDeps } from "../source/context/tail-deps.ts";
 
-export type { TailDeps } from "../source/context/tail-deps.ts";
+export type { TailDeps };
+
+/** What the supervisor has for a task of any kind. */
+export type TaskDeps = TailDeps & Sender & { readonly config: AgentConfig };
+
+/** Returns at once. Trouble is shown in the task's status. */
+export type StartTask<Kind extends Entry, Deps = TaskDeps> = (entry: Kind, deps: Deps) => TailTask;
 
 /** Whom a task ships as. */
 export interface Sender {

@@ -1,0 +1,52 @@
+import { z } from "zod";
+
+/** From the gravest on: the place of a word is its number in the journal and in syslog (RFC 5424 §6.2.1). */
+export const PRIORITIES = ["emerg", "alert", "crit", "err", "warning", "notice", "info", "debug"] as const;
+/** Where journald keeps what outlasts a boot. */
+export const JOURNAL_DIRECTORY_DEFAULT = "/var/log/journal";
+
+/** Units, or identifiers, of one entry. */
+const FILTERS_MAX = 64;
+/** systemd's limit for the name of a unit. */
+const NAME_CHARACTERS_MAX = 255;
+
+const nameField = z
+  .string()
+  .min(1)
+  .max(NAME_CHARACTERS_MAX)
+  .regex(/^\P{Cc}*$/u, "a name without control characters");
+
+/** An empty list is refused: it reads as "none", and would ship all. */
+const filterField = z.array(nameField).min(1).max(FILTERS_MAX).optional();
+
+/** Which messages of the systemd journal an entry ships. A message has to pass each filter that is given; `{}` is the whole journal. */
+export const journalField = z.strictObject({
+  /** As for `journalctl --unit`. */
+  units: filterField,
+  /** This priority and the graver ones. */
+  priority: z.enum(PRIORITIES).optional(),
+  /** As for `journalctl --identifier`. */
+  identifiers: filterField,
+  /** The folder with the journal's files. Absent: the journal of this machine. */
+  directory: z
+    .string()
+    .max(4096)
+    .regex(/^(?:\/|\$\{)\P{Cc}*$/u, "an absolute path")
+    .optional(),
+  /** What the entry is known by. Absent: its filters, so that other filters make another entry, with a place of its own in the journal. */
+  name: nameField.optional(),
+});
+
+export type Journal = z.output<typeof journalField>;
+
+/** `journal:nginx.service,priority=info`. The order in which filters are written does not count. */
+export function journalPath({ name, units = [], identifiers = [], priority, directory }: Journal): string {
+  const sorted = (names: readonly string[]) => [...new Set(names)].sort();
+  const filters = [
+    ...sorted(units),
+    ...sorted(identifiers).map((identifier) => `identifier=${identifier}`),
+    ...(priority === undefined ? [] : [`priority=${priority}`]),
+    ...(directory === undefined ? [] : [`directory=${directory}`]),
+  ];
+  return `journal:${name ?? (filters.join(",") || "all")}`;
+}
