@@ -1,10 +1,11 @@
 import { compileGlob, type Glob, GlobError } from "../base/glob.ts";
+import type { FileEntry } from "./collect-config.ts";
 import { compileExcluded, excludedPaths } from "./excluded-paths.ts";
 import { shownValue } from "./field-issues.ts";
 import type { EntryCheck } from "./parse-collect-config.ts";
 
 /** Refuses what is no pattern in `excludePaths`, and warns of one that does not do what it is there for. */
-export const excludedPatterns: EntryCheck = (entry) => {
+export const excludedPatterns: EntryCheck<FileEntry> = (entry) => {
   const warnings: string[] = [];
   for (const [index, pattern] of entry.excludePaths.entries()) {
     const name = `excludePaths[${index}] is ${shownValue(pattern)}`;

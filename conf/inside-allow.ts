@@ -1,4 +1,7 @@
-import { compileGlob, type Glob, GlobError, type Segment } from "../base/glob.ts";
+import { compileGlob, escapeGlob, type Glob, GlobError, type Segment } from "../base/glob.ts";
+import type { FileEntry, JournalEntry } from "./collect-config.ts";
+import { shownValue } from "./field-issues.ts";
+import { JOURNAL_DIRECTORY_DEFAULT } from "./journal-field.ts";
 import type { EntryCheck } from "./parse-collect-config.ts";
 
 /** The `allow` of an agent. */
@@ -11,20 +14,41 @@ interface Allowed {
  * inside one of the allowed patterns, level by level; what cannot be proven is refused. (What a symbolic link leads to is
  * checked again on the open descriptor.)
  */
-export function insideAllow(allow: Allowed): EntryCheck {
-  const allowed = allow.patterns.flatMap((pattern) => compileGlob(pattern, { dot: true })).map(levelsOf);
-  return (entry) => {
-    let globs: readonly Glob[];
-    try {
-      globs = compileGlob(entry.path);
-    } catch (error) {
-      if (!(error instanceof GlobError)) throw error;
-      return { refusal: `the path cannot be used: ${error.why}` };
-    }
-    const isInside = globs.every((glob) => allowed.some((outer) => covers(outer, levelsOf(glob))));
-    if (isInside) return {};
+export function insideAllow(allow: Allowed): EntryCheck<Pick<FileEntry, "path">> {
+  const isInside = coverOf(allow);
+  return ({ path }) => {
+    const answer = isInside(path);
+    if (answer instanceof GlobError) return { refusal: `the path cannot be used: ${answer.why}` };
+    if (answer) return {};
     const expected = `expected a path inside ${allow.patterns.join(" or ")}`;
-    return { refusal: `the path is not inside allow, ${expected}${folderHint(entry.path, allow)}` };
+    return { refusal: `the path is not inside allow, ${expected}${folderHint(path, allow)}` };
+  };
+}
+
+/** The same of a journal. `journalctl` chooses the files, so all that is below the folder has to be allowed. */
+export function journalInsideAllow(allow: Allowed): EntryCheck<JournalEntry> {
+  const isInside = coverOf(allow);
+  return ({ journal: { directory = JOURNAL_DIRECTORY_DEFAULT } }) => {
+    const files = `${escapeGlob(directory.replace(/\/+$/, ""))}/**`;
+    const answer = isInside(files);
+    const subject = `the journal's folder ${shownValue(directory)}`;
+    if (answer instanceof GlobError) return { refusal: `${subject} cannot be used: ${answer.why}` };
+    if (answer) return {};
+    const mend = `add ${JSON.stringify(files)} to allow in the agent's file`;
+    return { refusal: `${subject} is not inside allow, which is ${allow.patterns.join(" and ")}: ${mend}` };
+  };
+}
+
+/** Is all that a pattern matches allowed? */
+function coverOf({ patterns }: Allowed): (pattern: string) => boolean | GlobError {
+  const allowed = patterns.flatMap((pattern) => compileGlob(pattern, { dot: true })).map(levelsOf);
+  return (pattern) => {
+    try {
+      return compileGlob(pattern).every((glob) => allowed.some((outer) => covers(outer, levelsOf(glob))));
+    } catch (error) {
+      if (error instanceof GlobError) return error;
+      throw error;
+    }
   };
 }
 

@@ -2,8 +2,9 @@ import { type Entry, isFileEntry } from "./collect-config.ts";
 import { excludedPatterns } from "./excluded-patterns.ts";
 import { shownValue } from "./field-issues.ts";
 import { fillEntry } from "./fill-entry.ts";
-import { insideAllow } from "./inside-allow.ts";
-import type { EntryCheck } from "./parse-collect-config.ts";
+import { insideAllow, journalInsideAllow } from "./inside-allow.ts";
+import type { EntryCheck, EntryFinding } from "./parse-collect-config.ts";
+import { TakenPorts } from "./taken-ports.ts";
 import type { Variables } from "./variables-in-text.ts";
 
 /** What an agent holds a collect config against. */
@@ -21,11 +22,11 @@ export function listChecks(
   { allow, variables }: ListRules,
   options: { readonly isLastGood?: boolean } = {},
 ): readonly EntryCheck[] {
-  const checks = [insideAllow({ patterns: allow }), excludedPatterns, uniquePaths()];
+  const findingsOf = checksByKind({ patterns: allow });
   const check: EntryCheck = (entry) => {
     const { entry: filled, refusal, warnings = [] } = fillEntry(entry, variables, options);
     if (refusal !== undefined) return { refusal };
-    const findings = (isFileEntry(filled) ? checks : []).map((one) => one(filled));
+    const findings = findingsOf(filled);
     const refused = findings.find((finding) => finding.refusal !== undefined)?.refusal;
     const isSame = filled.path === entry.path;
     return {
@@ -34,6 +35,19 @@ export function listChecks(
     };
   };
   return [check];
+}
+
+/** For entries whose variables have their values. */
+function checksByKind(allow: {
+  readonly patterns: readonly string[];
+}): (entry: Entry) => readonly EntryFinding[] {
+  const [ofFiles, ofJournal] = [insideAllow(allow), journalInsideAllow(allow)];
+  const [unique, ports] = [uniquePaths(), new TakenPorts()];
+  return (entry) => {
+    if (isFileEntry(entry)) return [ofFiles(entry), excludedPatterns(entry), unique(entry)];
+    if (entry.journal !== undefined) return [ofJournal(entry), unique(entry)];
+    return [{ refusal: ports.take(entry, shownValue(entry.path)) }];
+  };
 }
 
 /** Two that are written differently may be the same on this agent. */

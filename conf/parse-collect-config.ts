@@ -11,10 +11,12 @@ import {
 } from "./fleet/merge-lists.ts";
 import { findJsonError } from "./json-syntax.ts";
 import { parseEntry } from "./parse-entry.ts";
-import { pathSlips, pathsAmongPatterns } from "./path-slips.ts";
-import { ruleSlips } from "./rule-slips.ts";
+import { journalFiles, pathSlips, pathsAmongPatterns } from "./path-slips.ts";
+import { filterSlips, ruleSlips } from "./rule-slips.ts";
 import { withWordEdges } from "./stored-patterns.ts";
+import { TakenPorts } from "./taken-ports.ts";
 import type { Variables } from "./variables-in-text.ts";
+import { isSection, MESSAGE_SOURCES, messageSourceOf } from "./written-entry.ts";
 
 /** Entries in one collect config. */
 export const ENTRIES_MAX = 10_000;
@@ -22,7 +24,7 @@ export const ENTRIES_MAX = 10_000;
 const SHOWN_ISSUES_MAX = 10;
 
 /** Names of the fields that an entry may have. */
-export const ENTRY_FIELDS: readonly string[] = [...Object.keys(entrySchema.shape), "journal", "syslog"];
+export const ENTRY_FIELDS: readonly string[] = [...Object.keys(entrySchema.shape), ...MESSAGE_SOURCES];
 /** The same, and what says that an entry does not run. */
 export const LIST_FIELDS: readonly string[] = [...ENTRY_FIELDS, "off"];
 
@@ -34,7 +36,7 @@ export interface EntryFinding {
   readonly warnings?: readonly string[];
 }
 
-export type EntryCheck = (entry: Entry) => EntryFinding;
+export type EntryCheck<Kind = Entry> = (entry: Kind) => EntryFinding;
 
 export interface CollectConfig {
   readonly entries: readonly Entry[];
@@ -79,16 +81,16 @@ function checkList(merged: MergedList, { checks = [], isStored = false }: ParseO
     throw badConfig([`the list has ${merged.entries.length} entries, expected at most ${ENTRIES_MAX}`]);
   }
   const numbers = new Map(merged.off.map(({ path, number }) => [path, number]));
+  const ports = new TakenPorts();
   const read = merged.entries.map((placed) => {
-    const pathTwice: EntryCheck = ({ path }) => {
-      const first = numbers.get(path);
-      if (first !== undefined)
-        return { refusal: `the same path is in entry ${first}, expected each path once` };
-      numbers.set(path, placed.number);
-      return {};
+    const rivalOf = (entry: Entry) => {
+      const first = numbers.get(entry.path);
+      if (first !== undefined) return pathTwice(entry, first);
+      numbers.set(entry.path, placed.number);
+      return entry.syslog && ports.take(entry, nameOf(placed));
     };
-    const allChecks = [pathTwice, controlCharacterInPath, slipsIn, ...checks];
-    const { entry, refusals, warnings } = readEntry(placed.written, { checks: allChecks, isStored });
+    const allChecks = [controlCharacterInPath, slipsIn, ...checks];
+    const { entry, refusals, warnings } = readEntry(placed.written, { rivalOf, checks: allChecks, isStored });
     const named = (clauses: readonly string[]) => clauses.map((clause) => `${nameOf(placed)}: ${clause}`);
     return { entry, refusals: named(refusals), warnings: named(warnings) };
   });
@@ -106,33 +108,43 @@ function offForNothing(merged: MergedList): readonly string[] {
   );
 }
 
-function hasField(written: unknown, name: string): boolean {
-  return typeof written === "object" && written !== null && name in written;
+function pathTwice({ journal }: Entry, first: number): string {
+  const hint = journal === undefined ? "" : ': give each its own "journal.name"';
+  return `the same path is in entry ${first}, expected each path once${hint}`;
+}
+
+/** Where `off` is true or false, and the entry has a path, the merging has taken it away. Clauses on why it has not. */
+function offMistakes({ off, ...fields }: Record<string, unknown>): readonly string[] {
+  const source = messageSourceOf(fields);
+  const parsed = parseEntry(fields);
+  const ofSource = parsed.kind === "invalid" ? parsed.issues.filter(({ path }) => path[0] === source) : [];
+  if (ofSource.length > 0) return ofSource.map(({ sentence }) => sentence);
+  return [`field "off" has to be true or false, beside a "${source ?? "path"}"`];
 }
 
 /** One entry, if its fields are valid, and what is to be said of it, in clauses. */
 function readEntry(
   written: unknown,
-  { checks, isStored }: Required<ParseOptions>,
+  {
+    rivalOf,
+    checks,
+    isStored,
+  }: Required<ParseOptions> & { readonly rivalOf: (entry: Entry) => string | undefined },
 ): {
   readonly entry: Entry | undefined;
   readonly refusals: readonly string[];
   readonly warnings: readonly string[];
 } {
-  // Where it is true or false, the merging has taken it away.
-  if (hasField(written, "off")) {
-    return {
-      entry: undefined,
-      refusals: ['field "off" has to be true or false, beside a "path"'],
-      warnings: [],
-    };
-  }
+  if (isSection(written) && "off" in written)
+    return { entry: undefined, refusals: offMistakes(written), warnings: [] };
   const { entry: raw, warnings } = isStored ? withWordEdges(written) : { entry: written, warnings: [] };
   const parsed = parseEntry(raw);
   if (parsed.kind === "invalid") {
     return { entry: undefined, refusals: parsed.issues.map((issue) => issue.sentence), warnings };
   }
   const entry = parsed.value;
+  const rival = rivalOf(entry);
+  if (rival !== undefined) return { entry, refusals: [rival], warnings };
   const findings = checks.map((check) => check(entry));
   return {
     entry,
@@ -142,12 +154,18 @@ function readEntry(
 }
 
 function slipsIn(entry: Entry): EntryFinding {
-  if (!isFileEntry(entry)) return { warnings: ruleSlips(entry) };
+  if (!isFileEntry(entry)) return { warnings: [...filterSlips(entry), ...ruleSlips(entry)] };
   const excluded = entry.excludePaths.flatMap((pattern, index) =>
     pathSlips(pattern).map((slip) => `excludePaths[${index}] is ${shownValue(pattern)}: ${slip}`),
   );
   return {
-    warnings: [...pathSlips(entry.path), ...excluded, ...pathsAmongPatterns(entry), ...ruleSlips(entry)],
+    warnings: [
+      ...pathSlips(entry.path),
+      ...excluded,
+      ...journalFiles(entry),
+      ...pathsAmongPatterns(entry),
+      ...ruleSlips(entry),
+    ],
   };
 }
 

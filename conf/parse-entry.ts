@@ -2,21 +2,41 @@ import { type Entry, entrySchema, journalEntrySchema, syslogEntrySchema } from "
 import { UTF_8 } from "./encodings.ts";
 import { type Parsed, parseFields } from "./field-issues.ts";
 import { journalPath } from "./journal-field.ts";
+import { mistakenSource, sourceIssue } from "./source-mistakes.ts";
 import { syslogPath } from "./syslog-field.ts";
+import { isSection, messageSourceOf } from "./written-entry.ts";
+
+const SCHEMAS = { path: entrySchema, journal: journalEntrySchema, syslog: syslogEntrySchema };
+/** What an entry that ships messages has for the fields that it may not name. */
+const UNUSED = { excludePaths: [], encoding: UTF_8, from: "beginning" as const };
 
 /** One entry of any kind, with its defaults and its `path`. */
 export function parseEntry(written: unknown): Parsed<Entry> {
-  const has = (name: string) => typeof written === "object" && written !== null && name in written;
-  const unused = { excludePaths: [], encoding: UTF_8, from: "beginning" as const };
-  if (has("journal")) {
-    const parsed = parseFields(journalEntrySchema, written);
-    if (parsed.kind === "invalid") return parsed;
-    return { kind: "valid", value: { ...unused, ...parsed.value, path: journalPath(parsed.value.journal) } };
+  if (!isSection(written)) return parseFields(entrySchema, written);
+  const mistaken = mistakenSource(written);
+  if (mistaken !== undefined) return { kind: "invalid", issues: [mistaken] };
+  const parsed = parseKind(written);
+  if (parsed.kind === "valid") return parsed;
+  return { kind: "invalid", issues: parsed.issues.map((issue) => sourceIssue(issue, written)) };
+}
+
+/** The schema that an entry is held against. */
+export function schemaOfEntry(written: unknown) {
+  return SCHEMAS[messageSourceOf(written) ?? "path"];
+}
+
+function parseKind(written: unknown): Parsed<Entry> {
+  switch (messageSourceOf(written)) {
+    case "journal":
+      return withPath(parseFields(journalEntrySchema, written), ({ journal }) => journalPath(journal));
+    case "syslog":
+      return withPath(parseFields(syslogEntrySchema, written), ({ syslog }) => syslogPath(syslog));
+    case undefined:
+      return parseFields(entrySchema, written);
   }
-  if (has("syslog")) {
-    const parsed = parseFields(syslogEntrySchema, written);
-    if (parsed.kind === "invalid") return parsed;
-    return { kind: "valid", value: { ...unused, ...parsed.value, path: syslogPath(parsed.value.syslog) } };
-  }
-  return parseFields(entrySchema, written);
+}
+
+function withPath<Fields>(parsed: Parsed<Fields>, pathOf: (fields: Fields) => string) {
+  if (parsed.kind === "invalid") return parsed;
+  return { kind: "valid" as const, value: { ...UNUSED, ...parsed.value, path: pathOf(parsed.value) } };
 }

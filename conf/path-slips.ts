@@ -1,5 +1,5 @@
 import type { AgentConfig } from "./agent-config.ts";
-import type { Entry } from "./collect-config.ts";
+import type { FileEntry } from "./collect-config.ts";
 import { foreignNotation, needlessVariable } from "./path-notations.ts";
 
 /** A class of characters in a pattern, `[a-z]`, where no `\` stands before it. */
@@ -30,6 +30,14 @@ export function pathSlips(path: string, notationIn = foreignNotation): readonly 
   return slips;
 }
 
+/** A clause for a path that is meant for the journal. */
+export function journalFiles({ path }: Pick<FileEntry, "path">): readonly string[] {
+  if (!/^\/(?:var|run)\/log\/journal(?:\/|$)/.test(path)) return [];
+  return [
+    'the files of the systemd journal are binary, and have no lines: in place of "path" write "journal": {}',
+  ];
+}
+
 /** The same of the patterns that the agent's file allows; sentences. */
 export function allowSlips({ allow }: Pick<AgentConfig, "allow">): readonly string[] {
   const notationIn = (pattern: string) => needlessVariable(pattern) ?? foreignNotation(pattern);
@@ -42,7 +50,11 @@ export function allowSlips({ allow }: Pick<AgentConfig, "allow">): readonly stri
  * Patterns of `include` and `exclude` that look like paths of files: other programs call so what we call `path` and `excludePaths`.
  * Clauses.
  */
-export function pathsAmongPatterns({ path, include, exclude }: Pick<Entry, "path" | "include" | "exclude">) {
+export function pathsAmongPatterns({
+  path,
+  include,
+  exclude,
+}: Pick<FileEntry, "path" | "include" | "exclude">) {
   // What two levels of the entry's own path begin is no text that its lines are likely to have.
   const [root = ""] = /^\/[^/]+\/[^/]+/.exec(path) ?? [];
   const isPath = (pattern: string) => root !== "" && pattern.startsWith(root);

@@ -28,6 +28,16 @@ export function ruleSlips({ include, exclude, redact, key }: Entry): readonly st
   return slips;
 }
 
+/** Names of units that no unit can have, because several stand in one text; clauses. */
+export function filterSlips({ journal }: Entry): readonly string[] {
+  return (journal?.units ?? [])
+    .filter((unit) => /[\s,]/.test(unit))
+    .map((unit) => {
+      const meant = JSON.stringify(unit.split(/[\s,]+/).filter(Boolean));
+      return `field "journal.units" has ${JSON.stringify(unit)}, which is the name of no unit: write ${meant}`;
+    });
+}
+
 function delimited(field: string, pattern: string): string {
   const [, body = "", flags = ""] = DELIMITED.exec(pattern) ?? [];
   const known = [...new Set(flags)].filter((flag) => "ims".includes(flag)).join("");

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { escapeGlob } from "../../base/glob.ts";
 import { fillIn, type Variables } from "../variables-in-text.ts";
+import { isSection, pathOf } from "../written-entry.ts";
 
 /** A list as JSON has it. Nobody has checked its entries yet. */
 export interface WrittenList {
@@ -16,7 +17,7 @@ export interface PlacedEntry {
   readonly number: number;
   /** Without `off`, if that is true or false. */
   readonly written: unknown;
-  /** As it is written. Undefined: it has none. */
+  /** As it is written, or derived from what is written. Undefined: it has none. */
   readonly path: string | undefined;
   readonly isOff: boolean;
 }
@@ -73,8 +74,7 @@ export function pathValues(variables: Variables): Variables {
  */
 export function idleOffEntries({ off, hidden }: MergedList): readonly PlacedEntry[] {
   const effective = new Set(hidden.map(({ by }) => by));
-  const hasTopic = (written: unknown) =>
-    typeof written === "object" && written !== null && "topic" in written;
+  const hasTopic = (written: unknown) => isSection(written) && "topic" in written;
   return off.filter(
     (entry) => entry.group === undefined && !effective.has(entry) && !hasTopic(entry.written),
   );
@@ -90,15 +90,8 @@ function conflictOf({ entry, by }: MergedList["hidden"][number]): readonly Confl
 function placedEntries({ group, entries }: WrittenList): readonly PlacedEntry[] {
   return entries.map((written, index) => {
     const place = { group, number: index + 1 };
-    if (
-      typeof written !== "object" ||
-      written === null ||
-      !("path" in written) ||
-      typeof written.path !== "string"
-    )
-      return { ...place, written, path: undefined, isOff: false };
-    const { path } = written;
-    if (!("off" in written) || typeof written.off !== "boolean")
+    const path = pathOf(written);
+    if (path === undefined || !isSection(written) || typeof written.off !== "boolean")
       return { ...place, written, path, isOff: false };
     const { off, ...rest } = written;
     return { ...place, written: rest, path, isOff: off };

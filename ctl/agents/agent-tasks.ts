@@ -21,7 +21,7 @@ export interface AgentTask {
 }
 
 /** What the page needs of an entry; the rest of it is the agent's business. */
-const entrySchema = z.object({ path: z.string(), topic: z.string() });
+const entrySchema = z.object({ topic: z.string() });
 export type ListedEntry = Pick<AgentTask, "path" | "topic" | "group">;
 
 /** The entries that run, of these lists together; undefined for what no agent can run. */
@@ -30,7 +30,8 @@ export function listedEntries(
   lists: readonly ListSource[],
 ): readonly ListedEntry[] | undefined {
   try {
-    return mergedFor(status, lists).entries.map(({ written, group }) => ({
+    return mergedFor(status, lists).entries.map(({ path, written, group }) => ({
+      path: z.string().parse(path),
       ...entrySchema.parse(written),
       ...(group !== undefined && { group }),
     }));

@@ -1,9 +1,9 @@
 import { ALL } from "../../conf/fleet/keys.ts";
+import { isSection } from "../../conf/written-entry.ts";
 import { refusal as refusalText } from "../agents/findings.ts";
 import { conflictText } from "../agents/group-findings.ts";
 import { drawTable } from "../format/table.ts";
 import { diffEntries } from "../lists/diff-entries.ts";
-import { isSection } from "../lists/entries.ts";
 import { printable } from "../words.ts";
 import type {
   ExplainedEntry,

@@ -3,6 +3,7 @@ import { listChecks } from "../../conf/list-checks.ts";
 import { nearestHint } from "../../conf/nearest.ts";
 import { type EntryCheck, parseCollectConfig, readEntries } from "../../conf/parse-collect-config.ts";
 import { variablesIn } from "../../conf/variables-in-text.ts";
+import { decidingTexts, messageSourceOf } from "../../conf/written-entry.ts";
 import { CommandFailed } from "../usage-error.ts";
 
 /**
@@ -20,8 +21,7 @@ function checksOfAgent({ allow, variables }: StatusAccepts): readonly EntryCheck
   const isShown = (text: string) => !variablesIn(text).some((name) => hidden.has(name.toLowerCase()));
   const known = new Map(all.map(([name, value]) => [name, value ?? ""]));
   return listChecks({ allow, variables: known }).map(
-    (check) => (entry) =>
-      [entry.path, ...entry.excludePaths, entry.topic].every(isShown) ? check(entry) : {},
+    (check) => (entry) => (decidingTexts(entry).every(isShown) ? check(entry) : {}),
   );
 }
 
@@ -36,7 +36,9 @@ export function checkKnownFields(
     if (unknown === undefined) continue;
     throw new CommandFailed(
       `entry ${index + 1} has the field "${unknown}", which agent ${agent.ip} (version ${agent.version}) does not know` +
-        nearestHint(unknown, agent.knownFields),
+        (unknown === messageSourceOf(entry)
+          ? ": update the agent first"
+          : nearestHint(unknown, agent.knownFields)),
     );
   }
 }

@@ -1,15 +1,8 @@
 /** Entries as JSON or YAML has them, before anybody has checked them. */
 import { errorCode, errorMessage } from "../../base/errors.ts";
-import { entrySchema } from "../../conf/collect-config.ts";
+import { schemaOfEntry } from "../../conf/parse-entry.ts";
 import { readBoolean } from "../../conf/spelled-value.ts";
-
-export function isSection(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
-export function pathOf(entry: unknown): string | undefined {
-  return isSection(entry) && typeof entry.path === "string" ? entry.path : undefined;
-}
+import { isSection } from "../../conf/written-entry.ts";
 
 /** The result of reading a list or the names of groups, or why they cannot be used, as a clause. */
 export function orProblem<Value>(
@@ -26,7 +19,7 @@ export function orProblem<Value>(
 /** An entry of a YAML file with the types that its fields want: `topic: 2024` is text, and `off: yes` is true. */
 export function entryAsMeant(written: unknown): unknown {
   if (!isSection(written)) return written;
-  const issues = entrySchema.safeParse(written).error?.issues ?? [];
+  const issues = schemaOfEntry(written).safeParse(written).error?.issues ?? [];
   const entry = issues.reduce<unknown>(
     (mended, issue) =>
       issue.code === "invalid_type" ? withTypeAt(mended, issue.path, issue.expected) : mended,

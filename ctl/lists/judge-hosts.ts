@@ -2,6 +2,7 @@
 
 import type { StatusAccepts } from "../../conf/agent-status.ts";
 import { shownValue } from "../../conf/field-issues.ts";
+import { fillSource } from "../../conf/fill-source.ts";
 import type { HostLists } from "../../conf/fleet/host-lists.ts";
 import {
   type Conflict,
@@ -11,11 +12,14 @@ import {
   type PlacedEntry,
 } from "../../conf/fleet/merge-lists.ts";
 import { ENTRIES_MAX, readEntries } from "../../conf/parse-collect-config.ts";
+import { parseEntry } from "../../conf/parse-entry.ts";
 import { withWordEdges } from "../../conf/stored-patterns.ts";
+import { TakenPorts } from "../../conf/taken-ports.ts";
 import { fillIn, type Variables, variablesIn } from "../../conf/variables-in-text.ts";
+import { decidingTexts, isSection, messageSourceOf } from "../../conf/written-entry.ts";
 import type { FleetHost } from "../fleet/hosts.ts";
 import { checkConfig } from "./check-config.ts";
-import { isSection, orProblem } from "./entries.ts";
+import { orProblem } from "./entries.ts";
 import { withStandIns } from "./stand-ins.ts";
 
 export interface Verdict {
@@ -107,19 +111,22 @@ export class HostJudge {
     for (const { group, value } of lists) note(group, this.#read(value).problem);
     if (merged.entries.length > ENTRIES_MAX)
       note(undefined, `with those of its groups there are more than ${ENTRIES_MAX} entries`);
-    const paths = new Set<string>();
+    const noteOf = (entry: PlacedEntry, reason: string | undefined) =>
+      note(entry.group, reason && `entry ${shownValue(entry.path ?? entry.number)}: ${reason}`);
+    const [paths, ports] = [new Set<string>(), new TakenPorts()];
     for (const entry of [...merged.off, ...merged.entries]) {
       const path = fillIn(entry.path ?? "", rules.variables);
       const reason = this.#reasonOf(entry, rules) ?? (paths.has(path) ? PATH_TWICE : undefined);
-      note(entry.group, reason && `entry ${shownValue(entry.path ?? entry.number)}: ${reason}`);
+      noteOf(entry, reason ?? portRefusal(entry, { ports, variables: rules.variables }));
       if (!entry.isOff || entry.group === undefined) paths.add(path);
     }
+    for (const { entry } of merged.hidden) noteOf(entry, unknownSource(entry.written, rules.status));
     return found;
   }
 
   #reasonOf({ written, isOff }: PlacedEntry, rules: Rules): string | undefined {
     const { status, alike } = rules;
-    if (isOff) return unknownField({ off: true }, status);
+    if (isOff) return unknownField({ off: true }, status) ?? unknownSource(written, status);
     const { id, variables } = this.#entry(written);
     const reasonWith = (accepts?: StatusAccepts) =>
       unknownField(written, status) ?? refusalOf(written, accepts);
@@ -178,9 +185,26 @@ function inputsOf({ kind, variables }: Rules, used: readonly string[]): string {
 }
 
 function decidingVariables(written: unknown): readonly string[] {
-  if (!isSection(written)) return [];
-  const texts = [written.path, written.topic, written.excludePaths].flat();
-  return texts.flatMap((text) => (typeof text === "string" ? variablesIn(text.toLowerCase()) : []));
+  return decidingTexts(written).flatMap((text) => variablesIn(text.toLowerCase()));
+}
+
+/** An agent that does not know the source of an entry finds no path in it. So it neither hides the entry, nor turns it off. */
+function unknownSource(written: unknown, status: FleetHost["status"]): string | undefined {
+  const source = messageSourceOf(written);
+  return source && unknownField({ [source]: true }, status);
+}
+
+/** A clause if an earlier entry has its port. An address with a variable whose value is not shown is left to the agent. */
+function portRefusal(
+  placed: PlacedEntry,
+  { ports, variables }: { readonly ports: TakenPorts; readonly variables: Variables },
+): string | undefined {
+  if (placed.isOff || messageSourceOf(placed.written) !== "syslog") return undefined;
+  const parsed = parseEntry(placed.written);
+  if (parsed.kind === "invalid" || parsed.value.syslog === undefined) return undefined;
+  const filled = fillSource(parsed.value, variables);
+  const name = `${shownValue(placed.path)} of ${placed.group === undefined ? "the own list" : `group ${placed.group}`}`;
+  return "entry" in filled ? ports.take(filled.entry, name) : undefined;
 }
 
 function unknownField(written: unknown, status: FleetHost["status"]): string | undefined {

@@ -1,10 +1,11 @@
 /** What is wrong with a change by itself, whoever runs it. */
-import { entrySchema } from "../../conf/collect-config.ts";
-import { parseFields } from "../../conf/field-issues.ts";
+
 import { GROUPS_MAX } from "../../conf/fleet/group-names.ts";
 import { readEntries } from "../../conf/parse-collect-config.ts";
+import { parseEntry } from "../../conf/parse-entry.ts";
+import { isSection, pathOf } from "../../conf/written-entry.ts";
 import { checkConfig } from "../lists/check-config.ts";
-import { isSection, orProblem } from "../lists/entries.ts";
+import { orProblem } from "../lists/entries.ts";
 import { counted, namedHosts } from "../words.ts";
 import type { Change, Comparison } from "./changes.ts";
 import type { FleetFile } from "./fleet-file.ts";
@@ -97,8 +98,8 @@ function mistakesOf(
 
 function issuesOf(written: unknown) {
   const { off, ...fields } = isSection(written) ? written : {};
-  if (off === true && typeof fields.path === "string") return [];
-  const parsed = parseFields(entrySchema, isSection(written) ? fields : written);
+  if (off === true && pathOf(fields) !== undefined) return [];
+  const parsed = parseEntry(isSection(written) ? fields : written);
   return parsed.kind === "invalid" ? parsed.issues : [];
 }
 

@@ -4,8 +4,8 @@ import { decodeText } from "../../conf/decode-text.ts";
 import { type FieldIssue, fieldName, parseFields, shownValue } from "../../conf/field-issues.ts";
 import { groupNameField } from "../../conf/fleet/group-names.ts";
 import { ALL } from "../../conf/fleet/keys.ts";
+import { isSection } from "../../conf/written-entry.ts";
 import { readYaml, type YamlText } from "../../conf/yaml-text.ts";
-import { isSection } from "../lists/entries.ts";
 import { CommandFailed } from "../usage-error.ts";
 import { printable } from "../words.ts";
 

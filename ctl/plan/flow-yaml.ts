@@ -1,5 +1,5 @@
 import { isIPv4 } from "node:net";
-import { isSection } from "../lists/entries.ts";
+import { isSection } from "../../conf/written-entry.ts";
 import { printable } from "../words.ts";
 
 /** Needs no quotes at any place of a YAML text. */

@@ -2,6 +2,7 @@ import { Command, Option } from "commander";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import { isFolderLocked } from "../../base/folder-lock.ts";
 import type { AgentConfig } from "../../conf/agent-config.ts";
+import { isFileEntry } from "../../conf/collect-config.ts";
 import { type Audit, audit } from "../audit/audit.ts";
 import { auditText } from "../audit/audit-text.ts";
 import { findPlaces } from "../audit/file-places.ts";
@@ -58,7 +59,7 @@ async function unshippedFiles(config: AgentConfig): Promise<readonly string[]> {
   try {
     await using agent = await readAgent(config);
     if (agent === undefined) return [];
-    for (const entry of agent.entries) {
+    for (const entry of agent.entries.filter(isFileEntry)) {
       const { unclear, missed } = await inspect(entry, agent.deps);
       sentences.push(...unclear.map(unclearNote));
       for (const { path, lane } of missed)

@@ -8,6 +8,7 @@ import { shownValue } from "../../conf/field-issues.ts";
 import { fileProblem } from "../../conf/file-problem.ts";
 import { mergeLists } from "../../conf/fleet/merge-lists.ts";
 import { type MergedConfig, parseCollectConfig, readEntries } from "../../conf/parse-collect-config.ts";
+import { messageSourceOf } from "../../conf/written-entry.ts";
 import { entryChecks } from "../config/entry-checks.ts";
 import { readTokenFile } from "../sink/kafka/connection/oauth-tokens.ts";
 import { literalNameProblem } from "../source/disk/literal-name.ts";
@@ -80,7 +81,8 @@ async function readCollect(path: string, config: AgentConfig): Promise<MergedCon
 function literalNames({ merged }: MergedConfig, { networkMounts }: AgentConfig): readonly string[] {
   const mounts = new MountTable({ allowsNetwork: networkMounts });
   const slips: string[] = [];
-  for (const { path = "", number } of merged.entries) {
+  for (const { path = "", number, written } of merged.entries) {
+    if (messageSourceOf(written) !== undefined) continue;
     const problem = literalNameProblem(path, mounts);
     if (problem !== undefined) slips.push(`entry ${number} (${shownValue(path)}): ${problem}`);
   }

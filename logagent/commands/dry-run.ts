@@ -2,7 +2,7 @@ import { pino } from "pino";
 import { systemClock } from "../../base/clock.ts";
 import { systemRandom } from "../../base/random.ts";
 import type { AgentConfig } from "../../conf/agent-config.ts";
-import type { Entry } from "../../conf/collect-config.ts";
+import { type Entry, isFileEntry } from "../../conf/collect-config.ts";
 import { prefixOfTemplate } from "../../conf/fleet/keys.ts";
 import type { MergedList } from "../../conf/fleet/merge-lists.ts";
 import type { Variables } from "../../conf/variables-in-text.ts";
@@ -86,7 +86,7 @@ export async function readAgent(config: AgentConfig): Promise<AgentOnDisk | unde
     disk,
     folder,
   });
-  await followPaths(entries, deps);
+  await followPaths(entries.filter(isFileEntry), deps);
   return {
     entries,
     merged,

@@ -1,7 +1,7 @@
 /** What `logagent explain` says of the lists that entries come from. */
 import { compileGlob, GlobError, matchesAny } from "../../base/glob.ts";
 import type { Entry } from "../../conf/collect-config.ts";
-import { pathValues } from "../../conf/fleet/merge-lists.ts";
+import { type PlacedEntry, pathValues } from "../../conf/fleet/merge-lists.ts";
 import { fillIn } from "../../conf/variables-in-text.ts";
 import type { AgentOnDisk } from "./dry-run.ts";
 
@@ -16,9 +16,13 @@ export function originNotes(entry: Entry, { entries, merged }: AgentOnDisk): rea
 export function whyOff(file: string, { merged, variables }: AgentOnDisk): string | undefined {
   const values = pathValues(variables);
   const off = merged.off.find(({ path = "" }) => matches({ pattern: fillIn(path, values), file }));
-  if (off === undefined) return undefined;
+  return off && offText(file, off);
+}
+
+/** A sentence on a file, or on a derived path. */
+export function offText(subject: string, off: PlacedEntry): string {
   const list = off.group === undefined ? "the agent's own list" : `group ${off.group}`;
-  return `${file} is not shipped: entry ${off.number} of ${list} turns ${off.path} off.`;
+  return `${subject} is not shipped: entry ${off.number} of ${list} turns ${off.path} off.`;
 }
 
 function matches({ pattern, file }: { readonly pattern: string; readonly file: string }): boolean {

@@ -1,7 +1,7 @@
 import { closeSync } from "node:fs";
 import { dirname, relative } from "node:path";
 import { isCompressedName } from "../../base/generation-name.ts";
-import type { Entry } from "../../conf/collect-config.ts";
+import type { FileEntry } from "../../conf/collect-config.ts";
 import type { CheckpointRecord } from "../checkpoint/record.ts";
 import { topicOfFile } from "../rules/file-texts.ts";
 import { isCompressed } from "../source/compressed/unpack.ts";
@@ -62,7 +62,7 @@ export function rowsOf(
   return [...generations, ...others.values()];
 }
 
-export function laneText(entry: Entry, lane: string, rows: readonly ExplainedFile[]): string {
+export function laneText(entry: FileEntry, lane: string, rows: readonly ExplainedFile[]): string {
   const nameOf = (path: string | undefined) => (path === undefined ? "-" : relative(dirname(lane), path));
   const cells = rows
     .filter((row) => row.lane === lane)

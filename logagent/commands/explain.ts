@@ -2,7 +2,7 @@ import { dirname, join, resolve } from "node:path";
 import { Command } from "commander";
 import { CodedError } from "../../base/errors.ts";
 import { namesBefore, uncompressedPath } from "../../base/generation-name.ts";
-import type { Entry } from "../../conf/collect-config.ts";
+import { type FileEntry, isFileEntry } from "../../conf/collect-config.ts";
 import { foldersOf } from "../checkpoint/gone-records.ts";
 import { keyOf } from "../checkpoint/record.ts";
 import type { TailDeps } from "../source/context/tail-deps.ts";
@@ -14,6 +14,7 @@ import { withConfig } from "./config-option.ts";
 import type { AgentOnDisk } from "./dry-run.ts";
 import { readAgent } from "./dry-run.ts";
 import { originNotes, whyOff } from "./entry-origins.ts";
+import { isAboutMessages, journalBlocks, messageBlocks } from "./explain-messages.ts";
 import { laneText, rowsOf } from "./explain-text.ts";
 import { loadConfig } from "./load-config.ts";
 
@@ -21,19 +22,24 @@ import { loadConfig } from "./load-config.ts";
 export function explainCommand(): Command {
   return withConfig(new Command("explain"))
     .description("say why a file is or is not shipped, and list the rotated files of its log; only reads")
-    .argument("<path>", "a log, or one of its rotated files")
+    .argument("<path>", "a log, or one of its rotated files; journal or syslog for the entries of that kind")
     .action(explain);
 }
 
 async function explain(typed: string, flags: { readonly config: string }): Promise<void> {
-  const path = resolve(typed);
+  const path = isAboutMessages(typed) ? typed : resolve(typed);
   const { config } = await loadConfig(flags.config);
   await using agent = await readAgent(config);
   if (agent === undefined) {
     const why = `no agent has applied a collect config in ${config.dataDir} yet. Start the agent, and put its list`;
     throw new CodedError("ENOCONFIG", `Cannot explain ${path}: ${why}`);
   }
-  const blocks: string[] = [];
+  const blocks = isAboutMessages(typed) ? messageBlocks(typed, agent) : await fileBlocks(path, agent);
+  process.stdout.write(`${blocks.join("\n\n")}\n`);
+}
+
+async function fileBlocks(path: string, agent: AgentOnDisk): Promise<readonly string[]> {
+  const blocks = [...journalBlocks(path, agent)];
   for (const entry of entriesNear(path, agent)) {
     const inspection = await inspect(entry, agent.deps);
     const rows = rowsOf(inspection, agent.deps);
@@ -49,17 +55,17 @@ async function explain(typed: string, flags: { readonly config: string }): Promi
     if (isOwner || lanes.size > 0) blocks.push(...originNotes(entry, agent), ...inspection.problems);
   }
   if (blocks.length === 0) blocks.push(whyOff(path, agent) ?? whyUnclaimed(path, agent.deps));
-  process.stdout.write(`${blocks.join("\n\n")}\n`);
+  return blocks;
 }
 
 /** The entry that matches a path, and those whose logs may have been rotated to there. */
-function entriesNear(path: string, { entries, deps }: AgentOnDisk): readonly Entry[] {
+function entriesNear(path: string, { entries, deps }: AgentOnDisk): readonly FileEntry[] {
   const folders = [dirname(path), dirname(dirname(path))];
   const logs = folders.flatMap((folder) => namesBefore(path).map(({ before }) => join(folder, before)));
   const near = new Set([path, uncompressedPath(path), ...logs].map((one) => deps.claims.ownerOf(one)));
   for (const record of deps.checkpoints.records())
     if (foldersOf(record).some((folder) => folders.includes(folder))) near.add(record.entry);
-  return entries.filter((entry) => near.has(entry.path));
+  return entries.filter(isFileEntry).filter((entry) => near.has(entry.path));
 }
 
 function isSameFileAs(found: string | undefined, asked: string): boolean {

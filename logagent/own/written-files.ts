@@ -2,7 +2,7 @@ import { fstatSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { clearPathsBefore } from "../../base/generation-name.ts";
 import type { AgentConfig } from "../../conf/agent-config.ts";
-import type { Entry } from "../../conf/collect-config.ts";
+import { type Entry, isFileEntry } from "../../conf/collect-config.ts";
 import type { FileIdentity } from "../checkpoint/record.ts";
 import { keyOf } from "../checkpoint/record.ts";
 import { outputFileName } from "../sink/topic-file-name.ts";
@@ -79,7 +79,9 @@ export class WrittenFiles implements OwnFiles {
 
   /** Call this before the tasks of a config start. */
   noteEntries(entries: readonly Entry[]): void {
-    this.#reads = entries.map(({ path, excludePaths = [] }) => ({ path, excludePaths: [...excludePaths] }));
+    this.#reads = entries
+      .filter(isFileEntry)
+      .map(({ path, excludePaths = [] }) => ({ path, excludePaths: [...excludePaths] }));
     this.#isNoted = false;
     this.noteTopics(entries.filter(({ pathPattern }) => pathPattern === undefined).map(({ topic }) => topic));
   }

@@ -1,5 +1,5 @@
 import { Slice } from "../../base/slice.ts";
-import type { Entry } from "../../conf/collect-config.ts";
+import type { FileEntry } from "../../conf/collect-config.ts";
 import { topicOfFile } from "../rules/file-texts.ts";
 import type { TailDeps } from "./context/tail-deps.ts";
 import { LEFT_OUT } from "./shared/file-claims.ts";
@@ -10,7 +10,7 @@ import { LEFT_OUT } from "./shared/file-claims.ts";
  * now excludes it. No scan begins until this is done.
  */
 export async function followPaths(
-  entries: readonly (Pick<Entry, "path" | "topic"> & Partial<Entry>)[],
+  entries: readonly (Pick<FileEntry, "path" | "topic"> & Partial<FileEntry>)[],
   { checkpoints, claims, clock, scans }: Pick<TailDeps, "checkpoints" | "claims" | "clock" | "scans">,
 ): Promise<void> {
   const widened = entries.filter(

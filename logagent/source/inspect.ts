@@ -1,5 +1,5 @@
 import { isCompressedName } from "../../base/generation-name.ts";
-import type { Entry } from "../../conf/collect-config.ts";
+import type { FileEntry } from "../../conf/collect-config.ts";
 import { RECORD_KEEP_MS } from "../checkpoint/long-gone.ts";
 import { SourceContext } from "./context/source-context.ts";
 import type { TailDeps } from "./context/tail-deps.ts";
@@ -27,7 +27,7 @@ export interface Inspection {
 }
 
 /** Takes the survey that a task takes, and does not act on it. It changes records, so `deps.checkpoints` must not be written to disk. */
-export async function inspect(entry: Entry, deps: TailDeps): Promise<Inspection> {
+export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspection> {
   const context = new SourceContext(entry, deps);
   const { signal } = new AbortController();
   const { findings, steps } = await new Survey(new HeldFiles(context)).take({ signal });

@@ -1,5 +1,5 @@
 import { errorMessage } from "../../base/errors.ts";
-import type { Entry } from "../../conf/collect-config.ts";
+import type { FileEntry } from "../../conf/collect-config.ts";
 import { SourceContext } from "../source/context/source-context.ts";
 import type { Hint, HintTarget } from "../source/disk/folder-hints.ts";
 import { TailSource } from "../source/tail-source.ts";
@@ -9,7 +9,7 @@ import type { TailDeps, TailTask, TaskStatus } from "./types.ts";
 
 /** Starts shipping an entry. Trouble with files is shown in the status and tried again; it never throws for that. */
 export function startTailTask(
-  entry: Entry,
+  entry: FileEntry,
   deps: TailDeps,
   /** One for all tasks of an agent. */
   pulse: Pulse = new Pulse(deps),
@@ -18,7 +18,7 @@ export function startTailTask(
 }
 
 class RunningTailTask implements TailTask, PulseMember, HintTarget {
-  readonly entry: Entry;
+  readonly entry: FileEntry;
   readonly #context: SourceContext;
   readonly #source: TailSource;
   readonly #pulse: Pulse;
@@ -26,7 +26,7 @@ class RunningTailTask implements TailTask, PulseMember, HintTarget {
   #isStarting = true;
   #stopped: Promise<void> | undefined;
 
-  constructor(entry: Entry, deps: TailDeps, pulse: Pulse) {
+  constructor(entry: FileEntry, deps: TailDeps, pulse: Pulse) {
     this.entry = entry;
     deps.claims.add(entry);
     this.#context = new SourceContext(entry, deps);

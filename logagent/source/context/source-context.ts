@@ -1,5 +1,5 @@
 import type { Logger } from "../../../base/log.ts";
-import type { Entry } from "../../../conf/collect-config.ts";
+import type { FileEntry } from "../../../conf/collect-config.ts";
 import type { Loss } from "../../checkpoint/loss.ts";
 import { lossesOfRest, lostBytes } from "../../checkpoint/loss.ts";
 import type { BytesHash, CheckpointRecord, LossReason } from "../../checkpoint/record.ts";
@@ -15,7 +15,7 @@ import { newTotals, type TailTotals } from "./totals.ts";
 
 /** The shared state of one task. The task claims its files under this object. */
 export class SourceContext {
-  readonly entry: Entry;
+  readonly entry: FileEntry;
   readonly deps: TailDeps;
   readonly logger: Logger;
   readonly totals: TailTotals = newTotals();
@@ -27,7 +27,7 @@ export class SourceContext {
   /** The matching paths that the agent writes itself, as of the last scan. */
   ownPaths: ReadonlySet<string> = new Set();
 
-  constructor(entry: Entry, deps: TailDeps) {
+  constructor(entry: FileEntry, deps: TailDeps) {
     this.entry = entry;
     this.deps = deps;
     this.settling = new Settling(deps, this);

@@ -1,4 +1,4 @@
-import type { Entry } from "../../../conf/collect-config.ts";
+import type { FileEntry } from "../../../conf/collect-config.ts";
 import { UTF_16 } from "../../../conf/encodings.ts";
 import { encodingOfFile, HEAD_BYTES, otherEncoding, UTF_32 } from "../../framing/file-encoding.ts";
 import { LinePipeline } from "../../rules/line-pipeline.ts";
@@ -13,7 +13,7 @@ export const ABOUT_ENCODING = "encoding of ";
 
 /** Chooses the encoding of each file of an entry, from the entry's setting or the file's byte order mark. */
 export class FileEncodings {
-  readonly #entry: Entry;
+  readonly #entry: FileEntry;
   readonly #problems: Problems;
   readonly #own: LinePipeline;
   /** By encoding. */
@@ -21,7 +21,7 @@ export class FileEncodings {
   readonly #told = new Set<string>();
 
   /** Throws PatternError. */
-  constructor(entry: Entry, problems: Problems) {
+  constructor(entry: FileEntry, problems: Problems) {
     this.#entry = entry;
     this.#problems = problems;
     this.#own = new LinePipeline(entry);

@@ -1,6 +1,6 @@
 import { clearPathsBefore } from "../../../base/generation-name.ts";
 import { compileGlob, type Glob, matchesAny } from "../../../base/glob.ts";
-import type { Entry } from "../../../conf/collect-config.ts";
+import type { FileEntry } from "../../../conf/collect-config.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../conf/excluded-paths.ts";
 import { ENTRIES_MAX } from "../../../conf/parse-collect-config.ts";
 import { APPLIED_ENTRIES_MAX } from "../../checkpoint/applied-entries.ts";
@@ -24,7 +24,7 @@ interface Claimant {
 }
 
 /** The fields that decide which files an entry claims. */
-type Claiming = Pick<Entry, "path"> & Partial<Pick<Entry, "excludePaths">>;
+type Claiming = Pick<FileEntry, "path"> & Partial<Pick<FileEntry, "excludePaths">>;
 
 /** The owner of a file that every matching entry excludes. No real entry has this path. */
 export const LEFT_OUT = "left out";
