@@ -3,6 +3,7 @@ import { compileGroups } from "../base/named-groups.ts";
 import type { Entry } from "./collect-config.ts";
 import { shownValue } from "./field-issues.ts";
 import type { EntryFinding } from "./parse-collect-config.ts";
+import { POD_FOLDERS, POD_VARIABLES, podPattern, withoutPodStandIns } from "./pod-variables.ts";
 import { expectedOfTopic } from "./topic-field.ts";
 import { BUILT_IN_VARIABLES } from "./variables-field.ts";
 import {
@@ -16,6 +17,7 @@ import {
 
 /** `[a-z]` of a path pattern; what is escaped begins none. */
 const CLASS = /\\.|\[[!^]?.[^\]]*\]/gs;
+const POD_HINT = ` (the names of a pod are known in "topic", "key" and "fields", for a path in ${POD_FOLDERS.join(" or ")} without "pathPattern")`;
 
 /** An entry as its agent runs it: with a refusal, as it was written. */
 export interface FilledEntry extends EntryFinding {
@@ -26,8 +28,29 @@ export interface FilledEntry extends EntryFinding {
  * The entry with the values of its variables. They are text, also in a path, where a `*` of a value is no pattern. In `fields` an unknown
  * one stays as it is written: such text was valid before there were variables. So do the groups of `pathPattern`, for each file has its
  * own. `isLastGood`: the entry ran before, perhaps with a version that had no variables: its path then stays as it is written, too.
+ * An entry that names its pods' namespace, pod or container gets the `pathPattern` that finds them.
  */
 export function fillEntry(entry: Entry, variables: Variables, { isLastGood = false } = {}): FilledEntry {
+  const ofAgent = withoutPodStandIns(variables);
+  const names = entry.pathPattern === undefined ? podVariablesIn(entry, ofAgent) : [];
+  const pathPattern = names.length === 0 ? undefined : podPattern(fillIn(entry.path, ofAgent), names);
+  if (pathPattern === undefined) return fillTexts(entry, ofAgent, isLastGood);
+  if (!names.every((name) => variables.has(name))) {
+    const refusal = `the agent is too old to find ${asWritten(names)} in the path of a pod's log: update it, or write a "pathPattern"`;
+    return { entry, refusal };
+  }
+  const filled = fillTexts({ ...entry, pathPattern }, ofAgent, isLastGood);
+  return filled.refusal === undefined ? filled : { ...filled, entry };
+}
+
+/** A variable of the agent with such a name counts first: it did before there were those of pods. */
+function podVariablesIn({ topic, key, fields }: Entry, ofAgent: Variables): readonly string[] {
+  const texts = [topic, ...(isText(key) ? [key] : []), ...Object.values(fields)];
+  const used = texts.flatMap(variablesIn).map((name) => name.toLowerCase());
+  return POD_VARIABLES.filter((name) => used.includes(name) && !ofAgent.has(name));
+}
+
+function fillTexts(entry: Entry, variables: Variables, isLastGood: boolean): FilledEntry {
   const groups = entry.pathPattern === undefined ? [] : compileGroups(entry.pathPattern).names;
   const ofFile = new Set(groups.map((name) => name.toLowerCase()));
   const known = new Set([...variables.keys(), ...ofFile]);
@@ -110,5 +133,6 @@ function unknownIn(text: string, known: ReadonlySet<string>): string | undefined
   const unknown = variablesIn(text).filter((name) => !known.has(name.toLowerCase()));
   if (unknown.length === 0) return undefined;
   const what = unknown.length === 1 ? "the unknown variable" : "the unknown variables";
-  return `${what} ${asWritten(unknown)}, known are ${asWritten(known)}`;
+  const hint = unknown.some((name) => POD_VARIABLES.includes(name.toLowerCase())) ? POD_HINT : "";
+  return `${what} ${asWritten(unknown)}, known are ${asWritten(known)}${hint}`;
 }

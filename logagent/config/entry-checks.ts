@@ -6,6 +6,7 @@ import { fillEntry } from "../../conf/fill-entry.ts";
 import type { HostLists, ListSource } from "../../conf/fleet/host-lists.ts";
 import { type ListRules, listChecks } from "../../conf/list-checks.ts";
 import { type EntryCheck, type MergedConfig, parseLists } from "../../conf/parse-collect-config.ts";
+import { POD_STAND_INS } from "../../conf/pod-variables.ts";
 import type { Variables } from "../../conf/variables-in-text.ts";
 
 type Asking = Pick<AgentConfig, "allow" | "variables" | "ip">;
@@ -47,7 +48,8 @@ export function listRules(config: Asking, { ip }: Pick<Reader, "ip"> = {}): List
 export function variablesOf(config: Pick<Asking, "variables" | "ip">, ip?: string): Variables {
   const identity = ip ?? (config.ip === "auto" ? anyAddress() : config.ip);
   const all = { hostname: hostname(), ip: identity, ...config.variables };
-  return new Map(Object.entries(all).map(([name, value]) => [name.toLowerCase(), value]));
+  const own = new Map(Object.entries(all).map(([name, value]) => [name.toLowerCase(), value]));
+  return new Map([...own, ...[...POD_STAND_INS].filter(([name]) => !own.has(name))]);
 }
 
 /** Which of them leads to the store is asked when the agent runs. */

@@ -2,8 +2,9 @@ import { clearPathsBefore } from "../../base/generation-name.ts";
 import { compileGroups, type GroupPattern } from "../../base/named-groups.ts";
 import type { Entry } from "../../conf/collect-config.ts";
 import { shownValue } from "../../conf/field-issues.ts";
+import { isPodPattern } from "../../conf/pod-variables.ts";
 import { expectedOfTopic } from "../../conf/topic-field.ts";
-import { fillIn, type Variables } from "../../conf/variables-in-text.ts";
+import { fillIn, type Variables, variablesIn } from "../../conf/variables-in-text.ts";
 
 /** What an entry says of the lines of one file. */
 export type FileTexts = Pick<Entry, "topic" | "fields">;
@@ -61,7 +62,14 @@ function keptOf(entry: Asked, text: string): Kept {
 
 function find(entry: Asked, pattern: GroupPattern, path: string): Found {
   const parts = partsOfPath(pattern, path);
-  if (parts === undefined) return { problem: "pathPattern does not match its path" };
+  if (parts !== undefined) return filledWith(entry, parts);
+  if (!isPodPattern(entry.pathPattern ?? "")) return { problem: "pathPattern does not match its path" };
+  // A stray file among the logs of pods ships if it has a topic. Its variables stay as they are written, like all unknown ones.
+  if (variablesIn(entry.topic).length === 0) return filledWith(entry, new Map());
+  return { problem: "its topic needs the names of a pod, and its path is not that of a pod's log" };
+}
+
+function filledWith(entry: Asked, parts: Variables): Found {
   const topic = fillIn(entry.topic, parts);
   const expected = expectedOfTopic(topic);
   if (expected !== undefined)
