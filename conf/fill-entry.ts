@@ -1,7 +1,8 @@
 import { escapeGlob } from "../base/glob.ts";
 import { compileGroups } from "../base/named-groups.ts";
-import type { Entry } from "./collect-config.ts";
+import { type Entry, isFileEntry, type MessageEntry } from "./collect-config.ts";
 import { shownValue } from "./field-issues.ts";
+import { fillSource } from "./fill-source.ts";
 import type { EntryFinding } from "./parse-collect-config.ts";
 import { POD_FOLDERS, POD_VARIABLES, podPattern, withoutPodStandIns } from "./pod-variables.ts";
 import { expectedOfTopic } from "./topic-field.ts";
@@ -32,6 +33,7 @@ export interface FilledEntry extends EntryFinding {
  */
 export function fillEntry(entry: Entry, variables: Variables, { isLastGood = false } = {}): FilledEntry {
   const ofAgent = withoutPodStandIns(variables);
+  if (!isFileEntry(entry)) return fillMessageEntry(entry, ofAgent);
   const names = entry.pathPattern === undefined ? podVariablesIn(entry, ofAgent) : [];
   const pathPattern = names.length === 0 ? undefined : podPattern(fillIn(entry.path, ofAgent), names);
   if (pathPattern === undefined) return fillTexts(entry, ofAgent, isLastGood);
@@ -41,6 +43,17 @@ export function fillEntry(entry: Entry, variables: Variables, { isLastGood = fal
   }
   const filled = fillTexts({ ...entry, pathPattern }, ofAgent, isLastGood);
   return filled.refusal === undefined ? filled : { ...filled, entry };
+}
+
+/** Its path is no pattern: it is derived again, from the field with its values. */
+function fillMessageEntry(entry: MessageEntry, variables: Variables): FilledEntry {
+  const source = fillSource(entry, variables);
+  if ("refusal" in source) return { entry, ...source };
+  const filled = fillTexts({ ...source.entry, path: "" }, variables, false);
+  return {
+    ...filled,
+    entry: filled.refusal === undefined ? { ...filled.entry, path: source.entry.path } : entry,
+  };
 }
 
 /** A variable of the agent with such a name counts first: it did before there were those of pods. */
