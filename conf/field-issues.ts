@@ -20,13 +20,20 @@ export type Parsed<Value> =
   | { readonly kind: "valid"; readonly value: Value }
   | { readonly kind: "invalid"; readonly issues: readonly FieldIssue[] };
 
-/** `input` by the schema, or the schema's complaints in our words: zod's own speak of its types, not of the fields. */
-export function parseFields<Value>(schema: z.ZodType<Value>, input: unknown): Parsed<Value> {
+/**
+ * `input` by the schema, or the schema's complaints in our words: zod's own speak of its types, not of the fields. `otherNames`: fields
+ * that would have chosen another schema, and that a typo may stand for.
+ */
+export function parseFields<Value>(
+  schema: z.ZodType<Value>,
+  input: unknown,
+  otherNames: readonly string[] = [],
+): Parsed<Value> {
   const result = schema.safeParse(input);
   if (result.success) return { kind: "valid", value: result.data };
   const issues = result.error.issues.flatMap((issue): FieldIssue[] => {
     if (issue.code === "unrecognized_keys") {
-      const known = fieldNamesAt(schema, issue.path);
+      const known = [...fieldNamesAt(schema, issue.path), ...(issue.path.length === 0 ? otherNames : [])];
       return issue.keys.map((key) => ({
         path: [...issue.path, key],
         sentence: `unknown field "${fieldName([...issue.path, key])}"${nearestHint(key, known)}`,

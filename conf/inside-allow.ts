@@ -14,7 +14,7 @@ interface Allowed {
  * inside one of the allowed patterns, level by level; what cannot be proven is refused. (What a symbolic link leads to is
  * checked again on the open descriptor.)
  */
-export function insideAllow(allow: Allowed): EntryCheck<Pick<FileEntry, "path">> {
+export function insideAllow(allow: Allowed): EntryCheck<FileEntry> {
   const isInside = coverOf(allow);
   return ({ path }) => {
     const answer = isInside(path);

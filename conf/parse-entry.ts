@@ -4,7 +4,7 @@ import { type Parsed, parseFields } from "./field-issues.ts";
 import { journalPath } from "./journal-field.ts";
 import { mistakenSource, sourceIssue } from "./source-mistakes.ts";
 import { syslogPath } from "./syslog-field.ts";
-import { isSection, messageSourceOf } from "./written-entry.ts";
+import { isSection, MESSAGE_SOURCES, messageSourceOf } from "./written-entry.ts";
 
 const SCHEMAS = { path: entrySchema, journal: journalEntrySchema, syslog: syslogEntrySchema };
 /** What an entry that ships messages has for the fields that it may not name. */
@@ -32,7 +32,7 @@ function parseKind(written: unknown): Parsed<Entry> {
     case "syslog":
       return withPath(parseFields(syslogEntrySchema, written), ({ syslog }) => syslogPath(syslog));
     case undefined:
-      return parseFields(entrySchema, written);
+      return parseFields(entrySchema, written, MESSAGE_SOURCES);
   }
 }
 

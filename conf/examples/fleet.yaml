@@ -4,6 +4,7 @@ groups:
   all:
     collect:
       - { path: /var/log/syslog, topic: syslog }
+      - { journal: { priority: warning }, topic: journal }
   web:
     members: [10.0.0.7, 10.0.0.8]
     collect:

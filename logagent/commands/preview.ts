@@ -3,7 +3,7 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import { systemClock as clock, sleepUnlessAborted } from "../../base/clock.ts";
 import { CodedError, errorCode } from "../../base/errors.ts";
 import { createLogger } from "../../base/log.ts";
-import { type Entry, entrySchema } from "../../conf/collect-config.ts";
+import { entrySchema, type FileEntry, isFileEntry } from "../../conf/collect-config.ts";
 import { parseFields, shownValue } from "../../conf/field-issues.ts";
 import { fillEntry } from "../../conf/fill-entry.ts";
 import { findJsonError } from "../../conf/json-syntax.ts";
@@ -18,7 +18,7 @@ import { loadConfig } from "./load-config.ts";
 import { PreviewSink } from "./preview-sink.ts";
 
 interface PreviewFlags {
-  readonly from: Entry["from"];
+  readonly from: FileEntry["from"];
   readonly lines?: number;
   readonly maxLineBytes?: number;
   readonly entry?: string;
@@ -142,7 +142,7 @@ function report(source: TailSource, context: SourceContext, sink: PreviewSink): 
   process.stderr.write(`${sink.lines} lines\n`);
 }
 
-function parseEntry(path: string, flags: PreviewFlags, variables: Variables): Entry {
+function parseEntry(path: string, flags: PreviewFlags, variables: Variables): FileEntry {
   const { off, ...further } = furtherFields(path, flags.entry);
   if (off === true) process.stderr.write("The entry is off. This is what it would ship if it were on.\n");
   const fields = {
@@ -154,7 +154,7 @@ function parseEntry(path: string, flags: PreviewFlags, variables: Variables): En
   };
   const parsed = parseFields(entrySchema, fields);
   const filled = parsed.kind === "valid" ? fillEntry(parsed.value, variables) : undefined;
-  if (filled !== undefined && filled.refusal === undefined) return filled.entry;
+  if (filled !== undefined && filled.refusal === undefined && isFileEntry(filled.entry)) return filled.entry;
   const problem = parsed.kind === "valid" ? filled?.refusal : parsed.issues[0]?.sentence;
   throw new CodedError("EBADCONFIG", `Cannot preview ${path}: ${problem}`);
 }

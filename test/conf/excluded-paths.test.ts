@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import type { Entry } from "../../conf/collect-config.ts";
+import type { FileEntry } from "../../conf/collect-config.ts";
 import { excludedPaths } from "../../conf/excluded-paths.ts";
 import { followPaths } from "../../logagent/source/follow-paths.ts";
 import { compress, kernelTick, openCase, rotate } from "../logagent/peer-cases/tail-case.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
 
-type Fields = Partial<Entry> & { readonly path: string };
+type Fields = Partial<FileEntry> & { readonly path: string };
 
 /** As a config is applied: first whose files are whose, then its tasks. */
 async function apply(bed: SourceBed, ...entries: readonly Fields[]): Promise<Running[]> {

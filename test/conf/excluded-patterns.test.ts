@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { isFileEntry } from "../../conf/collect-config.ts";
 import { excludedPatterns } from "../../conf/excluded-patterns.ts";
 import { parseCollectConfig } from "../../conf/parse-collect-config.ts";
 
 const parse = (path: string, ...excludePaths: readonly string[]) =>
   parseCollectConfig(Buffer.from(JSON.stringify([{ path, topic: "t", excludePaths }])), {
-    checks: [excludedPatterns],
+    checks: [(entry) => (isFileEntry(entry) ? excludedPatterns(entry) : {})],
   });
 
 suite("excludePaths of a collect config", () => {

@@ -7,7 +7,7 @@ import type { Logger } from "../../base/log.ts";
 import { nodeDisk } from "../../base/node-disk.ts";
 import { type Random, seededRandom } from "../../base/random.ts";
 import { OPEN_FILES_DEFAULT_MAX } from "../../conf/agent-config.ts";
-import { type Entry, entrySchema } from "../../conf/collect-config.ts";
+import { entrySchema, type FileEntry } from "../../conf/collect-config.ts";
 import { CheckpointStore } from "../../logagent/checkpoint/checkpoint-store.ts";
 import { SourceContext } from "../../logagent/source/context/source-context.ts";
 import type { TailDeps } from "../../logagent/source/context/tail-deps.ts";
@@ -102,11 +102,11 @@ export class SourceBed implements AsyncDisposable {
     };
   }
 
-  entry(fields: Partial<Entry> & { readonly path: string }): Entry {
+  entry(fields: Partial<FileEntry> & { readonly path: string }): FileEntry {
     return entrySchema.parse({ topic: "t", ...fields });
   }
 
-  start(fields: Partial<Entry> & { readonly path: string }): Running {
+  start(fields: Partial<FileEntry> & { readonly path: string }): Running {
     const context = new SourceContext(this.entry(fields), this.deps);
     this.claims.add(context.entry.path);
     return { source: new TailSource(context), context };

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
 import { compileGlob, matchesAny } from "../../../base/glob.ts";
-import type { Entry } from "../../../conf/collect-config.ts";
+import type { Entry, FileEntry } from "../../../conf/collect-config.ts";
 import { insideAllow } from "../../../conf/inside-allow.ts";
 import { findJsonError } from "../../../conf/json-syntax.ts";
 import { nearestName } from "../../../conf/nearest.ts";
@@ -340,7 +340,7 @@ suite("nearestName()", () => {
 
 suite("insideAllow()", () => {
   const check = (allow: readonly string[], path: string) =>
-    insideAllow(compileAllowList(allow))({ ...(parse('[{"path":"/a","topic":"t"}]')[0] as Entry), path })
+    insideAllow(compileAllowList(allow))({ ...(parse('[{"path":"/a","topic":"t"}]')[0] as FileEntry), path })
       .refusal;
 
   const cases: [allow: string[], path: string, isInside: boolean][] = [

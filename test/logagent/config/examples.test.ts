@@ -4,11 +4,10 @@ import path from "node:path";
 import { suite, test } from "node:test";
 import { agentConfigSchema } from "../../../conf/agent-config.ts";
 import { exampleAgentConfig } from "../../../conf/example-config.ts";
-import { insideAllow } from "../../../conf/inside-allow.ts";
+import { listChecks } from "../../../conf/list-checks.ts";
 import { parseAgentConfig } from "../../../conf/load.ts";
 import { ENTRY_FIELDS, parseCollectConfig } from "../../../conf/parse-collect-config.ts";
 import { leafFields } from "../../../conf/schema-fields.ts";
-import { compileAllowList } from "../../../logagent/source/disk/allow-list.ts";
 
 const folder = path.resolve(import.meta.dirname, "../../../conf/examples");
 const read = (name: string): string => readFileSync(path.join(folder, name), "utf8");
@@ -41,9 +40,7 @@ suite("conf/examples", () => {
   }
 
   test("collect-config.json is valid with the default allow", () => {
-    const check = insideAllow(compileAllowList(agentConfigSchema.parse({}).allow));
-    assert.ok(
-      parseCollectConfig(Buffer.from(read("collect-config.json")), { checks: [check] }).entries.length > 1,
-    );
+    const checks = listChecks({ allow: agentConfigSchema.parse({}).allow, variables: new Map() });
+    assert.ok(parseCollectConfig(Buffer.from(read("collect-config.json")), { checks }).entries.length > 1);
   });
 });

@@ -5,7 +5,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { systemClock } from "../../../base/clock.ts";
 import { nodeDisk } from "../../../base/node-disk.ts";
 import { seededRandom } from "../../../base/random.ts";
-import type { Entry } from "../../../conf/collect-config.ts";
+import { type Entry, isFileEntry } from "../../../conf/collect-config.ts";
 import { followPaths } from "../../../logagent/source/follow-paths.ts";
 import { Pulse } from "../../../logagent/task/pulse.ts";
 import { Supervisor } from "../../../logagent/task/supervisor.ts";
@@ -30,8 +30,11 @@ function supervise(bed: SourceBed): Supervisor {
   const deps = { ...bed.deps, clock: systemClock };
   const pulse = new Pulse(deps);
   return new Supervisor({
-    startTask: (entry) => startTailTask(entry, deps, pulse),
-    onConfig: (entries) => void followPaths(entries, bed.deps),
+    startTask: (entry) => {
+      assert.ok(isFileEntry(entry));
+      return startTailTask(entry, deps, pulse);
+    },
+    onConfig: (entries) => void followPaths(entries.filter(isFileEntry), bed.deps),
     onClose: () => deps.leftFiles?.close(),
     onClosed: () => deps.leftFiles?.sayAbandoned(),
     drainMs: 10_000,
