@@ -16,6 +16,10 @@ export function messageSourceOf(written: unknown): MessageSource | undefined {
   return isSection(written) ? MESSAGE_SOURCES.find((name) => name in written) : undefined;
 }
 
+export function isAboutFiles(written: unknown): boolean {
+  return messageSourceOf(written) === undefined;
+}
+
 /** What it is known by: its `path`, or the one that is derived. Undefined: it has none, or a mistake in the field that would give it. */
 export function pathOf(written: unknown): string | undefined {
   if (!isSection(written)) return undefined;

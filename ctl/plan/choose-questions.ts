@@ -2,7 +2,7 @@
 import type { PlacedEntry } from "../../conf/fleet/merge-lists.ts";
 import { type AskedEntry, QUESTION_BYTES_MAX, QUESTION_ENTRIES_MAX } from "../../conf/fleet/question.ts";
 import { digestOf } from "../../conf/fleet/staging.ts";
-import { isSection, messageSourceOf } from "../../conf/written-entry.ts";
+import { isAboutFiles, isSection } from "../../conf/written-entry.ts";
 import type { AffectedHost } from "./effects.ts";
 
 /** Without `--ask`. */
@@ -50,7 +50,7 @@ export function chooseQuestions(affected: readonly AffectedHost[], sample: Sampl
   const byHost = new Map<string, readonly Subject[]>();
   for (const { host } of spread) {
     const fresh = host.verdict.fresh
-      .filter(isAboutFiles)
+      .filter(({ written }) => isAboutFiles(written))
       .map((placed) => ofEntry.get(placed) ?? subjectOf(placed));
     for (const subject of fresh) subject.hosts += 1;
     // An agent that follows no groups does not see questions either.
@@ -64,11 +64,6 @@ export function chooseQuestions(affected: readonly AffectedHost[], sample: Sampl
 
 export function questionText(subjects: readonly Subject[]): string {
   return JSON.stringify({ match: subjects.map(({ entry }) => entry) });
-}
-
-/** The question is which files match. */
-function isAboutFiles({ written }: PlacedEntry): boolean {
-  return messageSourceOf(written) === undefined;
 }
 
 function askedEntry({ path = "", written }: PlacedEntry): AskedEntry {

@@ -8,7 +8,7 @@ import { shownValue } from "../../conf/field-issues.ts";
 import { fileProblem } from "../../conf/file-problem.ts";
 import { mergeLists } from "../../conf/fleet/merge-lists.ts";
 import { type MergedConfig, parseCollectConfig, readEntries } from "../../conf/parse-collect-config.ts";
-import { messageSourceOf } from "../../conf/written-entry.ts";
+import { isAboutFiles } from "../../conf/written-entry.ts";
 import { entryChecks } from "../config/entry-checks.ts";
 import { readTokenFile } from "../sink/kafka/connection/oauth-tokens.ts";
 import { literalNameProblem } from "../source/disk/literal-name.ts";
@@ -82,7 +82,7 @@ function literalNames({ merged }: MergedConfig, { networkMounts }: AgentConfig):
   const mounts = new MountTable({ allowsNetwork: networkMounts });
   const slips: string[] = [];
   for (const { path = "", number, written } of merged.entries) {
-    if (messageSourceOf(written) !== undefined) continue;
+    if (!isAboutFiles(written)) continue;
     const problem = literalNameProblem(path, mounts);
     if (problem !== undefined) slips.push(`entry ${number} (${shownValue(path)}): ${problem}`);
   }

@@ -8,19 +8,22 @@ import type { HostLists, ListSource, Snapshot, Source } from "../../conf/fleet/h
 import { settingOfKey } from "../../conf/fleet/keys.ts";
 import type { MergedList } from "../../conf/fleet/merge-lists.ts";
 import { readEntries } from "../../conf/parse-collect-config.ts";
+import { isAboutFiles } from "../../conf/written-entry.ts";
 
 const sourceSchema = z.object({
   key: z.string(),
   revision: z.int().min(0),
   value: z.string(),
   isStaged: z.boolean(),
+  /** Of a list with entries for the journal or syslog. `value` lacks them, so that an older agent ships the files after a downgrade. */
+  wholeValue: z.string().optional(),
 });
 
 const configSchema = z.object({
   /** The key of the agent's own list: another identity must not run it. */
   key: z.string(),
   revision: z.int().min(0),
-  /** The list that ran, JSON text. An agent that knows no groups runs this one after a downgrade. */
+  /** The entries for files of the list that ran, JSON text. An agent that knows no groups runs this one after a downgrade. */
   value: z.string(),
   /** The keys that it was made of. Absent: the own key alone, as `value` has it. */
   sources: z.array(sourceSchema).optional(),
@@ -34,7 +37,7 @@ const contentSchema = configSchema.extend({
 /** The last collect config that was applied. */
 export type LastGood = Readonly<z.output<typeof contentSchema>>;
 /** The value of one key, as the agent remembers it. */
-export type KeptSource = Readonly<z.output<typeof sourceSchema>>;
+export type KeptSource = Readonly<Omit<z.output<typeof sourceSchema>, "wholeValue">>;
 
 /** The file that lets an agent start while the store is down. */
 export function lastGoodFile(disk: Disk, path: string): VersionedFile<LastGood> {
@@ -62,11 +65,11 @@ export function lastGoodOf(
   { lists, membership }: Pick<HostLists, "lists" | "membership">,
   merged: MergedList,
 ): LastGood {
-  const sources = [membership ?? [], lists].flat().map(keptSource);
+  const sources = [...[membership ?? []].flat().map(keptSource), ...lists.map(keptList)];
   const [first] = sources;
   if (first === undefined) return { key, revision, value: "[]" };
-  const entries = merged.entries.map(({ written }) => written);
-  const isOwnAlone = sources.length === 1 && first.key === key && !first.isStaged;
+  const entries = merged.entries.map(({ written }) => written).filter(isAboutFiles);
+  const isOwnAlone = sources.length === 1 && first.key === key && !first.isStaged && !("wholeValue" in first);
   // An older agent refuses the field `off`, also where it is false.
   if (isOwnAlone && isDeepStrictEqual(readEntries(Buffer.from(first.value)), entries))
     return { key, revision, value: first.value };
@@ -85,7 +88,8 @@ export function withFallback(
 }
 
 export function keptSources({ key, revision, value, sources }: LastGood): readonly KeptSource[] {
-  return sources ?? [{ key, revision, value, isStaged: false }];
+  if (sources === undefined) return [{ key, revision, value, isStaged: false }];
+  return sources.map(({ wholeValue, ...source }) => ({ ...source, value: wholeValue ?? source.value }));
 }
 
 /** The lists that ran, in the order in which they count. */
@@ -110,4 +114,11 @@ export function withKept(snapshot: Snapshot, kept: readonly KeptSource[]): Snaps
 
 function keptSource({ key, revision, value, isStaged }: Source): KeptSource {
   return { key, revision, value: Buffer.from(value).toString("utf8"), isStaged };
+}
+
+function keptList(list: ListSource): z.output<typeof sourceSchema> {
+  const kept = keptSource(list);
+  const entries = readEntries(list.value);
+  if (entries.every(isAboutFiles)) return kept;
+  return { ...kept, value: JSON.stringify(entries.filter(isAboutFiles)), wholeValue: kept.value };
 }

@@ -6,7 +6,7 @@ import { nodeDisk } from "../../../base/node-disk.ts";
 import { hostLists } from "../../../conf/fleet/host-lists.ts";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
 import { parseLists } from "../../../conf/parse-collect-config.ts";
-import { lastGoodFile, lastGoodOf } from "../../../logagent/config/last-good.ts";
+import { keptSources, lastGoodFile, lastGoodOf } from "../../../logagent/config/last-good.ts";
 import { temporaryFolder } from "../../support/process.ts";
 
 suite("lastGoodFile()", () => {
@@ -50,6 +50,14 @@ suite("lastGoodOf()", () => {
   test("keeps an own list alone as the store gave it", () => {
     const value = '[ {"path": "/a", "topic": "t"} ]';
     assert.deepEqual(keptOf(value), { key: keys.list, revision: 3, value });
+  });
+
+  test("has entries for the journal and for syslog only where an older agent does not look", () => {
+    const files = '[{"path":"/a","topic":"t"}]';
+    const value = `[{"journal":{},"topic":"j"},${files.slice(1, -1)},{"syslog":{"listen":"udp://[::]:514"},"off":true}]`;
+    const kept = keptOf(value);
+    assert.deepEqual([kept.value, kept.sources?.[0]?.value], [files, files]);
+    assert.deepEqual(keptSources(kept), [{ key: keys.list, revision: 3, value, isStaged: false }]);
   });
 
   test("has no `off` in the list that an older agent reads", () => {
