@@ -132,7 +132,7 @@ function checkNames(
 }
 
 /** Is one field the other, or within it? */
-function overlaps(a: string, b: string): boolean {
+export function overlaps(a: string, b: string): boolean {
   return `${a}.`.startsWith(`${b}.`) || `${b}.`.startsWith(`${a}.`);
 }
 

@@ -7,7 +7,7 @@ import { JsonLine } from "./json-line.ts";
 import { ecsSchema } from "./schemas/ecs-schema.ts";
 import { otelSchema } from "./schemas/otel-schema.ts";
 import { ownSchema } from "./schemas/own-schema.ts";
-import type { RecordOrigin, RecordStamp } from "./schemas/schema.ts";
+import type { MessageFacts, RecordOrigin, RecordStamp } from "./schemas/schema.ts";
 import { LineTimes } from "./time/line-times.ts";
 
 const SCHEMAS = { logagent: ownSchema, ecs: ecsSchema, otel: otelSchema };
@@ -19,6 +19,7 @@ interface RecordPlace {
   readonly offset: number;
   readonly mark: PartMark | undefined;
   readonly stamp: RecordStamp | undefined;
+  readonly message?: MessageFacts;
 }
 
 /** Makes the JSON of a record. Bytes that are no UTF-8 become U+FFFD. */
@@ -29,18 +30,18 @@ export function jsonEnvelopes(entry: Entry): ((origin: RecordOrigin) => JsonEnve
   if (!isJson(entry)) return undefined;
   const { schema = "logagent", jsonField: name } = entry;
   const times = entry.lineTime === false ? undefined : new LineTimes(entry);
-  // A container often has another zone than its server, and its runtime knows the exact time.
+  // A container often has another zone than its server, and its runtime knows the exact time. So does a message.
   const trustsRuntime = [entry.timeField, entry.timePattern, entry.timeZone].every(
     (rule) => rule === undefined,
   );
   return (origin) => {
-    const write = SCHEMAS[schema](origin);
+    const write = SCHEMAS[schema](origin, name);
     const readAtMs = Date.parse(origin.readAt);
-    return (record, { offset, mark, stamp }) => {
+    return (record, { offset, mark, stamp, message }) => {
       const text = asBuffer(record).toString();
+      const isStamped = stamp !== undefined || message?.time !== undefined;
       // A time in the middle of a line is not the line's.
-      const findsTime =
-        times !== undefined && (mark?.part ?? 1) === 1 && !(stamp !== undefined && trustsRuntime);
+      const findsTime = times !== undefined && (mark?.part ?? 1) === 1 && !(isStamped && trustsRuntime);
       const line = mark === undefined && (name !== undefined || findsTime) ? JsonLine.parse(text) : undefined;
       const digits = digitsOf(offset);
       return write({
@@ -51,6 +52,7 @@ export function jsonEnvelopes(entry: Entry): ((origin: RecordOrigin) => JsonEnve
         part: mark && partHeader(mark),
         lineTime: findsTime ? times.of(text, line, readAtMs) : undefined,
         stamp,
+        message,
       });
     };
   };

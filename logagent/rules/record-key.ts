@@ -15,7 +15,11 @@ const OPENING_BRACE = 0x7b;
 export type RecordKeys =
   | { readonly kind: "none" }
   | { readonly kind: "of all"; readonly keyOf: (origin: Pick<RecordOrigin, "path" | "fields">) => Buffer }
-  | { readonly kind: "of each"; readonly keyOf: (record: Uint8Array) => Buffer | undefined };
+  | {
+      readonly kind: "of each";
+      readonly name: string;
+      readonly keyOf: (record: Uint8Array) => Buffer | undefined;
+    };
 
 /**
  * For an entry's field `key`. `field:<name>` is the static field of that name, or the value of that name in a record that is a JSON
@@ -30,7 +34,7 @@ export function recordKeys(
   if (entry.key.startsWith(TEXT_KEY)) return textKey(entry.key.slice(TEXT_KEY.length), entry.pathPattern);
   const name = entry.key.slice(FIELD_PREFIX.length);
   const fixed = Object.hasOwn(entry.fields, name) ? entry.fields[name] : undefined;
-  if (fixed === undefined) return { kind: "of each", keyOf: (record) => keyInJson(record, name) };
+  if (fixed === undefined) return { kind: "of each", name, keyOf: (record) => keyInJson(record, name) };
   // With parts of its path, where the entry has such.
   return { kind: "of all", keyOf: ({ fields }) => Buffer.from(fields[name] ?? fixed) };
 }

@@ -1,12 +1,10 @@
-import { compilePattern, type LinearPattern } from "../../base/linear-pattern.ts";
 import type { Entry } from "../../conf/collect-config.ts";
-import { UTF_8 } from "../../conf/encodings.ts";
 import type { LineSpans, PartMark } from "../framing/types.ts";
 import { jsonEnvelopes } from "./json-envelope.ts";
 import { keyOfAll, type RecordKeys } from "./record-key.ts";
 import { type RawRecords, RecordOutput } from "./record-output.ts";
-import { Redactor } from "./redact.ts";
 import type { RecordOrigin } from "./schemas/schema.ts";
+import { TextRules } from "./text-rules.ts";
 
 /** Stands behind what is left of a truncated line. */
 export const TRUNCATION_MARK = Buffer.from("[truncated]");
@@ -36,35 +34,27 @@ interface RecordsAbout {
 /** The rules of an entry that look at single records: encoding, include, exclude, redact, format, key. */
 export class RecordRules {
   readonly #entry: Entry;
-  readonly #decoder: Decoder | undefined;
-  readonly #include: readonly LinearPattern[];
-  readonly #exclude: readonly LinearPattern[];
-  readonly #redactor: Redactor | undefined;
+  readonly #texts: TextRules;
   readonly #recordKeys: RecordKeys;
   readonly #envelopeFor: ReturnType<typeof jsonEnvelopes>;
 
   /** Throws PatternError. */
   constructor(entry: Entry, recordKeys: RecordKeys) {
     this.#entry = entry;
-    this.#decoder = lineDecoder(entry);
+    this.#texts = new TextRules(entry);
     this.#envelopeFor = jsonEnvelopes(entry);
-    this.#include = entry.include.map(compilePattern);
-    this.#exclude = entry.exclude.map(compilePattern);
-    this.#redactor = entry.redact.length > 0 ? new Redactor(entry.redact) : undefined;
     this.#recordKeys = recordKeys;
   }
 
   /** Are values other bytes than those of the file? */
   get #copies(): boolean {
     const { longLines } = this.#entry;
-    const changes = this.#decoder !== undefined || this.#redactor !== undefined;
-    return changes || this.#envelopeFor !== undefined || longLines === "truncate";
+    return this.#texts.changes || this.#envelopeFor !== undefined || longLines === "truncate";
   }
 
   /** The text of a line in UTF-8. */
   text(bytes: Buffer, start: number, end: number): Uint8Array {
-    const raw = bytes.subarray(start, end);
-    return this.#decoder === undefined ? raw : Buffer.from(this.#decoder.decode(raw));
+    return this.#texts.decoded(bytes.subarray(start, end));
   }
 
   apply(records: RawRecords, { truncated, parts, origin, markBytes, isEnd }: RecordsAbout): RuledRecords {
@@ -73,7 +63,7 @@ export class RecordRules {
     const recordKeys = this.#recordKeys;
     const envelope = this.#envelopeFor?.(origin);
     const output = new RecordOutput(records, { copies: this.#copies || markBytes > 0, envelope });
-    const became = this.#include.length + this.#exclude.length > 0 ? new Int32Array(count) : undefined;
+    const became = this.#texts.filters ? new Int32Array(count) : undefined;
     const keys: (Buffer | undefined)[] = [];
     let taken = 0;
     for (; taken < count && !(output.isFull && (isEnd?.(taken) ?? true)); taken++) {
@@ -81,10 +71,10 @@ export class RecordRules {
       const start = taken === 0 ? starts[0]! + markBytes : starts[taken]!;
       let record = this.text(bytes, start, end);
       if (became !== undefined) {
-        became[taken] = this.#isShipped(record) ? output.count : DROPPED;
+        became[taken] = this.#texts.isShipped(record) ? output.count : DROPPED;
         if (became[taken] === DROPPED) continue;
       }
-      if (this.#redactor !== undefined) record = this.#redactor.redact(record);
+      record = this.#texts.redacted(record);
       if (recordKeys.kind === "of each") keys.push(recordKeys.keyOf(record));
       if (truncated.has(taken)) record = Buffer.concat([record, TRUNCATION_MARK]);
       output.keep(taken, record, marks.get(taken));
@@ -98,11 +88,6 @@ export class RecordRules {
       became,
     };
   }
-
-  #isShipped(record: Uint8Array): boolean {
-    if (this.#exclude.some((pattern) => pattern.test(record))) return false;
-    return this.#include.length === 0 || this.#include.some((pattern) => pattern.test(record));
-  }
 }
 
 /** The marks of the records that are left, where they are now. */
@@ -111,13 +96,4 @@ export function movedParts(parts: readonly PartMark[], became: Int32Array | unde
   return parts
     .map((mark) => ({ ...mark, record: became[mark.record]! }))
     .filter(({ record }) => record !== DROPPED);
-}
-
-type Decoder = InstanceType<typeof TextDecoder>;
-
-/** Of encodings that are decoded; UTF-8 is shipped as it is, unless its invalid bytes are to be replaced. */
-function lineDecoder({ encoding, invalidUtf8 }: Entry): Decoder | undefined {
-  return encoding === UTF_8 && invalidUtf8 !== "replace"
-    ? undefined
-    : new TextDecoder(encoding, { ignoreBOM: true });
 }

@@ -1,36 +1,43 @@
 import { valueAt } from "../json-line.ts";
 import { fromRfc3339, toUnixNano } from "../time/instant.ts";
+import { recordAttributesOf, resourceOf, severityMembers } from "./otel-attributes.ts";
 import type { Schema } from "./schema.ts";
 import { eventTime, objectBesideText } from "./schema.ts";
 
 /** OpenTelemetry's `LogsData` with one log record, in the JSON encoding of OTLP. Integers of 64 bits are strings there. */
 export const otelSchema: Schema = ({ ip, host, path, readAt, fields }) => {
-  const resource = texts({ "host.name": host, "logagent.ip": ip, ...fields });
+  const headOf = (writer: Values) =>
+    `{"resourceLogs":[{"resource":{"attributes":[${keyValues({ "host.name": host, "logagent.ip": ip, ...writer, ...fields }).join()}]},"scopeLogs":[{"scope":{"name":"logagent"},"logRecords":[{`;
   const observed = toUnixNano(fromRfc3339(readAt) ?? { seconds: 0, fraction: "" });
-  const head = `{"resourceLogs":[{"resource":{"attributes":[${resource}]},"scopeLogs":[{"scope":{"name":"logagent"},"logRecords":[{`;
-  const file = texts({ "log.file.path": path, "log.file.name": path.slice(path.lastIndexOf("/") + 1) });
+  const fileHead = headOf({});
+  const file = keyValues({
+    "log.file.path": path,
+    "log.file.name": path.slice(path.lastIndexOf("/") + 1),
+  }).join();
   return (record) => {
-    const { text, offset, pos, part, stamp } = record;
+    const { text, offset, pos, part, stamp, message } = record;
     const object = objectBesideText(record);
     const time = eventTime(record);
     const times = `${time === undefined ? "" : `"timeUnixNano":"${toUnixNano(time)}",`}"observedTimeUnixNano":"${observed}"`;
-    const attributes = [
-      file,
-      keyValue("log.file.record_offset", `{"intValue":"${offset}"}`),
-      keyValue("log.record.uid", stringValue(pos)),
-    ];
+    const attributes =
+      message === undefined
+        ? [file, keyValue("log.file.record_offset", `{"intValue":"${offset}"}`)]
+        : keyValues(recordAttributesOf(message.attributes));
+    attributes.push(keyValue("log.record.uid", stringValue(pos)));
     if (stamp !== undefined) attributes.push(keyValue("log.iostream", stringValue(stamp.stream)));
     if (part !== undefined) attributes.push(keyValue("logagent.part", stringValue(part)));
     if (object !== undefined)
       attributes.push(keyValue(object.name, anyValue(object.line.value, object.line.spelled)));
-    return `${head}${times},"body":${stringValue(text)},"attributes":[${attributes.join()}]}]}]}]}`;
+    const head = message === undefined ? fileHead : headOf(resourceOf(message.attributes));
+    const severity = message === undefined ? "" : severityMembers(message.attributes);
+    return `${head}${times}${severity},"body":${stringValue(text)},"attributes":[${attributes.join()}]}]}]}]}`;
   };
 };
 
-function texts(fields: Readonly<Record<string, string>>): string {
-  return Object.entries(fields)
-    .map(([key, text]) => keyValue(key, stringValue(text)))
-    .join();
+type Values = Readonly<Record<string, unknown>>;
+
+function keyValues(values: Values): string[] {
+  return Object.entries(values).map(([key, value]) => keyValue(key, anyValue(value, value)));
 }
 
 function keyValue(key: string, value: string): string {

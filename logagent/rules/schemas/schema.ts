@@ -1,6 +1,7 @@
 import type { JsonLine } from "../json-line.ts";
 import type { Instant } from "../time/instant.ts";
 import { fromRfc3339 } from "../time/instant.ts";
+import type { Attributes } from "./attributes.ts";
 
 /** A longer line stands in its record only once. As text and as object it could outgrow the topic's limit. */
 const TWICE_CHARACTERS_MAX = 64 * 1024;
@@ -26,6 +27,13 @@ export interface RecordStamp {
   readonly stream: string;
 }
 
+/** What is known of a record that comes from no file. */
+export interface MessageFacts {
+  /** Undefined: the message does not say when it was written. */
+  readonly time: Instant | undefined;
+  readonly attributes: Attributes;
+}
+
 /** All that is known of one record. */
 export interface RecordFacts {
   readonly text: string;
@@ -38,10 +46,11 @@ export interface RecordFacts {
   readonly part: string | undefined;
   readonly lineTime: Instant | undefined;
   readonly stamp: RecordStamp | undefined;
+  readonly message: MessageFacts | undefined;
 }
 
 /** Writes records as JSON on one line. What all records of an origin share is encoded once. */
-export type Schema = (origin: RecordOrigin) => (record: RecordFacts) => string;
+export type Schema = (origin: RecordOrigin, jsonField?: string) => (record: RecordFacts) => string;
 
 /** `,"name":value` for each field, to stand behind other fields. */
 export function members(fields: object): string {
@@ -54,9 +63,9 @@ export function objectMember({ name, line }: NonNullable<RecordFacts["object"]>)
   return `,"${name}":${line.text.replaceAll(/[\r\n]/g, " ")}`;
 }
 
-/** The line's own time, or else that of its container's runtime. */
-export function eventTime({ lineTime, stamp }: RecordFacts): Instant | undefined {
-  return lineTime ?? (stamp && fromRfc3339(stamp.time));
+/** The line's own time, or else that of its message or of its container's runtime. */
+export function eventTime({ lineTime, message, stamp }: RecordFacts): Instant | undefined {
+  return lineTime ?? message?.time ?? (stamp && fromRfc3339(stamp.time));
 }
 
 /** For a schema that keeps the text too. */

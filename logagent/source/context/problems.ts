@@ -8,9 +8,12 @@ const KEPT_MAX = 1_000;
 /** The problems of one task, by subject (usually a path). A problem is logged when it appears, and removed when it is over. */
 export class Problems {
   readonly #logger: Logger;
+  readonly #source: string;
   readonly #sentences = new Map<string, string>();
 
-  constructor(logger: Logger) {
+  /** `source` stands in the log: "problem with files". */
+  constructor(logger: Logger, source = "files") {
+    this.#source = source;
     this.#logger = logger;
   }
 
@@ -19,12 +22,12 @@ export class Problems {
     if (this.#sentences.get(about) === sentence) return;
     if (this.#sentences.size >= KEPT_MAX && !this.#sentences.has(about)) return;
     this.#sentences.set(about, sentence);
-    if (bug === undefined) this.#logger.warn({ about, problem: sentence }, "problem with files");
+    if (bug === undefined) this.#logger.warn({ about, problem: sentence }, `problem with ${this.#source}`);
     else this.#logger.error({ about, problem: sentence, err: bug }, "internal error with a file");
   }
 
   clear(about: string): void {
-    if (this.#sentences.delete(about)) this.#logger.info({ about }, "problem with files is over");
+    if (this.#sentences.delete(about)) this.#logger.info({ about }, `problem with ${this.#source} is over`);
   }
 
   /** Clears each problem whose subject starts with `prefix` and is not in `stillThere`. */

@@ -1,0 +1,126 @@
+import type { LineSpans } from "../framing/types.ts";
+import type { ShippedFile } from "../sink/port.ts";
+import { AckedRanges } from "../source/context/acked-ranges.ts";
+import type { RefusedRange } from "../source/context/refused-lines.ts";
+import type { TailTotals } from "../source/context/totals.ts";
+
+/** The messages that end within a delivery, or that the rules left out behind it. */
+export interface Passed<Mark> {
+  /** Of the last of them. */
+  readonly mark: Mark;
+  /** Of their texts, as they were read. */
+  readonly bytes: number;
+}
+
+/** One delivery that is not settled, or stands behind one that is not. */
+interface Pending<Mark> {
+  readonly file: ShippedFile;
+  /** Monotonic milliseconds. */
+  readonly readAtMs: number;
+  isSettled: boolean;
+  passed: Passed<Mark> | undefined;
+}
+
+interface LedgerParts<Mark> {
+  readonly sender: Pick<ShippedFile, "ip" | "partitionBy" | "path" | "entry">;
+  readonly totals: TailTotals;
+  readonly onAcked: (mark: Mark) => void;
+  readonly onRejected: (id: string, refused: RefusedRange) => void;
+}
+
+/** Deliveries are acknowledged in any order and in parts. The ledger tells up to which message all of them are. */
+export class MessageLedger<Mark> {
+  readonly #parts: LedgerParts<Mark>;
+  /** The oldest first. The sink's limit of bytes in flight bounds it. */
+  readonly #pending = new Set<Pending<Mark>>();
+  #newest: Pending<Mark> | undefined;
+  #settled: PromiseWithResolvers<void> | undefined;
+  #unackedBytes = 0;
+
+  constructor(parts: LedgerParts<Mark>) {
+    this.#parts = parts;
+  }
+
+  get unackedBytes(): number {
+    return this.#unackedBytes;
+  }
+
+  get oldestReadAtMs(): number | undefined {
+    return this.#pending.values().next().value?.readAtMs;
+  }
+
+  /** Enters a delivery, and returns what the sink reports to. Call it first: acknowledgements may come before `deliver()` resolves. */
+  enter(id: string, spans: Pick<LineSpans, "from" | "to">, readAtMs: number): ShippedFile {
+    const { sender, totals, onRejected } = this.#parts;
+    const end = spans.to;
+    const ranges = new AckedRanges(spans.from);
+    const settle = (from: number, to: number) => {
+      ranges.add(from, to);
+      pending.isSettled = ranges.contiguousTo >= end;
+      this.#advance();
+    };
+    const file: ShippedFile = {
+      ...sender,
+      id,
+      acked(from, to, lines) {
+        totals.linesAcked += lines;
+        settle(from, to);
+      },
+      rejected(from, to, lines, reason) {
+        totals.linesRejected += lines;
+        onRejected(id, { from, to, lines, reason });
+        settle(from, to);
+      },
+    };
+    const pending: Pending<Mark> = { file, readAtMs, isSettled: false, passed: undefined };
+    this.#pending.add(pending);
+    this.#newest = pending;
+    return file;
+  }
+
+  /** These messages are done when all deliveries so far are. */
+  pass({ mark, bytes }: Passed<Mark>): void {
+    const newest = this.#newest;
+    this.#unackedBytes += bytes;
+    if (newest === undefined) this.#done({ mark, bytes });
+    else newest.passed = { mark, bytes: bytes + (newest.passed?.bytes ?? 0) };
+  }
+
+  /** Takes back the delivery entered last, which the sink did not take. Nothing may be entered or passed after it. */
+  withdraw(): void {
+    if (this.#newest !== undefined) this.#pending.delete(this.#newest);
+    this.#advance();
+  }
+
+  /** Resolves when all deliveries are settled. */
+  whenSettled(): Promise<void> {
+    if (this.#pending.size === 0) return Promise.resolve();
+    this.#settled ??= Promise.withResolvers();
+    return this.#settled.promise;
+  }
+
+  /** Later acknowledgements move no mark. Returns the deliveries that are not settled. */
+  close(): readonly ShippedFile[] {
+    const files = [...this.#pending].map(({ file }) => file);
+    this.#pending.clear();
+    this.#advance();
+    return files;
+  }
+
+  #advance(): void {
+    for (const pending of this.#pending) {
+      if (!pending.isSettled) return;
+      this.#pending.delete(pending);
+      if (pending.passed !== undefined) this.#done(pending.passed);
+    }
+    this.#newest = undefined;
+    this.#settled?.resolve();
+    this.#settled = undefined;
+  }
+
+  #done({ mark, bytes }: Passed<Mark>): void {
+    this.#unackedBytes -= bytes;
+    this.#parts.totals.bytesAcked += bytes;
+    this.#parts.onAcked(mark);
+  }
+}

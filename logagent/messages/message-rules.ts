@@ -1,0 +1,122 @@
+import { asBuffer } from "../../base/as-buffer.ts";
+import type { Entry } from "../../conf/collect-config.ts";
+import { UTF_8_LINES } from "../framing/line-coding.ts";
+import type { PartMark } from "../framing/types.ts";
+import { type JsonEnvelope, jsonEnvelopes } from "../rules/json-envelope.ts";
+import { valueAt } from "../rules/json-line.ts";
+import { keyOfAll, type RecordKeys, recordKeys } from "../rules/record-key.ts";
+import { TRUNCATION_MARK } from "../rules/record-rules.ts";
+import { type Attributes, withTexts } from "../rules/schemas/attributes.ts";
+import type { RecordOrigin } from "../rules/schemas/schema.ts";
+import { TextRules } from "../rules/text-rules.ts";
+import type { Message } from "./types.ts";
+
+/** Who ships the messages of an entry. */
+export type MessageOrigin = Omit<RecordOrigin, "fileId" | "readAt">;
+
+/** One record of a message. */
+export interface MessageRecord {
+  /** The part of `pos` before the colon. */
+  readonly id: string;
+  /** A text is JSON. */
+  readonly value: Uint8Array | string;
+  readonly part: Omit<PartMark, "record"> | undefined;
+}
+
+/** What the rules made of a message. */
+export interface RuledMessage {
+  /** Empty: the rules leave it out. */
+  readonly records: readonly MessageRecord[];
+  /** All parts have one key, so that they stay in order. */
+  readonly key: Buffer | undefined;
+  readonly truncatedBytes: number;
+}
+
+const LEFT_OUT: RuledMessage = { records: [], key: undefined, truncatedBytes: 0 };
+
+/** From a message to records. Filters and redaction see the whole message, before it is cut: no secret hides in a cut. */
+export class MessageRules {
+  readonly #entry: Entry;
+  readonly #origin: MessageOrigin;
+  readonly #texts: TextRules;
+  readonly #keys: RecordKeys;
+  readonly #keyOfAll: Buffer | undefined;
+  readonly #envelopeFor: ReturnType<typeof jsonEnvelopes>;
+  #last: { readonly fileId: string; readonly readAt: string; readonly envelope: JsonEnvelope } | undefined;
+
+  /** Throws PatternError. */
+  constructor(entry: Entry, origin: MessageOrigin) {
+    this.#entry = entry;
+    this.#origin = origin;
+    this.#texts = new TextRules(entry);
+    this.#keys = recordKeys(entry);
+    this.#keyOfAll = keyOfAll(this.#keys, origin).keys;
+    this.#envelopeFor = jsonEnvelopes(entry);
+  }
+
+  /** Does any rule look at the attributes? */
+  get usesAttributes(): boolean {
+    return this.#envelopeFor !== undefined || this.#keys.kind === "of each";
+  }
+
+  /** `readAt`: ISO 8601 in UTC. */
+  apply(message: Message, readAt: string): RuledMessage {
+    const decoded = this.#texts.decoded(message.bytes);
+    if (!this.#texts.isShipped(decoded)) return LEFT_OUT;
+    const text = asBuffer(this.#texts.redacted(decoded));
+    const attributes = this.#redacted(message.attributes);
+    const { pieces, truncatedBytes } = piecesOf(text, message.skippedBytes ?? 0, this.#entry);
+    const records = pieces.map((piece, index): MessageRecord => {
+      const id = index === 0 ? message.source : `${message.source}-${index + 1}`;
+      const isLast = index === pieces.length - 1;
+      const part =
+        pieces.length === 1 ? undefined : ({ record: 0, part: index + 1, isLast, of: "line" } as const);
+      const { offset, time } = message;
+      const place = { offset, mark: part, stamp: undefined, message: { time, attributes } };
+      return { id, part, value: this.#envelope(id, readAt)?.(piece, place) ?? piece };
+    });
+    return { records, key: this.#keyOf(text, attributes), truncatedBytes };
+  }
+
+  #redacted(attributes: Attributes): Attributes {
+    if (this.#entry.redact.length === 0 || !this.usesAttributes) return attributes;
+    return withTexts(attributes, (text) => asBuffer(this.#texts.redacted(Buffer.from(text))).toString());
+  }
+
+  /** `field:<name>` is an attribute, or else a field of a text that is a JSON object. */
+  #keyOf(text: Buffer, attributes: Attributes): Buffer | undefined {
+    if (this.#keys.kind !== "of each") return this.#keyOfAll;
+    const value = valueAt(attributes, this.#keys.name);
+    const isKey = typeof value === "string" || typeof value === "number";
+    return isKey ? Buffer.from(String(value)) : this.#keys.keyOf(text);
+  }
+
+  #envelope(fileId: string, readAt: string): JsonEnvelope | undefined {
+    if (this.#envelopeFor === undefined) return undefined;
+    if (this.#last?.fileId !== fileId || this.#last.readAt !== readAt)
+      this.#last = { fileId, readAt, envelope: this.#envelopeFor({ ...this.#origin, fileId, readAt }) };
+    return this.#last.envelope;
+  }
+}
+
+/** Each has at most `maxLineBytes`, and ends with a whole character. */
+function piecesOf(
+  text: Buffer,
+  skippedBytes: number,
+  { maxLineBytes, longLines }: Entry,
+): { readonly pieces: readonly Buffer[]; readonly truncatedBytes: number } {
+  if (text.length <= maxLineBytes && skippedBytes === 0) return { pieces: [text], truncatedBytes: 0 };
+  if (longLines === "truncate") {
+    const end = UTF_8_LINES.fit(text, 0, text.length, maxLineBytes - TRUNCATION_MARK.length);
+    const piece = Buffer.concat([text.subarray(0, end), TRUNCATION_MARK]);
+    return { pieces: [piece], truncatedBytes: text.length - end + skippedBytes };
+  }
+  const whole = skippedBytes === 0 ? text : Buffer.concat([text, TRUNCATION_MARK]);
+  const pieces: Buffer[] = [];
+  for (let at = 0; at < whole.length; ) {
+    const end = UTF_8_LINES.fit(whole, at, whole.length, maxLineBytes);
+    pieces.push(whole.subarray(at, end));
+    at = end;
+  }
+  return { pieces, truncatedBytes: skippedBytes };
+}

@@ -1,0 +1,213 @@
+import { hostname } from "node:os";
+import type { Logger } from "../../base/log.ts";
+import { Slice } from "../../base/slice.ts";
+import { untilAborted } from "../../base/until-aborted.ts";
+import type { Entry } from "../../conf/collect-config.ts";
+import { RateLimit } from "../rules/rate-limit.ts";
+import { Problems } from "../source/context/problems.ts";
+import { RefusedLines } from "../source/context/refused-lines.ts";
+import { newTotals, type TailTotals } from "../source/context/totals.ts";
+import { type Chunk, SMALL_CHUNK_BYTES } from "../source/shared/chunk-pool.ts";
+import type { TaskStatus } from "../task/types.ts";
+import { MessageLedger, type Passed } from "./message-ledger.ts";
+import { MessageRules, type RuledMessage } from "./message-rules.ts";
+import { Parcel } from "./parcel.ts";
+import type { Message, MessageDeps } from "./types.ts";
+
+export interface ShipperOptions<Mark> {
+  /** What the log calls the source: "problem with the journal". */
+  readonly source: string;
+  /** The message with this mark and all before it are acknowledged, refused for good or left out by the rules. Not for each message. */
+  readonly onAcked: (mark: Mark) => void;
+}
+
+/**
+ * Ships the whole messages of one task: rules, rate limit, delivery, acknowledgements, and the figures of its status.
+ * The task reads, calls `ship()`, and remembers what `onAcked` tells it.
+ */
+export class MessageShipper<Mark> {
+  readonly logger: Logger;
+  /** The task adds its own problems. */
+  readonly problems: Problems;
+  /** The task adds its losses. Bytes are those of the texts. */
+  readonly totals: TailTotals = newTotals();
+  readonly #entry: Entry;
+  readonly #deps: MessageDeps;
+  readonly #rules: MessageRules;
+  readonly #rateLimit: RateLimit | undefined;
+  readonly #ledger: MessageLedger<Mark>;
+  readonly #refused: RefusedLines;
+  readonly #stopping = new AbortController();
+  #stopped: Promise<void> | undefined;
+
+  /** Throws PatternError. */
+  constructor(entry: Entry, deps: MessageDeps, { source, onAcked }: ShipperOptions<Mark>) {
+    const { path, topic, fields, rateLimit } = entry;
+    const { ip, partitionBy, clock } = deps;
+    this.#entry = entry;
+    this.#deps = deps;
+    this.logger = deps.logger.child({ entry: path, topic });
+    this.problems = new Problems(this.logger, source);
+    this.#rules = new MessageRules(entry, { ip, host: hostname(), path, fields });
+    this.#rateLimit = rateLimit === undefined ? undefined : new RateLimit(rateLimit);
+    this.#refused = new RefusedLines({ entry, clock, logger: this.logger, problems: this.problems });
+    this.#ledger = new MessageLedger({
+      sender: { ip, partitionBy, path, entry: path },
+      totals: this.totals,
+      onAcked,
+      onRejected: (id, refused) => this.#refused.add({ id, path }, refused),
+    });
+  }
+
+  /** Aborted as soon as `stop()` is called. */
+  get signal(): AbortSignal {
+    return this.#stopping.signal;
+  }
+
+  /** False: a source may save the work of finding attributes. */
+  get usesAttributes(): boolean {
+    return this.#rules.usesAttributes;
+  }
+
+  /**
+   * Resolves when the sink has taken the messages, not when they are acknowledged. It waits for the rate limit and for memory, without
+   * bound. One call at a time. Rejects with the reason of `signal` when the shipper stops.
+   */
+  async ship(messages: readonly Message<Mark>[]): Promise<void> {
+    const { chunks, clock } = this.#deps;
+    const { signal } = this;
+    const slice = new Slice(clock);
+    for (let next = 0; next < messages.length; ) {
+      signal.throwIfAborted();
+      const end = await this.#allowedEnd(messages, next);
+      // The pool gives out no chunk while the agent is short of memory.
+      const chunk = await chunks.acquire(SMALL_CHUNK_BYTES, { signal });
+      try {
+        await this.#shipIn(chunk, messages.slice(next, end), slice);
+      } finally {
+        chunks.release(chunk);
+      }
+      next = end;
+    }
+  }
+
+  /** The source has got further without a message to ship. `onAcked` gets the mark in its turn. Not while `ship()` runs. */
+  pass(mark: Mark): void {
+    if (!this.signal.aborted) this.#ledger.pass({ mark, bytes: 0 });
+  }
+
+  /** `unreadBytes`: what the source holds and has not given to `ship()` yet. */
+  status(source: { readonly isStarting: boolean; readonly unreadBytes: number }): TaskStatus {
+    const { path, topic } = this.#entry;
+    const destination = this.#deps.sink.topic(topic);
+    const waiting = destination.kind === "waiting" ? [destination.reason] : [];
+    const running = waiting.length > 0 ? "waiting" : "running";
+    const nowMs = this.#deps.clock.monotonicMs();
+    this.#refused.clearIfOver();
+    return {
+      path,
+      topic,
+      topics: [topic],
+      state: this.signal.aborted ? "stopped" : source.isStarting ? "starting" : running,
+      problems: [...waiting, ...this.problems.list()],
+      ...NO_FILES,
+      ...this.totals,
+      bytesBehind: source.unreadBytes + this.#ledger.unackedBytes,
+      oldestUnackedAgeMs: nowMs - (this.#ledger.oldestReadAtMs ?? nowMs),
+    };
+  }
+
+  /**
+   * Ends `ship()` at once. With `drain`, waits for acknowledgements until the signal is aborted. When it resolves, `onAcked` has been
+   * called for the last time. Idempotent.
+   */
+  stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
+    this.#stopped ??= this.#stop(options);
+    return this.#stopped;
+  }
+
+  async #stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
+    this.#stopping.abort(new Error("the task stops"));
+    try {
+      if (options.drain) await untilAborted(this.#ledger.whenSettled(), options);
+    } catch (error) {
+      if (!options.signal.aborted) throw error;
+      this.logger.warn("task stopped before everything was acknowledged; the rest is sent again later");
+    }
+    this.#deps.sink.letGo?.({ topics: [this.#entry.topic], files: this.#ledger.close() });
+  }
+
+  /** Waits until the rate limit allows a message, and returns the index behind the last one that it allows. */
+  async #allowedEnd(messages: readonly Message<Mark>[], first: number): Promise<number> {
+    const { clock } = this.#deps;
+    if (this.#rateLimit === undefined) return messages.length;
+    let allowed = this.#rateLimit.allowance(clock.monotonicMs());
+    while (allowed.waitMs > 0) {
+      await clock.sleep(allowed.waitMs, { signal: this.signal });
+      allowed = this.#rateLimit.allowance(clock.monotonicMs());
+    }
+    let [end, bytes] = [first, 0];
+    while (end < messages.length && end - first < allowed.lines && bytes < allowed.bytes)
+      bytes += messages[end++]?.bytes.length ?? 0;
+    this.#rateLimit.taken({ bytes, lines: end - first }, clock.monotonicMs());
+    return end;
+  }
+
+  async #shipIn(chunk: Chunk, messages: readonly Message<Mark>[], slice: Slice): Promise<void> {
+    const readAtMs = this.#deps.clock.wallMs();
+    const readAt = new Date(readAtMs).toISOString();
+    let parcel: Parcel | undefined;
+    let passed: Passed<Mark> | undefined;
+    for (const message of messages) {
+      const ruled = this.#rules.apply(message, readAt);
+      for (const record of ruled.records) {
+        if (!parcel?.takes(record.id, message.offset)) {
+          await this.#deliver(parcel, passed, readAtMs);
+          parcel = new Parcel(record.id, message.offset, chunk);
+          passed = undefined;
+        }
+        parcel.add(record, message.offset, ruled.key);
+      }
+      this.#count(message, ruled);
+      passed = { mark: message.mark, bytes: (passed?.bytes ?? 0) + message.bytes.length };
+      if (slice.isOver) await slice.giveTurn({ signal: this.signal });
+    }
+    await this.#deliver(parcel, passed, readAtMs);
+  }
+
+  async #deliver(
+    parcel: Parcel | undefined,
+    passed: Passed<Mark> | undefined,
+    readAtMs: number,
+  ): Promise<void> {
+    const { sink, clock } = this.#deps;
+    const { topic, headers, compression } = this.#entry;
+    this.signal.throwIfAborted();
+    if (parcel === undefined) {
+      if (passed !== undefined) this.#ledger.pass(passed);
+      return;
+    }
+    const { spans } = parcel;
+    const file = this.#ledger.enter(parcel.id, spans, clock.monotonicMs());
+    if (passed !== undefined) this.#ledger.pass(passed);
+    try {
+      await sink.deliver({ topic, file, spans, readAtMs, headers, compression }, { signal: this.signal });
+    } catch (error) {
+      // No later message may be acknowledged past the ones that were not taken.
+      this.#stopping.abort(error);
+      this.#ledger.withdraw();
+      throw error;
+    }
+  }
+
+  #count({ bytes }: Message<Mark>, { records, truncatedBytes }: RuledMessage): void {
+    const { totals } = this;
+    totals.bytesRead += bytes.length;
+    if (records.length === 0) totals.linesDropped += 1;
+    else totals.linesCut += records.length - 1;
+    if (truncatedBytes > 0) totals.linesTruncated += 1;
+    totals.bytesTruncated += truncatedBytes;
+  }
+}
+
+const NO_FILES = { files: 0, openFiles: 0, closedFiles: 0, waitingFiles: 0, heldDeletedBytes: 0 };
