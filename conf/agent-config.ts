@@ -3,6 +3,7 @@ import { LOG_LEVELS } from "../base/log.ts";
 import { GROUPS_MAX, groupNameField } from "./fleet/group-names.ts";
 import { ownPath } from "./own-path.ts";
 import { readWord } from "./spelled-value.ts";
+import { syslogSection } from "./syslog-section.ts";
 import { variablesField } from "./variables-field.ts";
 
 /** `host:port`; an IPv6 address stands in brackets. */
@@ -217,6 +218,7 @@ export const agentConfigSchema = z.strictObject({
     .describe(
       `Files held open at one time; others are looked at by name, and take turns when they grow. Absent: what the process may open less ${DESCRIPTORS_SPARED}, at most ${OPEN_FILES_DEFAULT_MAX}.`,
     ),
+  syslog: syslogSection.prefault({}),
   http: z
     .string()
     .overwrite((text) => (/^\s*(?:off|no|false)\s*$/i.test(text) ? "off" : text))

@@ -20,6 +20,7 @@ export function withAbsolutePaths(config: AgentConfig, file: string): AgentConfi
   const { store, sink } = config;
   return {
     ...config,
+    syslog: { tls: withAbsoluteFiles(config.syslog.tls, absolute) },
     store: { ...store, tls: withAbsoluteFiles(store.tls, absolute) },
     sink: {
       ...sink,

@@ -88,6 +88,15 @@ networkMounts: false
 # Files held open at one time; others are looked at by name, and take turns when they grow. Absent: what the process may open less 256, at most 16384. [LOGAGENT_OPEN_FILES_MAX]
 # openFilesMax:
 
+syslog:
+  tls:
+    # PEM file of the certificate of tls:// ports. A renewed file is taken up by itself. [LOGAGENT_SYSLOG_TLS_CERT]
+    # cert:
+    # PEM file of its key. [LOGAGENT_SYSLOG_TLS_KEY]
+    # key:
+    # PEM file of authorities: each sender must show a certificate that one has signed. Absent: anybody may send. [LOGAGENT_SYSLOG_TLS_CA]
+    # ca:
+
 # Where /healthz /readyz /metrics /tasks are served; off: nowhere. [LOGAGENT_HTTP]
 http: 127.0.0.1:2381
 

@@ -44,7 +44,7 @@ async function check(options: CheckOptions): Promise<void> {
 }
 
 /** Those that `run` would read. */
-async function readPemFiles({ store, sink }: AgentConfig, file: string): Promise<void> {
+async function readPemFiles({ store, sink, syslog }: AgentConfig, file: string): Promise<void> {
   const unreadable =
     (section: string) =>
     ({ name, path, cause }: TlsFileProblem) => {
@@ -54,6 +54,7 @@ async function readPemFiles({ store, sink }: AgentConfig, file: string): Promise
   const isKafka = sink.type === "kafka" || sink.type === "kafkajs";
   const sections = {
     "store.tls": store.tls,
+    "syslog.tls": syslog.tls,
     ...(isKafka && sink.tls.enabled && { "sink.tls": sink.tls }),
   };
   for (const [name, paths] of Object.entries(sections)) {
