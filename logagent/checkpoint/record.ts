@@ -89,6 +89,8 @@ export interface CheckpointRecord extends FileIdentity {
 }
 
 export type LossReason =
+  /** Of a syslog source, with what has happened. */
+  | `syslog: ${string}`
   | "truncated below what was read"
   | "shortened before it was read"
   | "rewritten in place"

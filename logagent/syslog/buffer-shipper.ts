@@ -1,0 +1,142 @@
+import { sleepUnlessAborted } from "../../base/clock.ts";
+import { errorMessage } from "../../base/errors.ts";
+import { untilAborted } from "../../base/until-aborted.ts";
+import type { SyslogEntry } from "../../conf/collect-config.ts";
+import { isJson } from "../../conf/record-fields.ts";
+import { MessageShipper } from "../messages/message-shipper.ts";
+import type { Message } from "../messages/types.ts";
+import { TextRules } from "../rules/text-rules.ts";
+import type { Sender, TaskStatus } from "../task/types.ts";
+import type { DiskBuffer, Progress } from "./buffer/disk-buffer.ts";
+import type { StoredMessage } from "./buffer/frame.ts";
+import type { SyslogPort } from "./syslog-port.ts";
+import type { StopOptions, SyslogDeps } from "./types.ts";
+import { MessageParts } from "./wire/message-parts.ts";
+
+const RETRY_MS = 1_000;
+const NO_ATTRIBUTES = {};
+
+/** Ships the buffer of a port by the rules of one entry, from the first message that is not acknowledged. */
+export class BufferShipper {
+  readonly #deps: SyslogDeps;
+  readonly #shipper: MessageShipper<Progress>;
+  /** They see the header too, so a change of `format` does not change which messages are shipped. */
+  readonly #filters: TextRules;
+  readonly #parts: MessageParts;
+  readonly #isJson: boolean;
+  #port: SyslogPort | undefined;
+  #pumped: Promise<void> | undefined;
+  #emptied: PromiseWithResolvers<void> | undefined;
+
+  /** Throws PatternError. */
+  constructor(entry: SyslogEntry, deps: SyslogDeps & Sender) {
+    this.#deps = deps;
+    this.#filters = new TextRules(entry);
+    this.#parts = new MessageParts(entry);
+    this.#isJson = isJson(entry);
+    this.#shipper = new MessageShipper({ ...entry, include: [], exclude: [] }, deps, {
+      source: "a syslog port",
+      onAcked: (progress) => {
+        this.#port?.buffer?.acknowledge(progress);
+        if (this.#bytesBehind === 0) this.#emptied?.resolve();
+      },
+    });
+  }
+
+  get status(): TaskStatus {
+    const status = this.#shipper.status({ isStarting: this.#port === undefined, unreadBytes: 0 });
+    const problems = [...(this.#port?.problems.list() ?? []), ...status.problems];
+    return { ...status, problems, bytesBehind: this.#bytesBehind };
+  }
+
+  start(port: SyslogPort): void {
+    this.#port = port;
+    port.totals = this.#shipper.totals;
+    this.#pumped = this.#pump(port);
+  }
+
+  /** Call it when nothing listens. Resolves with true when all of the buffer is acknowledged, with false at the signal or the stop. */
+  async whenEmpty(options: { readonly signal?: AbortSignal } = {}): Promise<boolean> {
+    const signal = AbortSignal.any([this.#shipper.signal, options.signal ?? this.#shipper.signal]);
+    try {
+      while (this.#port !== undefined && this.#port.buffer === undefined)
+        await this.#port.changed({ signal });
+      this.#emptied = Promise.withResolvers();
+      if (this.#bytesBehind > 0) await untilAborted(this.#emptied.promise, { signal });
+      return true;
+    } catch (error) {
+      if (!signal.aborted) throw error;
+      return false;
+    }
+  }
+
+  async stop(options: StopOptions): Promise<void> {
+    await this.#shipper.stop(options);
+    await this.#pumped;
+  }
+
+  get #bytesBehind(): number {
+    const buffer = this.#port?.buffer;
+    return buffer === undefined ? 0 : buffer.state.synced - buffer.state.acked + buffer.unsyncedBytes;
+  }
+
+  async #pump(port: SyslogPort): Promise<void> {
+    const { signal, problems } = this.#shipper;
+    let position: number | undefined;
+    while (!signal.aborted) {
+      try {
+        const { buffer } = port;
+        position ??= buffer?.state.frame;
+        if (buffer === undefined || position === undefined || position >= buffer.state.synced)
+          await port.changed({ signal });
+        else position = await this.#shipFrom(position, port, buffer);
+        problems.clear("read");
+      } catch (error) {
+        if (signal.aborted) return;
+        problems.set("read", `Cannot read the buffer ${port.folder}: ${errorMessage(error)}`);
+        await sleepUnlessAborted(this.#deps.clock, RETRY_MS, { signal });
+      }
+    }
+  }
+
+  /** Returns the position of the next frame. */
+  async #shipFrom(position: number, port: SyslogPort, buffer: DiskBuffer): Promise<number> {
+    const reading = await buffer.read(position);
+    const { acked } = buffer.state;
+    const { to } = reading;
+    this.#shipper.signal.throwIfAborted();
+    if (reading.kind === "messages") {
+      const wanted = reading.messages.filter((message) => message.to > acked && this.#isWanted(message));
+      await this.#shipper.ship(wanted.map((message) => this.#messageOf(message, reading.id)));
+    } else {
+      const from = Math.max(position, acked, port.damageKnownTo);
+      port.damageKnownTo = Math.max(port.damageKnownTo, to);
+      if (from < to) port.lose({ from, bytes: to - from, reason: "syslog: the buffer is damaged" });
+      // The loss record is on disk before the buffer passes over the bytes.
+      await this.#deps.checkpoints.persisted();
+    }
+    this.#shipper.pass({ acked: to, frame: to });
+    return to;
+  }
+
+  #isWanted({ bytes }: StoredMessage): boolean {
+    if (!this.#filters.filters || this.#filters.isShipped(this.#filters.decoded(bytes))) return true;
+    const { totals } = this.#shipper;
+    totals.linesDropped += 1;
+    totals.bytesRead += bytes.length;
+    totals.bytesAcked += bytes.length;
+    return false;
+  }
+
+  #messageOf(stored: StoredMessage, source: string): Message<Progress> {
+    const parts = this.#shipper.usesAttributes ? this.#parts.of(stored) : undefined;
+    return {
+      source,
+      offset: stored.from,
+      bytes: this.#isJson && parts !== undefined ? parts.bytes : stored.bytes,
+      time: parts?.time,
+      attributes: parts?.attributes ?? NO_ATTRIBUTES,
+      mark: { acked: stored.to, frame: stored.frame },
+    };
+  }
+}

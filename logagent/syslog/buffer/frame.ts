@@ -1,0 +1,179 @@
+import { crc32c } from "@node-rs/crc32";
+
+/** "SLB" and the version of the format. docs/file-formats.md has the layout. */
+const MAGIC = Buffer.from("SLB\x01", "latin1");
+const CHECKED_FROM = 8;
+const HEADER_BYTES = 29;
+const LENGTH_BYTES = 4;
+const REST_BIT = 0x8000_0000;
+/** A frame takes no further message at this size. Damage takes whole frames. */
+const FRAME_BYTES_FULL = 64 * 1024;
+const FIRST_ROOM_BYTES = 16 * 1024;
+
+/** The other end of a connection, or of a datagram. */
+export interface Peer {
+  readonly address: string;
+  readonly port: number;
+}
+
+/** How a message came. */
+export interface Arrival {
+  readonly peer: Peer;
+  /** Milliseconds since the Unix epoch. */
+  readonly atMs: number;
+  /** It goes on where the peer's message before it has ended. */
+  readonly isRest: boolean;
+}
+
+export interface StoredMessage extends Arrival {
+  /** A view of the bytes that were decoded. */
+  readonly bytes: Buffer;
+  /** Its positions in the buffer. The first message of a frame includes the header, so messages leave no gaps. */
+  readonly from: number;
+  readonly to: number;
+  /** The position of its frame. */
+  readonly frame: number;
+}
+
+export interface Frame {
+  readonly end: number;
+  /** So much of the segment was synced when this frame was written. */
+  readonly syncedBytes: number;
+}
+
+/** Gathers the messages of one write. Those that one peer has sent at one time share a frame. */
+export class FrameBatch {
+  #room = Buffer.alloc(0);
+  #length = 0;
+  readonly #starts: number[] = [];
+  #last: { readonly peer: Peer; readonly atMs: number; readonly start: number } | undefined;
+  /** Without any framing. */
+  messageBytes = 0;
+
+  get length(): number {
+    return this.#length;
+  }
+
+  /** Copies `bytes`. */
+  add(bytes: Buffer, { peer, atMs, isRest }: Arrival): void {
+    this.#reserve(HEADER_BYTES + peer.address.length + LENGTH_BYTES + bytes.length);
+    const last = this.#last;
+    if (last?.peer !== peer || last.atMs !== atMs || this.#length - last.start >= FRAME_BYTES_FULL)
+      this.#begin(peer, atMs);
+    this.#room.writeUInt32LE(bytes.length + (isRest ? REST_BIT : 0), this.#length);
+    this.#room.set(bytes, this.#length + LENGTH_BYTES);
+    this.#length += LENGTH_BYTES + bytes.length;
+    this.messageBytes += bytes.length;
+  }
+
+  /** The bytes to write at `offset` of the segment with this seed. After a failed write it is called again, for another place. */
+  seal({ offset, seed }: { readonly offset: number; readonly seed: number }): Buffer {
+    const room = this.#room;
+    this.#starts.forEach((start, index) => {
+      const end = this.#starts[index + 1] ?? this.#length;
+      room.writeUInt32LE(end - start, start + 8);
+      room.writeUInt32LE(offset + start, start + 12);
+      room.writeUInt32LE(offset, start + 16);
+      room.writeUInt32LE(crc32c(room.subarray(start + CHECKED_FROM, end), seed), start + 4);
+    });
+    return room.subarray(0, this.#length);
+  }
+
+  #begin(peer: Peer, atMs: number): void {
+    const start = this.#length;
+    this.#starts.push(start);
+    this.#last = { peer, atMs, start };
+    this.#room.set(MAGIC, start);
+    this.#room.writeUIntLE(Math.max(0, Math.floor(atMs)), start + 20, 6);
+    this.#room.writeUInt16LE(peer.port, start + 26);
+    this.#room[start + 28] = peer.address.length;
+    this.#length += HEADER_BYTES + this.#room.write(peer.address, start + HEADER_BYTES, "latin1");
+  }
+
+  #reserve(bytes: number): void {
+    if (this.#length + bytes <= this.#room.length) return;
+    const room = Buffer.allocUnsafeSlow(Math.max(FIRST_ROOM_BYTES, 2 * this.#length + bytes));
+    this.#room.copy(room, 0, 0, this.#length);
+    this.#room = room;
+  }
+}
+
+/** Bytes of a segment, from `offset` on. */
+export interface SegmentBytes {
+  readonly bytes: Buffer;
+  readonly offset: number;
+  readonly seed: number;
+}
+
+/** A checksum begins with this, so a frame that a message quotes never passes for one. */
+export function seedOf(segmentName: string): number {
+  return crc32c(segmentName);
+}
+
+/** The whole and undamaged frame at this offset of the segment. */
+export function frameAt({ bytes, offset, seed }: SegmentBytes, from: number): Frame | undefined {
+  const at = from - offset;
+  if (at + HEADER_BYTES > bytes.length || bytes.readUInt32LE(at) !== MAGIC.readUInt32LE(0)) return undefined;
+  const length = bytes.readUInt32LE(at + 8);
+  if (length < HEADER_BYTES || at + length > bytes.length || bytes.readUInt32LE(at + 12) !== from)
+    return undefined;
+  if (crc32c(bytes.subarray(at + CHECKED_FROM, at + length), seed) !== bytes.readUInt32LE(at + 4))
+    return undefined;
+  return { end: from + length, syncedBytes: bytes.readUInt32LE(at + 16) };
+}
+
+/** The offset of the first good frame at or behind `from`. */
+export function nextFrameFrom(segment: SegmentBytes, from: number): number | undefined {
+  const { bytes, offset } = segment;
+  for (let at = bytes.indexOf(MAGIC, from - offset); at !== -1; at = bytes.indexOf(MAGIC, at + 1)) {
+    if (frameAt(segment, offset + at) !== undefined) return offset + at;
+  }
+  return undefined;
+}
+
+/** The messages of the frame that {@link frameAt} has found at `from`. `base` is the position of the segment. */
+export function messagesOf(
+  { bytes, offset, base }: SegmentBytes & { readonly base: number },
+  from: number,
+): StoredMessage[] {
+  const start = from - offset;
+  const end = start + bytes.readUInt32LE(start + 8);
+  const atMs = bytes.readUIntLE(start + 20, 6);
+  let at = start + HEADER_BYTES + bytes.readUInt8(start + 28);
+  const peer = {
+    address: bytes.toString("latin1", start + HEADER_BYTES, at),
+    port: bytes.readUInt16LE(start + 26),
+  };
+  const messages: StoredMessage[] = [];
+  while (at < end) {
+    const word = bytes.readUInt32LE(at);
+    const next = at + LENGTH_BYTES + (word % REST_BIT);
+    messages.push({
+      bytes: bytes.subarray(at + LENGTH_BYTES, next),
+      isRest: word >= REST_BIT,
+      peer,
+      atMs,
+      from: base + offset + (messages.length === 0 ? start : at),
+      to: base + offset + next,
+      frame: base + from,
+    });
+    at = next;
+  }
+  return messages;
+}
+
+/**
+ * How much of the newest segment is kept after a crash. Only the last write can be torn. So bad bytes are a torn end if nothing
+ * proves that they were synced: neither `syncedBytes`, nor a later frame. Other bad bytes stay, and the reader reports them.
+ */
+export function untornBytes(segment: SegmentBytes, syncedBytes: number): number {
+  let synced = syncedBytes;
+  for (let at = nextFrameFrom(segment, 0); at !== undefined; ) {
+    const frame = frameAt(segment, at) as Frame;
+    synced = Math.max(synced, frame.syncedBytes);
+    at = nextFrameFrom(segment, frame.end);
+  }
+  let end = synced;
+  for (let frame = frameAt(segment, end); frame !== undefined; frame = frameAt(segment, end)) end = frame.end;
+  return end;
+}

@@ -1,0 +1,51 @@
+import { isUtf8 } from "node:buffer";
+import type { Entry } from "../../../conf/collect-config.ts";
+import type { Message } from "../../messages/types.ts";
+import type { Instant } from "../../rules/time/instant.ts";
+import { LineTimes } from "../../rules/time/line-times.ts";
+import type { Arrival } from "../buffer/frame.ts";
+import { parseHeader } from "./parse-header.ts";
+
+/** Takes the messages of one entry apart. The answer depends on the message and its arrival alone, so a repeat is the same. */
+export class MessageParts {
+  readonly #times: LineTimes;
+  readonly #guessesLatin1: boolean;
+  /** Messages that arrive together mostly share their time. */
+  #last: { readonly text: string; readonly atMs: number; readonly time: Instant | undefined } | undefined;
+
+  constructor({ timeZone, invalidUtf8 }: Pick<Entry, "timeZone" | "invalidUtf8">) {
+    this.#times = new LineTimes({ timeZone });
+    this.#guessesLatin1 = invalidUtf8 !== "replace";
+  }
+
+  /** `bytes` of the answer are the text without its header. Without a time of its own, a message has that of its arrival. */
+  of(message: Arrival & { readonly bytes: Buffer }): Pick<Message, "bytes" | "time" | "attributes"> {
+    const { bytes, peer, atMs, isRest } = message;
+    const utf8 = bytes.toString();
+    const text = this.#guessesLatin1 && isLatin1(bytes, utf8) ? bytes.toString("latin1") : utf8;
+    const header = isRest ? undefined : parseHeader(text);
+    const end = header?.end ?? 0;
+    return {
+      bytes:
+        text === utf8 && text.length === bytes.length ? bytes.subarray(end) : Buffer.from(text.slice(end)),
+      time: this.#timeOf(header?.time, atMs) ?? instantAt(atMs),
+      attributes: { ...header?.attributes, peer: peer.address },
+    };
+  }
+
+  #timeOf(text: string | undefined, atMs: number): Instant | undefined {
+    if (text === undefined) return undefined;
+    if (this.#last?.text !== text || this.#last.atMs !== atMs)
+      this.#last = { text, atMs, time: this.#times.of(text, undefined, atMs) };
+    return this.#last.time;
+  }
+}
+
+/** One good character beyond ASCII shows UTF-8: senders cut long messages anywhere. */
+function isLatin1(bytes: Buffer, asUtf8: string): boolean {
+  return !isUtf8(bytes) && !/[\u0080-\uFFFC]/.test(asUtf8);
+}
+
+function instantAt(ms: number): Instant {
+  return { seconds: Math.floor(ms / 1000), fraction: String(ms % 1000).padStart(3, "0") };
+}
