@@ -172,7 +172,7 @@ function viewOf(
     nowMs: () => clock.wallMs(),
     config: () => member.session?.config.state ?? NO_CONFIG,
     listRules: () => listRules(config, { ip: ip() }),
-    tasks: () => supervisor.tasks.map((task) => task.status),
+    tasks: () => supervisor.statuses,
     topic: (name) => sink.topic(name),
     sinkErrors,
     checkpointFailure: () => checkpoints.failure,

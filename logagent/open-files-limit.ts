@@ -31,7 +31,8 @@ export function softLimitIn(limits: string): number | undefined {
   return soft === "unlimited" ? Number.MAX_SAFE_INTEGER : Number(soft);
 }
 
-function descriptorsOfProcess(): number {
+/** What this process may open. */
+export function descriptorsOfProcess(): number {
   try {
     return softLimitIn(readFileSync("/proc/self/limits", "latin1")) ?? DESCRIPTORS_UNKNOWN;
   } catch {

@@ -1,9 +1,12 @@
 import { systemClock as clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
+import { nodeDisk as disk } from "../base/node-disk.ts";
+import { systemRandom as random } from "../base/random.ts";
 import type { AgentConfig } from "../conf/agent-config.ts";
 import { isFileEntry } from "../conf/collect-config.ts";
 import type { CheckpointStore } from "./checkpoint/checkpoint-store.ts";
-import { openFilesLimit } from "./open-files-limit.ts";
+import { descriptorsOfProcess, openFilesLimit } from "./open-files-limit.ts";
+import { dataPath } from "./own/data-files.ts";
 import type { WrittenFiles } from "./own/written-files.ts";
 import type { Sink } from "./sink/port.ts";
 import { compileAllowList } from "./source/disk/allow-list.ts";
@@ -15,6 +18,7 @@ import { LeftFiles } from "./source/shared/left-files.ts";
 import { OpenFiles } from "./source/shared/open-files.ts";
 import type { ScanQueue } from "./source/shared/scan-queue.ts";
 import { startTask } from "./start-task.ts";
+import { SyslogOnDemand } from "./syslog-on-demand.ts";
 import { Pulse } from "./task/pulse.ts";
 import { Supervisor } from "./task/supervisor.ts";
 
@@ -32,7 +36,8 @@ export function openSupervisor(
 ): Supervisor {
   const { log: logger, ...rest } = parts;
   const claims = new FileClaims();
-  const { limit, warning } = openFilesLimit(config.openFilesMax);
+  const descriptors = descriptorsOfProcess();
+  const { limit, warning } = openFilesLimit(config.openFilesMax, descriptors);
   if (warning !== undefined) logger.warn({ warning }, "config warning");
   const openFiles = new OpenFiles(limit);
   const deletedFiles = new DeletedFiles({ bytesMax: config.deletedFiles.maxHeldBytes, logger });
@@ -40,14 +45,17 @@ export function openSupervisor(
   const allow = compileAllowList(config.allow);
   const deps = { ...rest, claims, openFiles, deletedFiles, leftFiles, allow, clock, logger };
   const pulse = new Pulse(deps);
+  const folder = dataPath(config.dataDir, "syslogBuffers");
+  const syslog = new SyslogOnDemand({ ...deps, ...config.syslog, folder, descriptors, disk, random });
   return new Supervisor({
-    startTask: (entry, sender) => startTask(entry, { ...deps, ...sender, config }, pulse),
+    startTask: (entry, sender) => startTask(entry, { ...deps, ...sender, config, syslog }, pulse),
     onConfig: (entries) => {
       parts.own.noteEntries(entries);
       void followPaths(entries.filter(isFileEntry), deps);
     },
     onClose: () => leftFiles.close(),
     onClosed: () => leftFiles.sayAbandoned(),
+    remains: syslog,
     drainMs: config.shutdown.drainMs,
     clock,
     log: logger,

@@ -9,6 +9,7 @@ export const DATA_FILES = {
   kafkaCluster: "kafka-cluster.json",
   checkpoints: "checkpoints",
   deadLetters: "dead-letters",
+  syslogBuffers: "syslog-buffers",
 } as const;
 
 export function dataPath(dataDir: string, file: keyof typeof DATA_FILES): string {

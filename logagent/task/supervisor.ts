@@ -4,7 +4,7 @@ import type { Logger } from "../../base/log.ts";
 import type { Entry } from "../../conf/collect-config.ts";
 import { diffEntries, isSameEntry } from "./diff.ts";
 import { addCounts, NO_COUNTS, type TaskCounts } from "./task-counts.ts";
-import type { Sender, TailTask } from "./types.ts";
+import type { Sender, TailTask, TaskStatus } from "./types.ts";
 
 export interface SupervisorDeps {
   /** Starts at once; the task never fails for good. */
@@ -15,10 +15,22 @@ export interface SupervisorDeps {
   readonly onClose: () => void;
   /** Called when all tasks have stopped for good. */
   readonly onClosed: () => void;
+  readonly remains?: Remains;
   /** How long a task that is replaced or removed may wait for acknowledgements; the rest is sent again. */
   readonly drainMs: number;
   readonly clock: Clock;
   readonly log: Logger;
+}
+
+/** Work that outlasts its entry: messages that are nowhere else are still shipped. */
+export interface Remains {
+  readonly statuses: readonly TaskStatus[];
+  /** Of the work that is no longer among `statuses`. */
+  readonly endedCounts: TaskCounts;
+  /** Called with the whole list before anything of it starts or stops. */
+  follow(entries: readonly Entry[], sender: Sender): void;
+  /** Called before all tasks are stopped for good. Never rejects. */
+  close(options: { readonly signal: AbortSignal }): Promise<void>;
 }
 
 /** What happens at one path. */
@@ -54,14 +66,19 @@ export class Supervisor {
     return [...this.#slots.values()].flatMap((slot) => (slot.task === undefined ? [] : [slot.task]));
   }
 
-  /** Of the tasks that are no longer among {@link Supervisor.tasks}. */
+  /** Of the tasks, and of the work that has outlasted its entry. */
+  get statuses(): readonly TaskStatus[] {
+    return [...this.tasks.map((task) => task.status), ...(this.#deps.remains?.statuses ?? [])];
+  }
+
+  /** Of all that is no longer among {@link Supervisor.statuses}. */
   get endedCounts(): TaskCounts {
-    return this.#endedCounts;
+    return addCounts(this.#endedCounts, this.#deps.remains?.endedCounts ?? NO_COUNTS);
   }
 
   /** Of all tasks since the start. */
   get linesAcked(): number {
-    return this.tasks.reduce((sum, { status }) => sum + status.linesAcked, this.#endedCounts.linesAcked);
+    return this.statuses.reduce((sum, status) => sum + status.linesAcked, this.endedCounts.linesAcked);
   }
 
   /** Starts what is new before it returns, and begins to stop what is gone. Another `sender` replaces all tasks. Does nothing once closed. */
@@ -72,6 +89,7 @@ export class Supervisor {
     const desired = [...this.#slots.values()].flatMap((slot) => slot.desired ?? []);
     const diff = diffEntries(desired, entries);
     this.#deps.onConfig(entries);
+    this.#deps.remains?.follow(entries, sender);
     for (const entry of diff.stop) this.#want(entry.path, undefined);
     for (const { to } of diff.replace) this.#want(to.path, to);
     for (const entry of diff.start) this.#want(entry.path, entry);
@@ -100,8 +118,10 @@ export class Supervisor {
     const hurry = () => this.#hurry.abort(options.signal.reason);
     if (options.signal.aborted) hurry();
     options.signal.addEventListener("abort", hurry, { once: true });
+    const remainsClosed = this.#deps.remains?.close(options);
     this.stopAll();
     await this.settled();
+    await remainsClosed;
     options.signal.removeEventListener("abort", hurry);
     this.#deps.onClosed();
   }

@@ -116,6 +116,8 @@ const PURE = [
   "logagent/container/",
   "logagent/rules/",
   "logagent/source/lanes/",
+  "logagent/syslog/wire/",
+  "logagent/syslog/buffer/frame.ts",
   "logagent/task/diff.ts",
   "logagent/messages/message-rules.ts",
   "logagent/identity/choose-identity.ts",
