@@ -116,6 +116,28 @@ const ADVICE: readonly Row[] = [
   [/^memory-limits-reading$/, "note", "nothing: it reads less, and loses nothing; memory.max is the limit"],
   [/^config-slip$/, "warning", "correct the entry and put the config again, or leave it if it is meant so"],
 
+  // The journal and syslog. Their sentences speak of rights and certificates too, which are not those of files or of the brokers.
+  [
+    /^Cannot listen on /,
+    "error",
+    "do as it says: the port opens by itself then; senders are refused until it does",
+  ],
+  [
+    /^Cannot (speak TLS|use syslog\.tls)/,
+    "error",
+    "mend the certificate under syslog.tls in the agent's config",
+  ],
+  [
+    /^Cannot (open|read) the buffer /,
+    "error",
+    "free space on the disk of its dataDir, or let the agent write there",
+  ],
+  [
+    /^Cannot read (all of )?the journal: /,
+    "error",
+    "run logagent doctor on its server: it checks the journal's folder, the rights and journalctl",
+  ],
+
   // What is lost.
   [
     /^lost what .* if anything: (truncated|shortened|rewritten)/,

@@ -64,6 +64,10 @@ suite("adviceFor()", () => {
 
   test("knows what a task complains of by its reason, not by how the sentence begins", () => {
     const cases = {
+      "Cannot use syslog.tls.cert /etc/a.pem: EACCES: permission denied": /under syslog\.tls/,
+      "Cannot speak TLS without a certificate: set syslog.tls.cert": /under syslog\.tls/,
+      "Cannot open the buffer /var/lib/logagent/syslog/a: EACCES: permission denied": /dataDir/,
+      "Cannot read the journal: EACCES: permission denied": /logagent doctor/,
       "Cannot open /a.log: permission denied; the agent's user must be able to read it":
         /by a group or an ACL/,
       "Cannot open /a.log: too many open files; raise the limit of the agent": /LimitNOFILE/,

@@ -25,6 +25,11 @@ const TOPIC_WAITING = "topic-waiting:";
 const SILENT = "silent-since-change";
 /** A line that has waited so long shows that the sink is the reason of a silence. */
 const SINK_WAIT_MS_MIN = 5_000;
+/** What a task says that gets nothing from its port, or from the journal. */
+const SOURCE_CLOSED =
+  /^Cannot (?:listen on |speak TLS|use syslog\.tls|open the buffer |read the journal: |start the task)/;
+/** A port is taken for a moment while the entry that had it stops, and a status may be 10 s behind. */
+const SOURCE_WAIT_MS = 20_000;
 
 /** How a host's backlog has gone since it runs its present lists. */
 export interface Trend {
@@ -47,6 +52,8 @@ export interface Observed {
   /** Of the new lists, on a host that is reached and lives. */
   readonly outcome: "applied" | "refused" | "waiting" | undefined;
   readonly waitedMs: number;
+  /** How long it is known to run the new lists. Absent: it does not. */
+  readonly ranMs?: number;
   readonly trend: Trend | undefined;
 }
 
@@ -72,6 +79,7 @@ const GATES: readonly Gate[] = [
   { name: "lost", says: "lost bytes", trouble: loss },
   { name: "sink", says: "cannot deliver", trouble: sinkTrouble },
   { name: "sink", says: "stopped shipping", trouble: silence },
+  { name: "sink", says: "cannot open a source", trouble: closedSource },
   { name: "lag", says: "fell behind", trouble: lag },
 ];
 
@@ -175,6 +183,18 @@ function silence({ outcome, now }: Observed): string | undefined {
   if (outcome !== "applied" || !now?.flags.includes(SILENT)) return undefined;
   if (waitingTopics(now).length > 0 || now.totals.oldestUnackedAgeMs >= SINK_WAIT_MS_MIN) return undefined;
   return "no line since the change; if that is meant, apply with --max-failing 100%";
+}
+
+/** Files wait on their disk until somebody mends an entry. What is sent to a closed port is gone. */
+function closedSource({ before, isBeforeKnown, now, ranMs = 0 }: Observed): string | undefined {
+  if (now === undefined || ranMs < SOURCE_WAIT_MS) return undefined;
+  const closed = ({ worst }: AgentStatus) =>
+    worst.flatMap(({ path, problems }) =>
+      problems.filter((problem) => SOURCE_CLOSED.test(problem)).map((problem) => ({ path, problem })),
+    );
+  const known = new Set(isBeforeKnown ? closed(before).map(({ path }) => path) : []);
+  const fresh = closed(now).find(({ path }) => !known.has(path));
+  return fresh && `${fresh.path}: ${fresh.problem}`;
 }
 
 function lag({ before, isBeforeKnown, now, trend }: Observed, { lagMs }: Gates): string | undefined {

@@ -21,6 +21,7 @@ interface Memory {
   /** A host that is gone is still in the groups of its file. */
   last: AgentStatus;
   waitingSinceMs?: number | undefined;
+  appliedSinceMs?: number | undefined;
 }
 
 /** Looks at the fleet during a rollout, and remembers what the gates need of earlier looks. It does no I/O. */
@@ -68,7 +69,8 @@ export class Lookout {
         kind === "entries" || kind === "text" ? reaches.find(({ percent }) => place < percent) : undefined;
       const outcome = reach && now && outcomeAfter(reach, { ip, status: now, effect, fleet });
       memory.waitingSinceMs = outcome === "waiting" ? (memory.waitingSinceMs ?? nowMs) : undefined;
-      const { before, isBeforeKnown, waitingSinceMs = nowMs } = memory;
+      memory.appliedSinceMs = outcome === "applied" ? (memory.appliedSinceMs ?? nowMs) : undefined;
+      const { before, isBeforeKnown, waitingSinceMs = nowMs, appliedSinceMs = nowMs } = memory;
       const figures = { before, isBeforeKnown, now, trend: this.#trends.get(ip) };
       return {
         ip,
@@ -77,6 +79,7 @@ export class Lookout {
         isReached: reach !== undefined,
         outcome,
         waitedMs: nowMs - waitingSinceMs,
+        ranMs: nowMs - appliedSinceMs,
         ...figures,
       };
     });

@@ -62,6 +62,17 @@ const refusing = (reason: string) => later({}, { config: { applied: 7, failed: {
 const WAITING = later({ sinkErrors: 50 }, { flags: ["topic-waiting:web"] });
 const LOSS = { path: "/a.log", from: 0, to: 70, reason: "deleted", at: "2026-01-02T03:06:00Z" };
 const SILENT = { flags: ["silent-since-change"] };
+const NOT_LISTENING = {
+  worst: [
+    {
+      path: "syslog:tcp://0.0.0.0:514",
+      topic: "t",
+      state: "running",
+      bytesBehind: 0,
+      problems: ["Cannot listen on tcp://0.0.0.0:514: the port is in use"],
+    },
+  ],
+} satisfies Partial<AgentStatus>;
 const GONE = { now: undefined, outcome: undefined };
 
 const CASES: readonly (readonly [string, readonly Subject[], readonly string[]])[] = [
@@ -96,6 +107,13 @@ const CASES: readonly (readonly [string, readonly Subject[], readonly string[]])
       host({ now: later({ oldestUnackedAgeMs: 40_000 }, SILENT) }),
       other({ now: later({ oldestUnackedAgeMs: 40_000 }) }),
     ],
+    [],
+  ],
+  ["a port that stays closed", [host({ now: later({}, NOT_LISTENING), ranMs: 20_000 })], ["sink"]],
+  ["a port that may be about to open", [host({ now: later({}, NOT_LISTENING), ranMs: 5_000 })], []],
+  [
+    "a port that was closed before",
+    [host({ before: statusOf(NOT_LISTENING), now: later({}, NOT_LISTENING), ranMs: 20_000 })],
     [],
   ],
   ["a death", [host(GONE), other()], ["dead"]],
