@@ -35,14 +35,9 @@ export class MessageLedger<Mark> {
   readonly #pending = new Set<Pending<Mark>>();
   #newest: Pending<Mark> | undefined;
   #settled: PromiseWithResolvers<void> | undefined;
-  #unackedBytes = 0;
 
   constructor(parts: LedgerParts<Mark>) {
     this.#parts = parts;
-  }
-
-  get unackedBytes(): number {
-    return this.#unackedBytes;
   }
 
   get oldestReadAtMs(): number | undefined {
@@ -81,7 +76,6 @@ export class MessageLedger<Mark> {
   /** These messages are done when all deliveries so far are. */
   pass({ mark, bytes }: Passed<Mark>): void {
     const newest = this.#newest;
-    this.#unackedBytes += bytes;
     if (newest === undefined) this.#done({ mark, bytes });
     else newest.passed = { mark, bytes: bytes + (newest.passed?.bytes ?? 0) };
   }
@@ -119,7 +113,6 @@ export class MessageLedger<Mark> {
   }
 
   #done({ mark, bytes }: Passed<Mark>): void {
-    this.#unackedBytes -= bytes;
     this.#parts.totals.bytesAcked += bytes;
     this.#parts.onAcked(mark);
   }

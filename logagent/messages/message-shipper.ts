@@ -1,4 +1,5 @@
 import { hostname } from "node:os";
+import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { Slice } from "../../base/slice.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
@@ -77,6 +78,7 @@ export class MessageShipper<Mark> {
     const { chunks, clock } = this.#deps;
     const { signal } = this;
     const slice = new Slice(clock);
+    for (const { bytes } of messages) this.totals.bytesRead += bytes.length;
     for (let next = 0; next < messages.length; ) {
       signal.throwIfAborted();
       const end = await this.#allowedEnd(messages, next);
@@ -84,6 +86,12 @@ export class MessageShipper<Mark> {
       const chunk = await chunks.acquire(SMALL_CHUNK_BYTES, { signal });
       try {
         await this.#shipIn(chunk, messages.slice(next, end), slice);
+      } catch (error) {
+        if (!signal.aborted)
+          this.problems.set("shipping", `Cannot ship any more: ${errorMessage(error)}`, error);
+        // No later message may be acknowledged past the ones that were not taken.
+        this.#stopping.abort(error);
+        throw error;
       } finally {
         chunks.release(chunk);
       }
@@ -112,7 +120,7 @@ export class MessageShipper<Mark> {
       problems: [...waiting, ...this.problems.list()],
       ...NO_FILES,
       ...this.totals,
-      bytesBehind: source.unreadBytes + this.#ledger.unackedBytes,
+      bytesBehind: source.unreadBytes + this.totals.bytesRead - this.totals.bytesAcked,
       oldestUnackedAgeMs: nowMs - (this.#ledger.oldestReadAtMs ?? nowMs),
     };
   }
@@ -168,7 +176,7 @@ export class MessageShipper<Mark> {
         }
         parcel.add(record, message.offset, ruled.key);
       }
-      this.#count(message, ruled);
+      this.#count(ruled);
       passed = { mark: message.mark, bytes: (passed?.bytes ?? 0) + message.bytes.length };
       if (slice.isOver) await slice.giveTurn({ signal: this.signal });
     }
@@ -193,16 +201,13 @@ export class MessageShipper<Mark> {
     try {
       await sink.deliver({ topic, file, spans, readAtMs, headers, compression }, { signal: this.signal });
     } catch (error) {
-      // No later message may be acknowledged past the ones that were not taken.
-      this.#stopping.abort(error);
       this.#ledger.withdraw();
       throw error;
     }
   }
 
-  #count({ bytes }: Message<Mark>, { records, truncatedBytes }: RuledMessage): void {
+  #count({ records, truncatedBytes }: RuledMessage): void {
     const { totals } = this;
-    totals.bytesRead += bytes.length;
     if (records.length === 0) totals.linesDropped += 1;
     else totals.linesCut += records.length - 1;
     if (truncatedBytes > 0) totals.linesTruncated += 1;

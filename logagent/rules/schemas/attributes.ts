@@ -1,15 +1,3 @@
-/** The names of the priorities 0 to 7 (RFC 5424 §6.2.1), as journalctl and syslog daemons spell them. */
-export const PRIORITY_NAMES = [
-  "emerg",
-  "alert",
-  "crit",
-  "err",
-  "warning",
-  "notice",
-  "info",
-  "debug",
-] as const;
-
 /** A name that a message has several times has a list. */
 export type AttributeValue = string | readonly string[];
 export type NamedValues = Readonly<Record<string, AttributeValue>>;

@@ -1,12 +1,13 @@
+import { PRIORITIES } from "../../../conf/journal-field.ts";
 import { overlaps } from "../../../conf/record-fields.ts";
-import { type Attributes, integerOf, PRIORITY_NAMES } from "./attributes.ts";
+import { type Attributes, integerOf } from "./attributes.ts";
 
 type Tree = { [name: string]: unknown };
 
 /** `log.source.address`, `systemd.unit` and `journald.custom` are not in ECS: they have the names that Filebeat gives them. */
 const FIELDS: Readonly<Record<string, (attributes: Attributes) => unknown>> = {
   "host.boot.id": ({ bootId }) => bootId,
-  "log.level": ({ priority }) => PRIORITY_NAMES[priority ?? -1],
+  "log.level": ({ priority }) => PRIORITIES[priority ?? -1],
   "log.source.address": ({ peer }) => peer,
   "log.syslog.hostname": ({ host }) => host,
   "log.syslog.appname": ({ app }) => app,

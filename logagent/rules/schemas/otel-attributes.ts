@@ -1,4 +1,5 @@
-import { type Attributes, integerOf, PRIORITY_NAMES } from "./attributes.ts";
+import { PRIORITIES } from "../../../conf/journal-field.ts";
+import { type Attributes, integerOf } from "./attributes.ts";
 
 /** For the priorities 0 to 7: OpenTelemetry's Logs Data Model, Appendix B. */
 const SEVERITY_NUMBERS = [21, 19, 18, 17, 13, 10, 9, 5];
@@ -33,7 +34,7 @@ export function recordAttributesOf(attributes: Attributes): Values {
 /** To stand behind other members of a log record. */
 export function severityMembers({ priority }: Attributes): string {
   if (priority === undefined) return "";
-  return `,"severityNumber":${SEVERITY_NUMBERS[priority]},"severityText":"${PRIORITY_NAMES[priority]}"`;
+  return `,"severityNumber":${SEVERITY_NUMBERS[priority]},"severityText":"${PRIORITIES[priority]}"`;
 }
 
 function defined(values: Values): Values {

@@ -98,7 +98,7 @@ test("MessageShipper.ship() waits while the agent is short of memory", async () 
   chunks.resize(0);
   const shipped = shipper.ship([message(1, "x")]);
   await new Promise(setImmediate);
-  assert.deepEqual(sink.lines(), []);
+  assert.deepEqual([sink.lines(), shipper.status(FIGURES).bytesBehind], [[], 1]);
   chunks.resize(1024 * 1024);
   await shipped;
   assert.deepEqual([sink.lines(), chunks.heldBytes], [["x"], 0]);
