@@ -1,4 +1,6 @@
+import { lossText } from "../checkpoint/lost-entries.ts";
 import type { Audit, AuditRow } from "./audit.ts";
+import type { JournalAccount } from "./read-cursors.ts";
 
 const COLUMNS = [
   "ID",
@@ -15,8 +17,21 @@ const COLUMNS = [
   "REFUSED",
 ] as const;
 
+export function auditText(audit: Audit): string {
+  return filesText(audit) + audit.journals.map(journalText).join("");
+}
+
+/** A line for the entry, and one for each of its losses, the newest first. */
+function journalText({ entry, ackedTo, losses }: JournalAccount): string {
+  const acked = ackedTo === undefined ? "nothing is acknowledged yet" : `acknowledged to ${ackedTo}`;
+  const records = losses.records.map(
+    (loss) => `  ${new Date(loss.noticedAtMs).toISOString()}  ${lossText(loss)}\n`,
+  );
+  return `${entry}: ${acked}, ${losses.entries} entries lost, ${losses.unknown} losses of unknown extent\n${records.join("")}`;
+}
+
 /** The table: a row for each content of a file, one for those long gone, and the totals. */
-export function auditText({ rows, removed, totals, unaccounted }: Audit): string {
+function filesText({ rows, removed, totals, unaccounted }: Audit): string {
   const lines = [
     ["PATH", ...COLUMNS, "STATE"],
     ...rows.map(cellsOf),

@@ -5,6 +5,7 @@ import { type CheckpointRecord, lastingKeyOf } from "../checkpoint/record.ts";
 import type { FilePlace } from "./file-places.ts";
 import { accountedLosses, lossProblems } from "./loss-problems.ts";
 import type { WrittenAccounts } from "./read-accounts.ts";
+import type { JournalAccount } from "./read-cursors.ts";
 
 /**
  * - `at its path`, `moved`: the file is there, under that name or another one.
@@ -36,6 +37,8 @@ export interface Audit {
   readonly totals: RemovedSums & { readonly held: number };
   /** Loss records of which the checkpoints do not know: written since, or by an agent that died before it wrote them. */
   readonly unaccounted: { readonly records: number; readonly bytes: number; readonly unknown: number };
+  /** The entries for the systemd journal. They have no bytes, so they are in no sum. */
+  readonly journals: readonly JournalAccount[];
   /** Sentences: why it does not add up. */
   readonly problems: readonly string[];
 }
@@ -66,7 +69,8 @@ export function audit(written: WrittenAccounts, { places, hasAgent }: Surroundin
     ...sumProblems("all files", totals),
     ...lossProblems(written, totals),
   ];
-  return { rows, removed, totals, unaccounted: unaccounted(written), problems };
+  const { journals = [] } = written;
+  return { rows, removed, totals, unaccounted: unaccounted(written), journals, problems };
 }
 
 function rowOf(

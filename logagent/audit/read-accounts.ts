@@ -7,6 +7,7 @@ import { decodeJournal, type JournalFile } from "../checkpoint/decode-journal.ts
 import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../checkpoint/loss-journal.ts";
 import type { JournaledLoss } from "../checkpoint/loss-line.ts";
 import { CURRENT_FILE, PREVIOUS_FILE } from "../checkpoint/read-newest.ts";
+import { type JournalAccount, readCursors } from "./read-cursors.ts";
 
 /** What an agent has written of what became of its files. */
 export interface WrittenAccounts {
@@ -15,6 +16,8 @@ export interface WrittenAccounts {
   readonly writtenAtMs: number;
   /** By number; those of the oldest may be forgotten. */
   readonly losses: ReadonlyMap<number, JournaledLoss>;
+  /** Absent: none. */
+  readonly journals?: readonly JournalAccount[];
   /** Sentences about what cannot be read. */
   readonly damaged: readonly string[];
 }
@@ -33,7 +36,8 @@ export async function readAccounts(folder: string): Promise<WrittenAccounts> {
   const previous = await readIfThere(join(folder, LOSSES_PREVIOUS_FILE));
   const journal = decodeJournal({ previous, current }, newest.checkpoints.losses);
   for (const one of journal.losses) losses.set(one.number, one);
-  return { ...newest, losses, damaged: [...damaged, ...journal.damaged] };
+  const journals = await readCursors(folder, damaged);
+  return { ...newest, losses, journals, damaged: [...damaged, ...journal.damaged] };
 }
 
 async function readCheckpoints(folder: string, damaged: string[]) {

@@ -13,6 +13,7 @@ import { LIST_FIELDS } from "../../conf/parse-collect-config.ts";
 import type { LossRecord } from "../checkpoint/loss.ts";
 import type { MemoryState } from "../memory/memory-limit.ts";
 import type { TopicStatus } from "../sink/port.ts";
+import { isOfJournal } from "../task/journal-status.ts";
 import type { TaskStatus } from "../task/types.ts";
 import type { AgentView } from "./agent-view.ts";
 import type { ConfigState } from "./config-state.ts";
@@ -48,7 +49,7 @@ export function buildStatus(view: AgentView): AgentStatus {
     },
     totals: { ...totalsOf(tasks), sinkErrors: view.sinkErrors() },
     worst: worstOf(tasks, view),
-    losses: view.newestLosses().slice(0, STATUS_LOSSES_MAX).map(statusLoss),
+    losses: newestLosses(view, tasks),
     knownFields: [...LIST_FIELDS],
     accepts: shownRules(view.listRules()),
     flags: [...flagsOf(view, tasks)],
@@ -104,7 +105,25 @@ function shownConflict({ path, groups }: Conflict): { path: string; groups: [str
   return { path: clipped(path), groups: [...groups] };
 }
 
-function statusLoss({ path, from, to, reason, noticedAtMs }: LossRecord): StatusLoss {
+/** Those of a journal have no bytes. They have the form of a loss of unknown extent, which each version of logctl can show. */
+function newestLosses(view: AgentView, tasks: readonly TaskStatus[]): StatusLoss[] {
+  const ofJournals = tasks
+    .filter(isOfJournal)
+    .flatMap(({ path, journal }) =>
+      journal.losses.map((loss) => statusLoss({ ...loss, path, from: 0, to: "unknown" })),
+    );
+  const losses = view.newestLosses().map(statusLoss);
+  if (ofJournals.length === 0) return losses.slice(0, STATUS_LOSSES_MAX);
+  return [...losses, ...ofJournals].sort((a, b) => b.at.localeCompare(a.at)).slice(0, STATUS_LOSSES_MAX);
+}
+
+function statusLoss({
+  path,
+  from,
+  to,
+  reason,
+  noticedAtMs,
+}: Omit<StatusLoss, "at"> & Pick<LossRecord, "noticedAtMs">): StatusLoss {
   return { path: clipped(path), from, to, reason, at: new Date(noticedAtMs).toISOString() };
 }
 

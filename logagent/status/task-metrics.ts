@@ -1,10 +1,11 @@
+import { isOfJournal, type JournalStatus } from "../task/journal-status.ts";
 import type { TaskStatus } from "../task/types.ts";
 
-interface TaskFigure {
+interface TaskFigure<Status = TaskStatus> {
   readonly name: string;
   readonly help: string;
   readonly kind: "counter" | "gauge";
-  readonly of: (task: TaskStatus) => number;
+  readonly of: (task: Status) => number;
 }
 
 /** One series a task; never one a file, of which there may be millions over time. */
@@ -102,13 +103,38 @@ const TASK_FIGURES: readonly TaskFigure[] = [
   },
 ];
 
+/** Only tasks that ship the journal have these. */
+const JOURNAL_FIGURES: readonly TaskFigure<JournalStatus>[] = [
+  {
+    name: "logagent_journal_entries_behind",
+    help: "Entries of the journal that are not read yet, whether the filters take them or not",
+    kind: "gauge",
+    of: (task) => task.journal.entriesBehind,
+  },
+  {
+    name: "logagent_journal_entries_lost_total",
+    help: "Entries of the journal that were gone before they were read, whether the filters take them or not",
+    kind: "counter",
+    of: (task) => task.journal.entriesLost,
+  },
+];
+
 /**
  * The tasks' figures as Prometheus text (exposition format 0.0.4). Written out here, for prom-client takes seconds for the
  * labels of thousands of tasks, and each scrape has them all.
  */
 export function taskMetricsText(tasks: readonly TaskStatus[]): string {
+  const ofJournals = tasks.filter(isOfJournal);
+  const text = figuresText(TASK_FIGURES, tasks);
+  return ofJournals.length === 0 ? text : `${text}\n${figuresText(JOURNAL_FIGURES, ofJournals)}`;
+}
+
+function figuresText<Status extends TaskStatus>(
+  figures: readonly TaskFigure<Status>[],
+  tasks: readonly Status[],
+): string {
   const labels = tasks.map((task) => `{entry="${escaped(task.path)}",topic="${escaped(task.topic)}"}`);
-  const parts = TASK_FIGURES.map(({ name, help, kind, of }) => {
+  const parts = figures.map(({ name, help, kind, of }) => {
     const series = tasks.map((task, index) => `${name}${labels[index]} ${of(task)}\n`);
     return `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n${series.join("")}`;
   });
