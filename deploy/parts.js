@@ -8,6 +8,7 @@ import path from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { librariesIn, unpackPackages } from "./debian-packages.js";
+import { ensureJournalTools } from "./journal-tools.js";
 import { ensurePart, findPart, GO_BUILD, onPath, PartError, root, translated } from "./part-cache.js";
 import { runWithProgress } from "./progress.js";
 
@@ -46,6 +47,7 @@ async function ensureFetchedParts() {
   if (onPath("java") && onPath("mvn")) await ensureOldestKafka();
   await ensureRaftScripts();
   await ensureLogrotate();
+  await ensureJournalTools();
 }
 
 /**

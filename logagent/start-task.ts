@@ -13,7 +13,7 @@ export function startTask(entry: Entry, deps: TaskDeps, pulse: Pulse): TailTask 
 
 /** Needs `journalctl` only when it runs. */
 async function loadJournal(): Promise<StartTask<JournalEntry>> {
-  throw new Error("this build does not read the journal");
+  return (await import("./journal/journal-task.ts")).startJournalTask;
 }
 
 /** Opens a port only when it runs. */
