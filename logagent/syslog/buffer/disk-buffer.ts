@@ -5,7 +5,7 @@ import type { Logger } from "../../../base/log.ts";
 import type { Random } from "../../../base/random.ts";
 import { Wakeable } from "../../../base/wakeable.ts";
 import { mintFileId } from "../../checkpoint/file-id.ts";
-import { type BufferState, stateFile } from "./buffer-state.ts";
+import { type BufferState, STATE_FILE, stateFile } from "./buffer-state.ts";
 import { type Arrival, FrameBatch } from "./frame.ts";
 import { SegmentWriter } from "./segment-writer.ts";
 import { type BufferPlace, type Reading, readSegment, recoverSegments, type Segment } from "./segments.ts";
@@ -207,28 +207,36 @@ export class DiskBuffer {
     this.#tidying = undefined;
   }
 
-  /** The state goes first, or a start would miss the segments. If it fails they go all the same: that may mend a full disk. */
+  /** The state goes first, or a start would miss the segments. */
   async #tidy(how: { readonly isIdle: boolean }): Promise<void> {
-    const { disk, folder, onChange } = this.#options;
     const { acked } = this.#state;
+    const isDue = (segment: Segment | undefined): segment is Segment =>
+      this.#canFree(segment, how) && segment.end <= acked;
     await this.#save();
     try {
-      for (
-        let oldest = this.#segments[0];
-        this.#canFree(oldest, how) && oldest.end <= acked;
-        oldest = this.#segments[0]
-      ) {
+      // A full disk takes no state until segments have gone. Without a state a start begins at the oldest segment.
+      const dropsState = this.#saveFailure !== undefined && isDue(this.#segments[0]);
+      if (dropsState) await this.#remove(STATE_FILE);
+      for (let oldest = this.#segments[0]; isDue(oldest); oldest = this.#segments[0]) {
         if (oldest === this.#writer.segment) await this.#writer.close();
-        await disk.remove(join(folder, oldest.name)).catch((error: unknown) => {
-          if (errorCode(error) !== "ENOENT") throw error;
-        });
+        await this.#remove(oldest.name);
         this.#segments.shift();
       }
+      if (dropsState) await this.#save();
     } catch (error) {
       this.#saveFailure = errorMessage(error);
     }
-    if (this.#saveFailure !== undefined && this.#closing.signal.aborted) await this.#save();
-    onChange();
+    this.#options.onChange();
+  }
+
+  async #remove(name: string): Promise<void> {
+    const { disk, folder } = this.#options;
+    try {
+      await disk.remove(join(folder, name));
+      await disk.syncFolder(folder);
+    } catch (error) {
+      if (errorCode(error) !== "ENOENT") throw error;
+    }
   }
 
   /** The segment that is written to stays while messages come, unless its room is needed. */

@@ -24,11 +24,13 @@ export class MessageParts {
     const utf8 = bytes.toString();
     const text = this.#guessesLatin1 && isLatin1(bytes, utf8) ? bytes.toString("latin1") : utf8;
     const header = isRest ? undefined : parseHeader(text);
-    const end = header?.end ?? 0;
+    const time = this.#timeOf(header?.time, atMs);
+    // A time that can't be believed stays in the text, where a person can still see it.
+    const end = header === undefined || (header.time !== undefined && time === undefined) ? 0 : header.end;
     return {
       bytes:
         text === utf8 && text.length === bytes.length ? bytes.subarray(end) : Buffer.from(text.slice(end)),
-      time: this.#timeOf(header?.time, atMs) ?? instantAt(atMs),
+      time: time ?? instantAt(atMs),
       attributes: { ...header?.attributes, peer: peer.address },
     };
   }

@@ -29,6 +29,7 @@ const BSD_START = new RegExp(
 );
 const BSD_HOST = new RegExp(`^(${HOST}) +(?:: )?`);
 const TAG = /^([^\s:[\]%=<{"][^\s:[\]="]{0,127})(?:\[([^\s\]]{1,128})\](?::(?: |$)| )|:(?: |$))/;
+const CISCO_COUNTER = /^(\d+): /;
 const CISCO_MNEMONIC = /^%([\w-]+-\d-\w+) ?:/;
 const FORTIGATE = /^(?:logver=\d+ )?(?:timestamp=\d+ )?date=(\d{4}-\d\d-\d\d) time=(\d\d:\d\d:\d\d) /;
 
@@ -77,6 +78,11 @@ function withTime(head: string, from: number): Header | undefined {
 
 /** Nothing tells a host from the first word of a text here, so none is looked for. */
 function withoutTime(head: string, from: number): Header {
+  const [counted = "", sequenceId] = CISCO_COUNTER.exec(head) ?? [];
+  if (sequenceId !== undefined) {
+    const { attributes, end } = tagged(head.slice(counted.length), from + counted.length);
+    return { attributes: { ...attributes, structuredData: { meta: { sequenceId } } }, time: undefined, end };
+  }
   const [, date, clock] = FORTIGATE.exec(head) ?? [];
   if (date === undefined) return { ...tagged(head, from), time: undefined };
   const host = / devname="?([^\s"]+)/.exec(head)?.[1];

@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { copyFileSync, readFileSync } from "node:fs";
+import { test } from "node:test";
+import { connect, type TLSSocket } from "node:tls";
+import { Certificates, type KeyPair } from "../../support/certificates.ts";
+import { eventually, temporaryFolder } from "../../support/process.ts";
+import { asLines, numbered, SLOW, SyslogBed } from "./syslog-bed.ts";
+
+const certificates = new Certificates(temporaryFolder("syslog-tls"));
+const [first, second] = [certificates.sign("first"), certificates.sign("second")];
+
+async function dial(bed: SyslogBed, own?: KeyPair): Promise<TLSSocket> {
+  const pair = own && { cert: readFileSync(own.cert), key: readFileSync(own.key) };
+  const socket = connect({
+    socket: await bed.connect(),
+    host: "127.0.0.1",
+    ca: readFileSync(certificates.ca.cert),
+    ...pair,
+  });
+  await once(socket, "secureConnect");
+  return socket.on("error", () => undefined).resume();
+}
+
+test("a TLS port takes up renewed files, keeps its connections, and keeps the old files while the new ones do not fit", async () => {
+  const folder = temporaryFolder("syslog-tls");
+  const tls = { cert: `${folder}/cert.pem`, key: `${folder}/key.pem` };
+  await using bed = await SyslogBed.open({ tls });
+  await bed.apply(bed.entry("tls"));
+  await bed.problem(/Cannot use syslog.tls.cert .*ENOENT/);
+  copyFileSync(first.cert, tls.cert);
+  copyFileSync(first.key, tls.key);
+  await bed.problem(/^$/);
+  const old = await dial(bed);
+  copyFileSync(second.cert, tls.cert);
+  await bed.problem(/not the key of the certificate.*earlier files stay in use/);
+  assert.equal((await dial(bed)).getPeerCertificate().subject.CN, "first");
+  copyFileSync(second.key, tls.key);
+  await bed.problem(/^$/);
+  assert.equal((await dial(bed)).getPeerCertificate().subject.CN, "second");
+  old.write("5 <13>a");
+  await bed.arrived(["<13>a"]);
+});
+
+test("with syslog.tls.ca only a sender with a certificate of that authority is heard", async () => {
+  await using bed = await SyslogBed.open({ tls: { ...first, ca: certificates.ca.cert } });
+  await bed.apply(bed.entry("tls"));
+  const stranger = new Certificates(temporaryFolder("syslog-tls")).ca;
+  (await bed.connect()).end();
+  (await bed.connect()).end("<13>plain text\n");
+  for (const own of [undefined, stranger, second]) (await dial(bed, own)).write(`<13>${own === second}\n`);
+  const refusals = () => bed.logged.lines.filter(({ msg }) => /handshake/.test(msg));
+  await eventually(() => assert.equal(refusals().length, 3), SLOW);
+  await bed.arrived(["<13>true"]);
+});
+
+test("a full buffer stops the reading of TLS, and a stop reads it to its end", async () => {
+  await using bed = await SyslogBed.open({ tls: first });
+  bed.sink.closeTopic("t");
+  await bed.apply(bed.entry("tls", { bufferBytes: 1024 * 1024 }));
+  const messages = numbered(3_000, { bytes: 1_000 });
+  const socket = await dial(bed);
+  socket.write(asLines(messages));
+  await bed.problem(/buffer is full/);
+  assert.ok(bed.status.bytesBehind < 1.2 * 1024 * 1024);
+  const stopped = bed.stop(new AbortController().signal);
+  bed.sink.openTopic("t");
+  await stopped;
+  assert.deepEqual(bed.sink.lines(), messages);
+});
+
+test("a TLS port without a certificate says where one belongs", async () => {
+  await using bed = await SyslogBed.open();
+  await bed.apply(bed.entry("tls"));
+  await bed.problem(/set syslog.tls.cert and syslog.tls.key/);
+});

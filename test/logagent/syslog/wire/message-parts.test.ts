@@ -1,0 +1,180 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { toRfc3339 } from "../../../../logagent/rules/time/instant.ts";
+import { MessageParts } from "../../../../logagent/syslog/wire/message-parts.ts";
+
+const ARRIVAL = "2026-03-10T12:00:00.000Z";
+
+function partsOf(message: string | Buffer, { at = ARRIVAL, timeZone = "UTC", isRest = false } = {}) {
+  const arrival = { peer: { address: "127.0.0.1", port: 1 }, atMs: Date.parse(at), isRest };
+  const { bytes, time, attributes } = new MessageParts({ timeZone }).of({
+    ...arrival,
+    bytes: Buffer.from(message),
+  });
+  const { peer, ...others } = attributes;
+  assert.equal(peer, "127.0.0.1");
+  return JSON.parse(
+    JSON.stringify({ text: Buffer.from(bytes).toString(), time: time && toRfc3339(time), ...others }),
+  );
+}
+
+const USER_NOTICE = { facility: 1, priority: 5 };
+const AT_NINE = { ...USER_NOTICE, time: "2026-03-09T09:08:07.000Z" };
+const UNTIMED = { ...USER_NOTICE, time: ARRIVAL };
+
+const CASES: readonly (readonly [string, string, object])[] = [
+  [
+    "RFC 5424",
+    "<13>1 2026-03-09T10:08:07.123456+01:00 web1 shop 42 ORDER - paid\nin full",
+    {
+      ...USER_NOTICE,
+      time: "2026-03-09T09:08:07.123456Z",
+      host: "web1",
+      app: "shop",
+      pid: "42",
+      messageId: "ORDER",
+      text: "paid\nin full",
+    },
+  ],
+  ["RFC 5424 with nothing in it", "<13>1 - - - - - -", { ...UNTIMED, text: "" }],
+  ["RFC 5424 with a BOM", "<13>1 - - - - - - \uFEFFgrün", { ...UNTIMED, text: "grün" }],
+  [
+    "structured data",
+    String.raw`<13>1 - - - - - [a@1 x="q\"\]\\\n" y="1" y="]"][b] [text]`,
+    {
+      ...UNTIMED,
+      structuredData: { "a@1": { x: String.raw`q"]\\n`, y: ["1", "]"] }, b: {} },
+      text: "[text]",
+    },
+  ],
+  [
+    "broken structured data as text",
+    '<13>1 - h - - - [a x="1] b',
+    { ...UNTIMED, host: "h", text: '[a x="1] b' },
+  ],
+  [
+    "RFC 5424 without its field for structured data",
+    "<13>1 - h a - - -5 degrees",
+    { ...UNTIMED, host: "h", app: "a", text: "-5 degrees" },
+  ],
+  [
+    "RFC 3164",
+    "<13>Mar  9 09:08:07 web1 postfix/smtpd[42]: a: b",
+    { ...AT_NINE, host: "web1", app: "postfix/smtpd", pid: "42", text: "a: b" },
+  ],
+  ["RFC 3164 without a host", "<13>Mar 09 09:08:07 su: a b", { ...AT_NINE, app: "su", text: "a b" }],
+  [
+    "RFC 3164 without a tag",
+    '<13> Mar 9 09:08:07 fe80::1 {"a": 1}',
+    { ...AT_NINE, host: "fe80::1", text: '{"a": 1}' },
+  ],
+  [
+    "RFC 3164 without a PRI",
+    "Mar  9 09:08:07 web1 cron[1]: a",
+    { time: AT_NINE.time, host: "web1", app: "cron", pid: "1", text: "a" },
+  ],
+  [
+    "an ISO time in RFC 3164",
+    "<13>2026-03-09T04:08:07-05:00 web1 app: a",
+    { ...AT_NINE, host: "web1", app: "app", text: "a" },
+  ],
+  [
+    "a host in capitals",
+    "<13>Mar  9 09:08:07 CET sshd[1] a",
+    { ...AT_NINE, host: "CET", app: "sshd", pid: "1", text: "a" },
+  ],
+  ["CEF", "<13>Mar  9 09:08:07 fw CEF:0|a|b", { ...AT_NINE, host: "fw", text: "CEF:0|a|b" }],
+  [
+    "Cisco IOS",
+    "<13>71: *Mar  9 09:08:07.250: %LINK-3-UPDOWN: Gi0/1 down",
+    {
+      ...USER_NOTICE,
+      time: "2026-03-09T09:08:07.250Z",
+      messageId: "LINK-3-UPDOWN",
+      structuredData: { meta: { sequenceId: "71" } },
+      text: "%LINK-3-UPDOWN: Gi0/1 down",
+    },
+  ],
+  [
+    "Cisco IOS with host, year and zone",
+    "<13>71: sw1: 000069: Mar  9 2026 10:08:07 CET: %SYS-5-CONFIG_I: a",
+    {
+      ...AT_NINE,
+      host: "sw1",
+      messageId: "SYS-5-CONFIG_I",
+      structuredData: { meta: { sequenceId: "000069" } },
+      text: "%SYS-5-CONFIG_I: a",
+    },
+  ],
+  [
+    "Cisco NX-OS",
+    "<13>: 2026 Mar  9 09:08:07 UTC: %ETHPORT-5-IF_UP: a",
+    { ...AT_NINE, messageId: "ETHPORT-5-IF_UP", text: "%ETHPORT-5-IF_UP: a" },
+  ],
+  [
+    "Cisco ASA",
+    "<13>Mar 09 2026 09:08:07 asa1 : %ASA-6-302013: a",
+    { ...AT_NINE, host: "asa1", messageId: "ASA-6-302013", text: "%ASA-6-302013: a" },
+  ],
+  [
+    "Cisco IOS without a time",
+    "<13>71: %SYS-5-CONFIG_I: a",
+    {
+      ...UNTIMED,
+      messageId: "SYS-5-CONFIG_I",
+      structuredData: { meta: { sequenceId: "71" } },
+      text: "%SYS-5-CONFIG_I: a",
+    },
+  ],
+  [
+    "Juniper with a year",
+    "<13>Mar  9 09:08:07 2026  mx1 mib2d[7]: SNMP_TRAP_LINK_DOWN: a",
+    { ...AT_NINE, host: "mx1", app: "mib2d", pid: "7", text: "SNMP_TRAP_LINK_DOWN: a" },
+  ],
+  [
+    "FortiGate",
+    '<13>date=2026-03-09 time=11:08:07 devname="fg1" tz="+0200" msg="a: b"',
+    { ...AT_NINE, host: "fg1", text: 'date=2026-03-09 time=11:08:07 devname="fg1" tz="+0200" msg="a: b"' },
+  ],
+  ["a PRI and a text", "<13>disk is full", { ...UNTIMED, text: "disk is full" }],
+  ["a PRI that is too large as text", "<192>a", { time: ARRIVAL, text: "<192>a" }],
+  ["anything else as text", "note: <13>a", { time: ARRIVAL, text: "note: <13>a" }],
+  [
+    "a day that does not exist as text",
+    "<13>Feb 31 09:08:07 web1 a: b",
+    { ...UNTIMED, host: "web1", app: "a", text: "<13>Feb 31 09:08:07 web1 a: b" },
+  ],
+];
+
+for (const [name, message, expected] of CASES) {
+  test(`MessageParts.of() reads ${name}`, () => assert.deepEqual(partsOf(message), expected));
+}
+
+test("MessageParts.of() finds the year on both sides of New Year", () => {
+  assert.equal(
+    partsOf("<13>Dec 31 23:59:59 h a: b", { at: "2027-01-01T00:00:01Z" }).time,
+    "2026-12-31T23:59:59.000Z",
+  );
+  assert.equal(
+    partsOf("<13>Jan  1 00:00:01 h a: b", { at: "2026-12-31T23:59:59Z" }).time,
+    "2027-01-01T00:00:01.000Z",
+  );
+});
+
+test("MessageParts.of() takes a missing zone from the entry", () => {
+  assert.equal(partsOf("<13>Mar  9 18:08:07 h a: b", { timeZone: "Asia/Tokyo" }).time, AT_NINE.time);
+});
+
+test("MessageParts.of() reads Latin-1, but not into UTF-8 that is only cut", () => {
+  assert.equal(partsOf(Buffer.from("<13>a: grün", "latin1")).text, "grün");
+  assert.equal(partsOf(Buffer.from("<13>a: grün ä").subarray(0, -1)).text, "grün \uFFFD");
+});
+
+test("MessageParts.of() looks for no header in the rest of a message", () => {
+  assert.deepEqual(partsOf("<13>a: b", { isRest: true }), { time: ARRIVAL, text: "<13>a: b" });
+});
+
+test("MessageParts.of() takes __proto__ as a name like any other", () => {
+  const { structuredData } = partsOf('<13>1 - - - - - [__proto__ __proto__="a"]');
+  assert.equal(JSON.stringify(structuredData), '{"__proto__":{"__proto__":"a"}}');
+});

@@ -1,0 +1,94 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { StreamFramer } from "../../../../logagent/syslog/wire/stream-framer.ts";
+
+/** A rest begins with `+`. */
+function framed(chunks: readonly string[], bytesMax?: number): string[] {
+  const messages: string[] = [];
+  const framer = new StreamFramer(
+    (bytes, isRest) => messages.push((isRest ? "+" : "") + bytes.toString("latin1")),
+    bytesMax,
+  );
+  for (const chunk of chunks) framer.push(Buffer.from(chunk, "latin1"));
+  framer.flush();
+  return messages;
+}
+
+const CASES: readonly (readonly [string, string, readonly string[], number?])[] = [
+  ["ends messages at LF and CRLF", "<1>a\n<2>b\r\nc\n", ["<1>a", "<2>b", "c"]],
+  ["ends messages at NUL", "<1>a\0<2>b\0", ["<1>a", "<2>b"]],
+  ["takes LF and NUL together as one end", "<1>a\n\0<2>b\n\0", ["<1>a", "<2>b"]],
+  [
+    "keeps the lines of a message that ends with NUL",
+    "<1>a\0<2>b\n c\n\0<3>d\0",
+    ["<1>a", "<2>b\n c", "<3>d"],
+  ],
+  ["keeps a NUL inside a line", "<1>a\n<2>b\0c\n<3>d\n", ["<1>a", "<2>b\0c", "<3>d"]],
+  ["keeps the lines of a counted message", "6 <1>a\nb4 <2>c", ["<1>a\nb", "<2>c"]],
+  [
+    "takes a trailer off a counted message, and skips one behind it",
+    "5 <1>a\n4 <2>b\n4 <3>c",
+    ["<1>a", "<2>b", "<3>c"],
+  ],
+  ["counts a message without a PRI after one with", "4 <1>a3 b\nc", ["<1>a", "b\nc"]],
+  [
+    "takes no date and no number for a count",
+    "2026-01-01 a\n404 not found\n54 <1 minute\n<1>b\n",
+    ["2026-01-01 a", "404 not found", "54 <1 minute", "<1>b"],
+  ],
+  ["takes no count from a sender of lines", "<1>a\n99 <2>b\n<3>c\n", ["<1>a", "99 <2>b", "<3>c"]],
+  ["finds counts behind a greeting", "hello\n4 <1>a4 <2>b", ["hello", "<1>a", "<2>b"]],
+  ["follows a sender that stops counting", "4 <1>a<2>b\n<3>c\n", ["<1>a", "<2>b", "<3>c"]],
+  ["passes on a last message without its end", "<1>a\n<2>b", ["<1>a", "<2>b"]],
+  ["passes on a last number", "<1>a\n12", ["<1>a", "12"]],
+  ["passes on a counted message that breaks off", "100 <1>a", ["<1>a"]],
+  ["makes nothing of empty lines", "\n\r\n\0", []],
+  ["keeps bytes that are no UTF-8", "<1>\xe4\xff\n", ["<1>\xe4\xff"]],
+  [
+    "cuts a long line, and loses nothing",
+    "<1>abcde12 fghijkl\n<2>b\n",
+    ["<1>abcde", "+12 fghij", "+kl", "<2>b"],
+    8,
+  ],
+  ["does not cut a line of just the limit", "<1>abcde\n<2>b\n", ["<1>abcde", "<2>b"], 8],
+  [
+    "cuts a long counted message, and finds the next",
+    "18 <1>abcde\n4 <5>fghi4 <2>b",
+    ["<1>abcde", "+\n4 <5>fg", "+hi", "<2>b"],
+    8,
+  ],
+];
+
+for (const [name, stream, expected, bytesMax] of CASES) {
+  test(`StreamFramer ${name}, wherever the reads end`, () => {
+    assert.deepEqual(framed([...stream], bytesMax), expected, "byte by byte");
+    for (let at = 1; at <= stream.length; at++)
+      assert.deepEqual(framed([stream.slice(0, at), stream.slice(at)], bytesMax), expected, `split at ${at}`);
+  });
+}
+
+test("StreamFramer keeps a stack trace whole that is the first message of a sender with NUL", () => {
+  assert.deepEqual(framed(["<11>failed\nTraceback\n  line 1\0", "<11>b\0"]), [
+    "<11>failed\nTraceback\n  line 1",
+    "<11>b",
+  ]);
+});
+
+test("StreamFramer.flush() frees the memory, and the connection goes on in step", () => {
+  const messages: string[] = [];
+  const framer = new StreamFramer((bytes, isRest) => messages.push(`${isRest} ${bytes}`));
+  for (const chunk of ["8 <1>a", "bcde4 <2>b<3>c", "d\n<4>e", "<5>f"]) {
+    framer.push(Buffer.from(chunk));
+    framer.flush();
+    assert.equal(framer.memoryBytes, 0);
+  }
+  assert.deepEqual(messages, [
+    "false <1>a",
+    "true bcde",
+    "false <2>b",
+    "false <3>c",
+    "true d",
+    "false <4>e",
+    "false <5>f",
+  ]);
+});
