@@ -38,7 +38,11 @@ async function check(options: CheckOptions): Promise<void> {
   process.stdout.write(`${options.config}: valid\n`);
   if (options.collect === undefined) return;
   const list = await readCollect(options.collect, config);
-  for (const slip of [...list.warnings, ...literalNames(list, config)])
+  for (const slip of [
+    ...list.warnings,
+    ...literalNames(list, config),
+    ...portsWithoutCertificate(list, config),
+  ])
     process.stderr.write(`${options.collect}: warning: ${slip}\n`);
   process.stdout.write(`${options.collect}: valid, ${summary(list, config)}\n`);
 }
@@ -88,6 +92,20 @@ function literalNames({ merged }: MergedConfig, { networkMounts }: AgentConfig):
     if (problem !== undefined) slips.push(`entry ${number} (${shownValue(path)}): ${problem}`);
   }
   return slips;
+}
+
+/** The agent takes such a list, and the port stays closed. */
+function portsWithoutCertificate(
+  { entries }: MergedConfig,
+  { syslog: { tls } }: AgentConfig,
+): readonly string[] {
+  if (tls.cert !== undefined && tls.key !== undefined) return [];
+  return entries
+    .filter(({ syslog }) => syslog?.listen.startsWith("tls:"))
+    .map(
+      ({ path }) =>
+        `${shownValue(path)} stays closed: set syslog.tls.cert and syslog.tls.key in the agent's file`,
+    );
 }
 
 async function readInput(path: string): Promise<Buffer> {

@@ -1,15 +1,18 @@
 /** What `logagent explain` says of entries that ship the journal or syslog. */
+
 import type { JournalEntry, MessageEntry } from "../../conf/collect-config.ts";
 import { isFileEntry } from "../../conf/collect-config.ts";
 import { JOURNAL_DIRECTORY_DEFAULT } from "../../conf/journal-field.ts";
 import { fillIn } from "../../conf/variables-in-text.ts";
 import { isDerivedPath, MESSAGE_SOURCES } from "../../conf/written-entry.ts";
+import { statOf } from "../source/disk/stat-of.ts";
 import type { AgentOnDisk } from "./dry-run.ts";
 import { offText, originNotes } from "./entry-origins.ts";
 
-/** `journal:nginx.service` is one entry, and `journal` stands for all of the kind. A file of that name is `./journal`. */
+/** `journal:nginx.service` is one entry, and `journal` stands for all of the kind. A file of that name counts first: /var/log has `syslog`. */
 export function isAboutMessages(typed: string): boolean {
-  return isDerivedPath(typed) || MESSAGE_SOURCES.some((name) => name === typed);
+  const isName = isDerivedPath(typed) || MESSAGE_SOURCES.some((name) => name === typed);
+  return isName && statOf(typed)?.isFile() !== true;
 }
 
 /** Paragraphs on the entries that are meant, also those that are off. */

@@ -3,17 +3,21 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import { systemClock as clock, sleepUnlessAborted } from "../../base/clock.ts";
 import { CodedError, errorCode } from "../../base/errors.ts";
 import { createLogger } from "../../base/log.ts";
-import { entrySchema, type FileEntry, isFileEntry } from "../../conf/collect-config.ts";
-import { parseFields, shownValue } from "../../conf/field-issues.ts";
+import type { FileEntry, JournalEntry } from "../../conf/collect-config.ts";
+import { shownValue } from "../../conf/field-issues.ts";
 import { fillEntry } from "../../conf/fill-entry.ts";
 import { findJsonError } from "../../conf/json-syntax.ts";
+import { parseEntry } from "../../conf/parse-entry.ts";
 import type { Variables } from "../../conf/variables-in-text.ts";
 import { forgetfulDisk } from "../checkpoint/forgetful-disk.ts";
 import { variablesOf } from "../config/entry-checks.ts";
 import { SourceContext } from "../source/context/source-context.ts";
+import type { TailDeps } from "../source/context/tail-deps.ts";
 import { LOOK_MS } from "../source/held/look-times.ts";
 import { TailSource } from "../source/tail-source.ts";
+import type { TaskStatus } from "../task/types.ts";
 import { dryDeps } from "./dry-run.ts";
+import { isAboutMessages } from "./explain-messages.ts";
 import { loadConfig } from "./load-config.ts";
 import { PreviewSink } from "./preview-sink.ts";
 
@@ -30,8 +34,13 @@ interface PreviewFlags {
 /** `logagent preview PATH`: what a task would ship, by the real source and framing, to the screen. */
 export function previewCommand(): Command {
   return new Command("preview")
-    .description("print what a task would ship of a file or a glob; sends nothing, writes no checkpoint")
-    .argument("<path>", "a file or a glob (in quotes, so that the shell leaves it alone)")
+    .description(
+      "print what a task would ship of a file, a glob or the journal; sends nothing, writes no checkpoint",
+    )
+    .argument(
+      "<path>",
+      "a file or a glob (in quotes, so that the shell leaves it alone), or the word journal",
+    )
     .addOption(
       new Option("--from <where>", "where to start").choices(["beginning", "end"]).default("beginning"),
     )
@@ -49,7 +58,7 @@ export function previewCommand(): Command {
 
 async function preview(path: string, flags: PreviewFlags): Promise<void> {
   const config = flags.config === undefined ? undefined : (await loadConfig(flags.config)).config;
-  const entry = parseEntry(path, flags, variablesOf(config ?? { ip: "auto", variables: {} }));
+  const entry = previewedEntry(path, flags, variablesOf(config ?? { ip: "auto", variables: {} }));
   const allow = config?.allow ?? ["/**"];
   const logger = createLogger({ name: "preview", level: "error" });
   const ending = new AbortController();
@@ -76,16 +85,33 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
     disk: forgetfulDisk,
     folder: "/",
   });
+  const how = { follow: flags.follow ?? false, signal: ending.signal };
+  try {
+    if (entry.journal === undefined) await previewFiles(entry, { ...deps, sink }, how);
+    else {
+      const { previewJournal } = await import("./preview-journal.ts");
+      reportRules(await previewJournal(entry, deps, how), { entry, sink });
+    }
+  } finally {
+    await deps.checkpoints.close();
+  }
+}
+
+async function previewFiles(
+  entry: FileEntry,
+  deps: TailDeps & { readonly sink: PreviewSink },
+  { follow, signal }: { readonly follow: boolean; readonly signal: AbortSignal },
+): Promise<void> {
+  const { sink } = deps;
   deps.claims.add(entry);
   const context = new SourceContext(entry, deps);
   const source = new TailSource(context);
   try {
-    await ship(source, ending.signal, flags.follow ?? false);
-    await showHeld(source, { context, sink, signal: ending.signal });
+    await ship(source, signal, follow);
+    await showHeld(source, { context, sink, signal });
     report(source, context, sink);
   } finally {
     source.close();
-    await deps.checkpoints.close();
   }
 }
 
@@ -131,32 +157,43 @@ function report(source: TailSource, context: SourceContext, sink: PreviewSink): 
       `Cannot preview ${context.entry.path}: no file that can be read matches, expected at least one`,
     );
   }
-  if (context.totals.linesCut > 0) {
-    process.stderr.write(
-      `${context.totals.linesCut} cuts in lines longer than ${context.entry.maxLineBytes} bytes\n`,
-    );
-  }
-  const { linesTruncated, linesDropped } = context.totals;
+  reportRules(context.totals, { entry: context.entry, sink });
+}
+
+function reportRules(
+  {
+    linesCut,
+    linesTruncated,
+    linesDropped,
+  }: Pick<TaskStatus, "linesCut" | "linesTruncated" | "linesDropped">,
+  { entry, sink }: { readonly entry: Pick<FileEntry, "maxLineBytes">; readonly sink: PreviewSink },
+): void {
+  if (linesCut > 0)
+    process.stderr.write(`${linesCut} cuts in lines longer than ${entry.maxLineBytes} bytes\n`);
   if (linesTruncated > 0) process.stderr.write(`${linesTruncated} lines truncated\n`);
   if (linesDropped > 0) process.stderr.write(`${linesDropped} records left out by include and exclude\n`);
   process.stderr.write(`${sink.lines} lines\n`);
 }
 
-function parseEntry(path: string, flags: PreviewFlags, variables: Variables): FileEntry {
+function previewedEntry(path: string, flags: PreviewFlags, variables: Variables): FileEntry | JournalEntry {
+  const refused = (problem = "") => new CodedError("EBADCONFIG", `Cannot preview ${path}: ${problem}`);
   const { off, ...further } = furtherFields(path, flags.entry);
+  const isOfMessages = isAboutMessages(path);
+  if ("syslog" in further || (isOfMessages && path.startsWith("syslog")))
+    throw refused("a preview opens no port. Try the rules on a file with some messages");
+  if (isOfMessages ? path !== "journal" : "journal" in further)
+    throw refused(`for the journal write: logagent preview journal --entry '{"journal": {"units": […]}}'`);
   if (off === true) process.stderr.write("The entry is off. This is what it would ship if it were on.\n");
-  const fields = {
-    ...further,
-    path: resolve(path),
+  const parsed = parseEntry({
+    ...(isOfMessages ? { journal: {}, ...further } : { ...further, path: resolve(path) }),
     topic: "preview",
     from: flags.from,
     ...(flags.maxLineBytes === undefined ? {} : { maxLineBytes: flags.maxLineBytes }),
-  };
-  const parsed = parseFields(entrySchema, fields);
-  const filled = parsed.kind === "valid" ? fillEntry(parsed.value, variables) : undefined;
-  if (filled !== undefined && filled.refusal === undefined && isFileEntry(filled.entry)) return filled.entry;
-  const problem = parsed.kind === "valid" ? filled?.refusal : parsed.issues[0]?.sentence;
-  throw new CodedError("EBADCONFIG", `Cannot preview ${path}: ${problem}`);
+  });
+  if (parsed.kind === "invalid") throw refused(parsed.issues[0]?.sentence);
+  const { entry, refusal } = fillEntry(parsed.value, variables);
+  if (refusal !== undefined || entry.syslog !== undefined) throw refused(refusal);
+  return entry;
 }
 
 function furtherFields(path: string, text = "{}"): { readonly off?: unknown } {

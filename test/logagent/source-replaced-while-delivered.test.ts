@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { nodeDisk } from "../../base/node-disk.ts";
-import type { Entry } from "../../conf/collect-config.ts";
+import type { FileEntry } from "../../conf/collect-config.ts";
 import type { LossRecord } from "../../logagent/checkpoint/loss.ts";
 import { LARGE_CHUNK_BYTES, SMALL_CHUNK_BYTES } from "../../logagent/source/shared/chunk-pool.ts";
 import { tailStatus } from "../../logagent/task/tail-status.ts";
@@ -16,7 +16,7 @@ const LINE = `${"x".repeat(149)}\n`;
 const NEW_LINE = "new\n";
 
 /** A file of three chunks, of which the first waits for a topic that takes nothing. */
-async function waitingForTopic(fields: Partial<Entry> = {}) {
+async function waitingForTopic(fields: Partial<FileEntry> = {}) {
   const bed = await SourceBed.open();
   const path = bed.path("a.log");
   writeFileSync(path, LINE.repeat((3 * LARGE_CHUNK_BYTES) / LINE.length));
