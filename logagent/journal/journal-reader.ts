@@ -5,7 +5,7 @@ import type { Message } from "../messages/types.ts";
 import { type Cursor, parseCursor, withoutSeqnum } from "./cursor.ts";
 import { ExportParser, fieldOf, type JournalRecord } from "./export-parser.ts";
 import type { JournalFile } from "./file-header.ts";
-import { missingBefore } from "./gaps.ts";
+import { kindOfGap, missingBefore } from "./gaps.ts";
 import { FILTER_FIELDS } from "./journal-filter.ts";
 import type { JournalWalk } from "./journal-walk.ts";
 import { followJournal } from "./journalctl.ts";
@@ -15,6 +15,10 @@ import type { Progress } from "./progress-file.ts";
 /** A journalctl that shows nothing for so long, though the files have more, is replaced. The time doubles while that does not help. */
 export const SILENCE_MS = 10_000;
 export const SILENCE_MS_MAX = 320_000;
+/** So many new journalctl processes look for missing entries before they count as lost. */
+const GAP_TRIES_MAX = 2;
+/** Then further gaps are believed for so long. A deleted file leaves thousands between the entries of the files beside it. */
+const GAPS_BELIEVED_MS = 1_000;
 /** Why a run ends that has not failed. */
 const OTHER_DIRECTORY = new Error("journald writes to its other directory");
 const RAW_FIELDS = ["MESSAGE", ...FILTER_FIELDS];
@@ -51,6 +55,9 @@ export class JournalReader {
   readonly #parts: ReaderParts;
   #run: Run | undefined;
   #silenceMs = SILENCE_MS;
+  /** The last gap, and how often it was met. */
+  #doubted: { readonly behind: Cursor | undefined; readonly tries: number } | undefined;
+  #believedUntilMs = 0;
   /** The cursor whose number has turned out to be that of a later entry. */
   #renumbered: Cursor | undefined;
 
@@ -158,15 +165,35 @@ export class JournalReader {
       }
       run.hasShown = true;
       if (isBehind(run.place, cursor)) continue;
-      if (missingBefore(walk.progress.place, cursor) > 0) {
+      const missing = missingBefore(walk.progress.place, cursor);
+      if (missing > 0) {
         files ??= await look();
-        // journalctl may miss a file that is rotated while it follows. A new one that misses the same entries is believed.
-        if (!walk.cross(cursor, files, { mayRetry: run.hasShownNew })) return false;
+        if (!this.#crosses({ cursor, missing }, files)) return false;
       }
       if (!run.hasShownNew) this.#began(run, cursor);
       const message = walk.step(record, cursor);
       if (message !== undefined) messages.push(message);
     }
+    return true;
+  }
+
+  /** False: a new journalctl has to look for the missing entries. One that follows passes over some when files are rotated. */
+  #crosses(
+    gap: { readonly cursor: Cursor; readonly missing: number },
+    files: readonly JournalFile[],
+  ): boolean {
+    const { walk, clock } = this.#parts;
+    const { place } = walk.progress;
+    const kind = kindOfGap(place, gap, files);
+    if (kind === "harmless") return true;
+    const nowMs = clock.monotonicMs();
+    if (nowMs >= this.#believedUntilMs) {
+      const tries = this.#doubted?.behind === place.last ? (this.#doubted?.tries ?? 0) : 0;
+      this.#doubted = { behind: place.last, tries: tries + 1 };
+      if (tries < GAP_TRIES_MAX) return false;
+      this.#believedUntilMs = nowMs + GAPS_BELIEVED_MS;
+    }
+    walk.loseGap(gap.missing, kind);
     return true;
   }
 

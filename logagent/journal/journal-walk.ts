@@ -5,7 +5,7 @@ import type { Message } from "../messages/types.ts";
 import { type Cursor, isCopyOf } from "./cursor.ts";
 import { fieldOf, type JournalRecord } from "./export-parser.ts";
 import type { JournalFile } from "./file-header.ts";
-import { isCutOff, kindOfGap, missingBefore } from "./gaps.ts";
+import { type GapKind, isCutOff } from "./gaps.ts";
 import { JournalFilter } from "./journal-filter.ts";
 import { attributesOf, timeOf } from "./journal-message.ts";
 import { backlogOf, movedTo, type Place, pruned } from "./place.ts";
@@ -54,19 +54,9 @@ export class JournalWalk {
     this.#progress = { ...this.#progress, place: pruned(this.#progress.place, files) };
   }
 
-  /** Records the numbers that are missing before an entry. With `mayRetry` it returns false instead, if a file should have them. */
-  cross(
-    cursor: Cursor,
-    files: readonly JournalFile[],
-    { mayRetry }: { readonly mayRetry: boolean },
-  ): boolean {
-    const { place } = this.#progress;
-    const missing = missingBefore(place, cursor);
-    const kind = kindOfGap(place, { cursor, missing }, files);
-    if (kind === "not shown" && mayRetry) return false;
-    if (kind !== "harmless")
-      this.#lose(missing, kind === "removed" ? LOSS_REASONS.removed : LOSS_REASONS.notShown);
-    return true;
+  /** Records that so many entries are missing before the next one. */
+  loseGap(missing: number, kind: Exclude<GapKind, "harmless">): void {
+    this.#lose(missing, kind === "removed" ? LOSS_REASONS.removed : LOSS_REASONS.notShown);
   }
 
   /** Records the unread rest of these files as lost. Should journalctl show it after all, it is shipped. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { numbered, type TestJournal } from "../../support/journal.ts";
+import { numbered, REAL_JOURNALCTL, setJournalctl, type TestJournal } from "../../support/journal.ts";
 import { journalBed } from "./journal-bed.ts";
 
 function vacuum(journal: TestJournal): void {
@@ -163,4 +163,14 @@ test("messages that journald has suppressed are a loss of their unit", async (t)
   const { hasReadAll, losses } = start({ journal: { units: ["web"] } });
   await hasReadAll();
   assert.deepEqual(losses(), ["up to 15 entries suppressed by the rate limit of journald"]);
+});
+
+test("entries that one journalctl passes over are fetched by the next", async (t) => {
+  const { journal, start, dataDir } = journalBed(t);
+  journal.write([{ MESSAGE: "a", SKIP: "no" }, "passed over", { MESSAGE: "c", SKIP: "no" }]);
+  const once = `[ "$1" = --follow ] && mkdir '${dataDir}/once' 2>/dev/null && set -- "$@" SKIP=no`;
+  setJournalctl(`${once}; exec ${REAL_JOURNALCTL} "$@"`);
+  const { ships, losses } = start();
+  await ships(["a", "passed over", "c"]);
+  assert.deepEqual([losses(), existsSync(`${dataDir}/once`)], [[], true]);
 });
