@@ -1,3 +1,4 @@
+import { asBuffer } from "../../base/as-buffer.ts";
 import { sleepUnlessAborted } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
@@ -20,8 +21,8 @@ const NO_ATTRIBUTES = {};
 export class BufferShipper {
   readonly #deps: SyslogDeps;
   readonly #shipper: MessageShipper<Progress>;
-  /** They see the header too, so a change of `format` does not change which messages are shipped. */
-  readonly #filters: TextRules;
+  /** They see a message before it is taken apart, so a change of `format` neither lets other messages pass nor uncovers a secret. */
+  readonly #texts: TextRules;
   readonly #parts: MessageParts;
   readonly #isJson: boolean;
   #port: SyslogPort | undefined;
@@ -31,10 +32,10 @@ export class BufferShipper {
   /** Throws PatternError. */
   constructor(entry: SyslogEntry, deps: SyslogDeps & Sender) {
     this.#deps = deps;
-    this.#filters = new TextRules(entry);
+    this.#texts = new TextRules(entry);
     this.#parts = new MessageParts(entry);
     this.#isJson = isJson(entry);
-    this.#shipper = new MessageShipper({ ...entry, include: [], exclude: [] }, deps, {
+    this.#shipper = new MessageShipper({ ...entry, include: [], exclude: [], redact: [] }, deps, {
       source: "a syslog port",
       onAcked: (progress) => {
         this.#port?.buffer?.acknowledge(progress);
@@ -120,7 +121,7 @@ export class BufferShipper {
   }
 
   #isWanted({ bytes }: StoredMessage): boolean {
-    if (!this.#filters.filters || this.#filters.isShipped(this.#filters.decoded(bytes))) return true;
+    if (!this.#texts.filters || this.#texts.isShipped(this.#texts.decoded(bytes))) return true;
     const { totals } = this.#shipper;
     totals.linesDropped += 1;
     totals.bytesRead += bytes.length;
@@ -129,11 +130,13 @@ export class BufferShipper {
   }
 
   #messageOf(stored: StoredMessage, source: string): Message<Progress> {
-    const parts = this.#shipper.usesAttributes ? this.#parts.of(stored) : undefined;
+    const { changes } = this.#texts;
+    const bytes = changes ? asBuffer(this.#texts.redacted(this.#texts.decoded(stored.bytes))) : stored.bytes;
+    const parts = this.#shipper.usesAttributes ? this.#parts.of({ ...stored, bytes }) : undefined;
     return {
       source,
       offset: stored.from,
-      bytes: this.#isJson && parts !== undefined ? parts.bytes : stored.bytes,
+      bytes: this.#isJson && parts !== undefined ? parts.bytes : bytes,
       time: parts?.time,
       attributes: parts?.attributes ?? NO_ATTRIBUTES,
       mark: { acked: stored.to, frame: stored.frame },

@@ -118,39 +118,44 @@ test("a sender that closes TLS without ever reading loses nothing", async () => 
 import socket, ssl
 context = ssl.create_default_context(cafile="${ca}")
 context.load_cert_chain("${client.cert}", "${client.key}")
-for number in range(50):
+for number in range(5):
     with context.wrap_socket(socket.create_connection(("127.0.0.1", ${port.port})), server_hostname="localhost") as tls:
-        tls.sendall(b"<13>%d\\n" % number)
+        tls.sendall((b"<13>" + b"x" * 200 + b"\\n") * 10000)
 `;
   assert.equal((await run("python3", ["-c", script], SLOW)).stderr, "");
-  assert.equal((await port.records((all) => all.length >= 50)).length, 50);
+  assert.equal((await port.records((all) => all.length >= 50_000)).length, 50_000);
 });
 
-test("restarts of the agent lose nothing of syslog-ng", async () => {
-  const port = await scene.listen("tcp", { format: "json" });
-  const lines = numbered(1_000);
-  const input = fileOf(lines);
-  await using _syslogNg = await startSyslogNg({
-    input,
-    destination: `syslog("${port.host}" port(${port.port}) time-reopen(1))`,
-  });
-  const load = setInterval(() => {
-    const more = numbered(50, lines.length);
-    lines.push(...more);
-    appendFileSync(input, `${more.join("\n")}\n`);
-  }, 20);
-  try {
-    for (let round = 0; round < 3; round++) {
-      const written = lines.length;
-      await port.records((all) => all.length >= written);
-      await scene.agent.running().stop();
-      await scene.agent.restart();
+for (const daemon of ["syslog-ng", "rsyslog"])
+  test(`restarts of the agent lose nothing of ${daemon}`, async () => {
+    const port = await scene.listen("tcp", { format: "json" });
+    const lines = numbered(1_000);
+    const input = fileOf(lines);
+    const rules = `if $programname == "shop" then ${forward(port, 'protocol="tcp" action.resumeRetryCount="-1" action.resumeInterval="1"')}`;
+    await using _daemon =
+      daemon === "rsyslog"
+        ? await startRsyslog({ input, rules })
+        : await startSyslogNg({
+            input,
+            destination: `syslog("${port.host}" port(${port.port}) time-reopen(1))`,
+          });
+    const load = setInterval(() => {
+      const more = numbered(50, lines.length);
+      lines.push(...more);
+      appendFileSync(input, `${more.join("\n")}\n`);
+    }, 20);
+    try {
+      for (let round = 0; round < 3; round++) {
+        const written = lines.length;
+        await port.records((all) => all.length >= written);
+        await scene.agent.running().stop();
+        await scene.agent.restart();
+      }
+    } finally {
+      clearInterval(load);
     }
-  } finally {
-    clearInterval(load);
-  }
-  await assertArrived(port, lines);
-});
+    await assertArrived(port, lines);
+  });
 
 test("kill -9 of the agent and an outage of Kafka lose nothing that was on disk", async (t) => {
   const port = await scene.listen("tcp");

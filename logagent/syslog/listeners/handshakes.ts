@@ -7,6 +7,7 @@ import { LogLimits } from "../../../base/log-limits.ts";
 import { readNamedTlsFiles } from "../../../base/tls-files.ts";
 import type { AgentConfig } from "../../../conf/agent-config.ts";
 import type { Intake } from "./intake.ts";
+import { sendNoTickets } from "./no-tickets.ts";
 
 export type SyslogTls = AgentConfig["syslog"]["tls"];
 
@@ -104,9 +105,9 @@ export class Handshakes {
       rejectUnauthorized: true,
       allowPartialTrustChain: true,
       handshakeTimeout: HANDSHAKE_MS_MAX,
-      // A resumed session would pass with a certificate that has expired since.
-      secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
+      secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
     });
+    sendNoTickets(server);
     server.on("secureConnection", (socket) => {
       this.#underWay.delete(keyOf(socket));
       this.#onSecure(socket);

@@ -55,7 +55,7 @@ function rfc5424(
   const [, time, host, app, pid, messageId] = match.map((field) => (field === "-" ? undefined : field));
   let end = from + match[0].length;
   const structured = readStructuredData(message, end);
-  if (structured !== undefined) end = structured.end + (message[structured.end] === " " ? 1 : 0);
+  if (structured !== undefined) end = Math.min(structured.end + 1, message.length);
   else if (message[end] === "-" && (message[end + 1] ?? " ") === " ") end = Math.min(end + 2, message.length);
   if (message[end] === "\uFEFF") end += 1;
   return { attributes: { host, app, pid, messageId, structuredData: structured?.data }, time, end };

@@ -16,7 +16,7 @@ export function readStructuredData(
   const elements: Elements = new Map();
   let end: number | undefined = from;
   while (end !== undefined && text[end] === "[") end = readElement(text, end, elements);
-  if (end === undefined || end === from) return undefined;
+  if (end === undefined || end === from || (text[end] ?? " ") !== " ") return undefined;
   // Assigning would take the name `__proto__` for something else.
   const data = Object.fromEntries(
     elements

@@ -23,11 +23,17 @@ async function buffered(bed: SyslogBed, messages: readonly string[], more = {}):
   await once((await bed.connect()).end(asLines(messages)), "close");
 }
 
-test("a JSON record has the parts of its message; filters see the header, and redaction the structured data", async () => {
+test("a JSON record has the parts of its message; filters and redaction see it whole", async () => {
   await using bed = await SyslogBed.open();
-  await bed.apply(bed.entry("tcp", { format: "json", exclude: [" cron "], redact: [{ pattern: "secret" }] }));
+  await bed.apply(
+    bed.entry("tcp", {
+      format: "json",
+      exclude: [" cron "],
+      redact: [{ pattern: 'b="secret"', replacement: 'b="***"' }],
+    }),
+  );
   (await bed.connect()).end(
-    '<78>1 - db1 cron - - - a\n<11>1 2026-01-02T03:04:05Z db1 pg 7 - [a b="secret"] a secret',
+    '<78>1 - db1 cron - - - a\n<11>1 2026-01-02T03:04:05Z db1 pg 7 - [a b="secret"] a text',
   );
   const [line = ""] = await eventually(
     () => (bed.sink.lines().length > 0 ? bed.sink.lines() : assert.fail()),
@@ -36,7 +42,7 @@ test("a JSON record has the parts of its message; filters see the header, and re
   const { time, line: text, attributes, path } = JSON.parse(line);
   assert.deepEqual(
     [time, text, path],
-    ["2026-01-02T03:04:05.000Z", "a ***", `syslog:tcp://127.0.0.1:${bed.port}`],
+    ["2026-01-02T03:04:05.000Z", "a text", `syslog:tcp://127.0.0.1:${bed.port}`],
   );
   assert.deepEqual(attributes, {
     priority: 3,

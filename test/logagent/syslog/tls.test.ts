@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { copyFileSync, readFileSync } from "node:fs";
 import { test } from "node:test";
-import { connect, type TLSSocket } from "node:tls";
+import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import { Certificates, type KeyPair } from "../../support/certificates.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { asLines, numbered, SLOW, SyslogBed } from "./syslog-bed.ts";
@@ -10,13 +10,14 @@ import { asLines, numbered, SLOW, SyslogBed } from "./syslog-bed.ts";
 const certificates = new Certificates(temporaryFolder("syslog-tls"));
 const [first, second] = [certificates.sign("first"), certificates.sign("second")];
 
-async function dial(bed: SyslogBed, own?: KeyPair): Promise<TLSSocket> {
+async function dial(bed: SyslogBed, own?: KeyPair, more: ConnectionOptions = {}): Promise<TLSSocket> {
   const pair = own && { cert: readFileSync(own.cert), key: readFileSync(own.key) };
   const socket = connect({
     socket: await bed.connect(),
     host: "127.0.0.1",
     ca: readFileSync(certificates.ca.cert),
     ...pair,
+    ...more,
   });
   await once(socket, "secureConnect");
   return socket.on("error", () => undefined).resume();
@@ -67,6 +68,16 @@ test("a full buffer stops the reading of TLS, and a stop reads it to its end", a
   bed.sink.openTopic("t");
   await stopped;
   assert.deepEqual(bed.sink.lines(), messages);
+});
+
+test("a TLS port sends no ticket: a sender that closed without reading it would lose its last messages", async () => {
+  await using bed = await SyslogBed.open({ tls: first });
+  await bed.apply(bed.entry("tls"));
+  const socket = await dial(bed, undefined, { minVersion: "TLSv1.3" });
+  socket.on("session", () => assert.fail("a ticket has come"));
+  await once(socket.end("<13>new"), "close");
+  (await dial(bed, undefined, { maxVersion: "TLSv1.2" })).end("<13>old");
+  await bed.arrived(["<13>new", "<13>old"]);
 });
 
 test("a TLS port without a certificate says where one belongs", async () => {

@@ -58,6 +58,11 @@ const CASES: readonly (readonly [string, string, object])[] = [
     { ...UNTIMED, host: "h", app: "a", text: "-5 degrees" },
   ],
   [
+    "a text in brackets where structured data belong",
+    "<13>1 - - - - - [1]: a",
+    { ...UNTIMED, text: "[1]: a" },
+  ],
+  [
     "RFC 3164",
     "<13>Mar  9 09:08:07 web1 postfix/smtpd[42]: a: b",
     { ...AT_NINE, host: "web1", app: "postfix/smtpd", pid: "42", text: "a: b" },
