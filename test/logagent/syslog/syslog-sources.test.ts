@@ -88,6 +88,19 @@ test("a full buffer stops the reading of all connections, and each keeps its ord
   await eventually(() => assert.deepEqual([filesOf(bed, ".seg"), bed.status.problems], [[], []]), SLOW);
 });
 
+test("a sender with a connection for each message keeps its order while it waits", async () => {
+  await using bed = await SyslogBed.open();
+  await bed.apply(bed.entry("tcp"));
+  bed.isDiskFull = true;
+  const messages = numbered(50);
+  for (const message of messages) {
+    await once((await bed.connect()).end(`${message}\n`), "finish");
+    await bed.problem(/Senders wait/);
+  }
+  bed.isDiskFull = false;
+  await bed.arrived(messages);
+});
+
 test("a full disk stops the reading, nothing is shipped that is not on it, and nothing is lost", async () => {
   await using bed = await SyslogBed.open();
   await bed.apply(bed.entry("tcp"));
