@@ -1,4 +1,5 @@
 import { STATUS_WORST_TASKS_MAX } from "../../conf/agent-status.ts";
+import { isDerivedPath } from "../../conf/written-entry.ts";
 import { drawTable } from "../format/table.ts";
 import { formatBytes, formatSeconds } from "../go-text.ts";
 import { oneLine } from "../one-line.ts";
@@ -48,9 +49,11 @@ function findingText({ problem, next }: Finding): string {
 }
 
 function lossLines({ status }: AgentReport): string[] {
-  return (status?.losses ?? []).map(({ path, from, to, reason, at }) =>
-    oneLine(`${at} ${path}, byte ${from} to ${to}: ${reason}`),
-  );
+  return (status?.losses ?? []).map(({ path, from, to, reason, at }) => {
+    // Messages have no place in bytes that a person could look up.
+    const size = to === "unknown" ? "" : `, ${to - from} bytes`;
+    return oneLine(`${at} ${path}${isDerivedPath(path) ? size : `, byte ${from} to ${to}`}: ${reason}`);
+  });
 }
 
 function section(title: string, lines: readonly string[]): string {

@@ -1,4 +1,5 @@
 import { type AgentStatus, STATUS_AGE_MAX_MS, type StatusLoss } from "../../conf/agent-status.ts";
+import { isDerivedPath } from "../../conf/written-entry.ts";
 import { formatSeconds } from "../go-text.ts";
 import { type Advice, adviceFor, type Severity, severityRank } from "./advice.ts";
 
@@ -68,8 +69,8 @@ export function refusal(failed: { readonly revision: number; readonly reason: st
 }
 
 export function lossText({ path, from, to, reason, at }: StatusLoss): string {
-  const what =
-    to === "unknown" ? `what ${path} had behind byte ${from}, if anything` : `${to - from} bytes of ${path}`;
+  const unknown = isDerivedPath(path) ? `from ${path}` : `what ${path} had behind byte ${from}, if anything`;
+  const what = to === "unknown" ? unknown : `${to - from} bytes of ${path}`;
   return `lost ${what}: ${reason}, noticed ${at} (logagent audit tells all)`;
 }
 

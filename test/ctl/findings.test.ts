@@ -91,6 +91,19 @@ suite("adviceFor()", () => {
 });
 
 suite("statusFindings()", () => {
+  test("names no byte of a loss of messages", () => {
+    const lost = loss({
+      path: "journal:all",
+      from: 0,
+      to: "unknown",
+      reason: "up to 7 entries were vacuumed",
+    });
+    assert.match(
+      said({ losses: [lost] }).join(),
+      /^error lost from journal:all: up to 7 entries were vacuumed, noticed /,
+    );
+  });
+
   test("names a task once whose topics all have the same problem", () => {
     const worst = [task({ problems: ["Cannot log in", "Cannot log in"] })];
     assert.deepEqual(said({ worst }), ["error /a.log: Cannot log in"]);

@@ -41,6 +41,12 @@ function preview(
 }
 
 suite("logagent preview", () => {
+  test("takes the word syslog for the file of that name, where there is one", async () => {
+    writeFileSync(join(folder, "syslog"), "a line\n");
+    assert.equal((await preview(["syslog"])).stdout, "a line\n");
+    rmSync(join(folder, "syslog"));
+  });
+
   test("prints what a task would ship, and says what an agent would hold", async () => {
     const { code, stdout, stderr } = await preview(["a.log"]);
     assert.equal(stdout, "one\ntwo\n\n");
