@@ -96,6 +96,8 @@ suite("an agent with entries for a file, the journal and syslog", () => {
   });
 
   test("explain, audit and check know them", async () => {
+    // They read the last good config, which the agent writes a moment after it has applied it.
+    await eventually(async () => assert.match(await command("explain", "journal"), /^The entry /), PATIENT);
     assert.match(
       await command("explain", "syslog"),
       /ships to topic net: the messages that arrive at tcp:.*\n\n.* group net\./,
