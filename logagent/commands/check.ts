@@ -8,6 +8,7 @@ import { shownValue } from "../../conf/field-issues.ts";
 import { fileProblem } from "../../conf/file-problem.ts";
 import { mergeLists } from "../../conf/fleet/merge-lists.ts";
 import { type MergedConfig, parseCollectConfig, readEntries } from "../../conf/parse-collect-config.ts";
+import { isAboutFiles } from "../../conf/written-entry.ts";
 import { entryChecks } from "../config/entry-checks.ts";
 import { readTokenFile } from "../sink/kafka/connection/oauth-tokens.ts";
 import { literalNameProblem } from "../source/disk/literal-name.ts";
@@ -37,13 +38,17 @@ async function check(options: CheckOptions): Promise<void> {
   process.stdout.write(`${options.config}: valid\n`);
   if (options.collect === undefined) return;
   const list = await readCollect(options.collect, config);
-  for (const slip of [...list.warnings, ...literalNames(list, config)])
+  for (const slip of [
+    ...list.warnings,
+    ...literalNames(list, config),
+    ...portsWithoutCertificate(list, config),
+  ])
     process.stderr.write(`${options.collect}: warning: ${slip}\n`);
   process.stdout.write(`${options.collect}: valid, ${summary(list, config)}\n`);
 }
 
 /** Those that `run` would read. */
-async function readPemFiles({ store, sink }: AgentConfig, file: string): Promise<void> {
+async function readPemFiles({ store, sink, syslog }: AgentConfig, file: string): Promise<void> {
   const unreadable =
     (section: string) =>
     ({ name, path, cause }: TlsFileProblem) => {
@@ -53,6 +58,7 @@ async function readPemFiles({ store, sink }: AgentConfig, file: string): Promise
   const isKafka = sink.type === "kafka" || sink.type === "kafkajs";
   const sections = {
     "store.tls": store.tls,
+    "syslog.tls": syslog.tls,
     ...(isKafka && sink.tls.enabled && { "sink.tls": sink.tls }),
   };
   for (const [name, paths] of Object.entries(sections)) {
@@ -80,11 +86,26 @@ async function readCollect(path: string, config: AgentConfig): Promise<MergedCon
 function literalNames({ merged }: MergedConfig, { networkMounts }: AgentConfig): readonly string[] {
   const mounts = new MountTable({ allowsNetwork: networkMounts });
   const slips: string[] = [];
-  for (const { path = "", number } of merged.entries) {
+  for (const { path = "", number, written } of merged.entries) {
+    if (!isAboutFiles(written)) continue;
     const problem = literalNameProblem(path, mounts);
     if (problem !== undefined) slips.push(`entry ${number} (${shownValue(path)}): ${problem}`);
   }
   return slips;
+}
+
+/** The agent takes such a list, and the port stays closed. */
+function portsWithoutCertificate(
+  { entries }: MergedConfig,
+  { syslog: { tls } }: AgentConfig,
+): readonly string[] {
+  if (tls.cert !== undefined && tls.key !== undefined) return [];
+  return entries
+    .filter(({ syslog }) => syslog?.listen.startsWith("tls:"))
+    .map(
+      ({ path }) =>
+        `${shownValue(path)} stays closed: set syslog.tls.cert and syslog.tls.key in the agent's file`,
+    );
 }
 
 async function readInput(path: string): Promise<Buffer> {
