@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
-import { readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { chmodSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { progressPath } from "../../../logagent/journal/progress-file.ts";
 import { type Fields, numbered, REAL_JOURNALCTL, setJournalctl, TestJournal } from "../../support/journal.ts";
 import { journalBed, soon } from "./journal-bed.ts";
+
+const NOBODY = 65_534;
 
 test("a journal task ships binary, long and empty messages as they are, and follows across a rotation", async (t) => {
   const { journal, start } = journalBed(t);
@@ -253,4 +255,21 @@ test("a damaged cursor ships the journal again, and that of a newer agent is lef
   await soon(() => assert.match(third.problems(), /format version 2/));
   await third.stop();
   assert.equal(readFileSync(file, "utf8"), '{"version":2}');
+});
+
+test("a journal that the agent may not read is a problem, though journalctl would say nothing", async (t) => {
+  const { journal, start, later, dataDir } = journalBed(t);
+  journal.write(["a"]);
+  chmodSync(journal.active, 0);
+  for (const folder of [journal.folder, dataDir]) chmodSync(folder, 0o777);
+  const user = process.geteuid?.() ?? 0;
+  process.seteuid?.(user || NOBODY);
+  const { sink, problems } = start();
+  try {
+    await soon(() => assert.match(problems(), /EACCES.*system\.journal.*group systemd-journal/));
+  } finally {
+    process.seteuid?.(user);
+  }
+  chmodSync(journal.active, 0o640);
+  await later(() => assert.deepEqual([sink.lines(), problems()], [["a"], ""]));
 });
