@@ -9,18 +9,18 @@ import { kindOfGap, missingBefore } from "./gaps.ts";
 import { FILTER_FIELDS } from "./journal-filter.ts";
 import type { JournalWalk } from "./journal-walk.ts";
 import { followJournal } from "./journalctl.ts";
-import { filesToFollow, isBehind, isTakenBack, type Place, startOf, unreadFiles } from "./place.ts";
+import { filesToFollow, isBehind, isBeyond, isTakenBack, type Place, startOf, unreadFiles } from "./place.ts";
 import type { Progress } from "./progress-file.ts";
 
 /** A journalctl that shows nothing for so long, though the files have more, is replaced. The time doubles while that does not help. */
-export const SILENCE_MS = 10_000;
-export const SILENCE_MS_MAX = 320_000;
+const SILENCE_MS = 10_000;
+const SILENCE_MS_MAX = 320_000;
 /** So many new journalctl processes look for missing entries before they count as lost. */
 const GAP_TRIES_MAX = 2;
 /** Then further gaps are believed for so long. A deleted file leaves thousands between the entries of the files beside it. */
 const GAPS_BELIEVED_MS = 1_000;
 /** Why a run ends that has not failed. */
-const OTHER_DIRECTORY = new Error("journald writes to its other directory");
+const BEGIN_AGAIN = new Error("what is unread lies elsewhere");
 const RAW_FIELDS = ["MESSAGE", ...FILTER_FIELDS];
 
 interface ReaderParts {
@@ -44,10 +44,18 @@ interface Run {
   readonly isByTime: boolean;
   hasShown: boolean;
   hasShownNew: boolean;
-  /** Monotonic milliseconds. Undefined: the agent is busy with its output. */
-  silentSinceMs: number | undefined;
-  /** Since when the files are known to have more, without a chunk from journalctl. */
-  owesSinceMs: number | undefined;
+  chunks: number;
+  /** The agent is at work on a chunk, or waits for the sink. */
+  isBusy: boolean;
+  debt: Debt | undefined;
+}
+
+/** A look that found unread entries. */
+interface Debt {
+  readonly files: readonly JournalFile[];
+  /** Of the run, at that time. */
+  readonly chunks: number;
+  readonly sinceMs: number;
 }
 
 /** Runs journalctl and ships what it shows. It trusts the sequence numbers and the headers of the files more than journalctl. */
@@ -67,7 +75,7 @@ export class JournalReader {
 
   /** Resolves when a new journalctl should take over at once. Rejects with why this one failed, or because the shipper stops. */
   async follow(files: readonly JournalFile[]): Promise<void> {
-    const { shipper, clock } = this.#parts;
+    const { shipper } = this.#parts;
     const run = this.#newRun(files);
     const { directory, start, isByTime } = run;
     const cursor = start && (isByTime ? withoutSeqnum(start) : start.text);
@@ -77,12 +85,13 @@ export class JournalReader {
     this.#run = run;
     try {
       for await (const chunk of followJournal({ directory, cursor, fields }, { signal })) {
-        run.silentSinceMs = run.owesSinceMs = undefined;
+        run.chunks += 1;
+        run.isBusy = true;
         if (!(await this.#ship(parser.push(chunk), run))) return;
-        run.silentSinceMs = clock.monotonicMs();
+        run.isBusy = false;
       }
     } catch (error) {
-      if (error !== OTHER_DIRECTORY) throw error;
+      if (error !== BEGIN_AGAIN) throw error;
     } finally {
       this.#run = undefined;
     }
@@ -95,26 +104,43 @@ export class JournalReader {
 
   /** Call it every few seconds. It ends a journalctl that hangs, or that has lost track of the files. Returns whether all is read. */
   check(files: readonly JournalFile[]): boolean {
-    const { walk, shipper, clock } = this.#parts;
+    const { walk, clock } = this.#parts;
     const run = this.#run;
-    if (run?.silentSinceMs === undefined) return false;
-    const allUnread = unreadFiles(walk.progress.place, files);
-    const unread = allUnread.filter(({ directory }) => directory === run.directory);
-    if (unread.length === 0 && allUnread.length > 0) this.fail(OTHER_DIRECTORY);
-    const nowMs = clock.monotonicMs();
-    run.owesSinceMs = unread.length === 0 ? undefined : (run.owesSinceMs ?? nowMs);
-    if (run.owesSinceMs === undefined) return true;
-    if (nowMs - run.owesSinceMs < this.#silenceMs) return false;
-    // This journalctl works, and had these files from its start: the next one would show no more of them.
-    const hopeless = unread.filter(({ id }) => run.files.some((file) => file.id === id && file.isClosed));
-    if (run.hasShown && hopeless.length === unread.length) {
-      walk.giveUp(hopeless);
-      shipper.pass(walk.progress);
-      return true;
+    if (run === undefined || run.isBusy) return false;
+    const unread = unreadFiles(walk.progress.place, files);
+    if (!unread.some(({ directory }) => directory === run.directory)) {
+      run.debt = undefined;
+      if (unread.length > 0) this.fail(BEGIN_AGAIN);
+      return unread.length === 0;
     }
-    this.fail(new Error("journalctl shows nothing, though the journal has more entries"));
-    if (!run.hasShownNew) this.#silenceMs = Math.min(SILENCE_MS_MAX, this.#silenceMs * 2);
+    const nowMs = clock.monotonicMs();
+    const { debt } = run;
+    if (debt !== undefined && nowMs - debt.sinceMs < this.#silenceMs) return false;
+    run.debt = { files, chunks: run.chunks, sinceMs: nowMs };
+    if (debt !== undefined) this.#collect(debt, run);
     return false;
+  }
+
+  /** journalctl has had its time to show what the files had. */
+  #collect(debt: Debt, run: Run): void {
+    const { walk, shipper } = this.#parts;
+    const { place } = walk.progress;
+    const missed = unreadFiles(place, debt.files).filter(({ directory }) => directory === run.directory);
+    const hasPassedOver = run.hasShownNew && isBeyond(place, debt.files);
+    if (missed.length === 0 || (!hasPassedOver && run.chunks > debt.chunks)) return;
+    // A journalctl that works, and had a closed file from its start, has shown all of it that any will.
+    const isWorking = hasPassedOver || (run.hasShown && !run.hasShownNew);
+    if (isWorking && missed.every(({ id }) => run.files.some((file) => file.id === id && file.isClosed))) {
+      walk.giveUp(missed);
+      shipper.pass(walk.progress);
+      return;
+    }
+    this.fail(
+      hasPassedOver
+        ? BEGIN_AGAIN
+        : new Error("journalctl shows nothing, though the journal has more entries"),
+    );
+    if (!run.hasShownNew) this.#silenceMs = Math.min(SILENCE_MS_MAX, this.#silenceMs * 2);
   }
 
   #newRun(files: readonly JournalFile[]): Run {
@@ -131,8 +157,9 @@ export class JournalReader {
       isByTime: start !== undefined && (start === this.#renumbered || isTakenBack(start, files)),
       hasShown: false,
       hasShownNew: false,
-      silentSinceMs: this.#parts.clock.monotonicMs(),
-      owesSinceMs: undefined,
+      chunks: 0,
+      isBusy: false,
+      debt: undefined,
     };
   }
 

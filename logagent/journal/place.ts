@@ -52,6 +52,14 @@ export function isBehind(place: Place, cursor: Cursor): boolean {
   return cursor.boot === last.boot || cursor.timeUs <= last.timeUs;
 }
 
+/** Was the last entry written after the files were looked at? */
+export function isBeyond({ last }: Place, files: readonly JournalFile[]): boolean {
+  return (
+    last !== undefined &&
+    files.every(({ series, tail }) => series !== last.series || tail.seqnum < last.seqnum)
+  );
+}
+
 /** Forgets what no file has any more, so that a place does not grow for ever. */
 export function pruned(place: Place, files: readonly JournalFile[]): Place {
   const present = new Set(files.flatMap(({ id, series }) => [id, series]));

@@ -125,27 +125,32 @@ test("damaged entries are a loss, and those around them are shipped", async (t) 
   assert.deepEqual(losses(), ["up to 2 entries in a file that is damaged, or that journalctl cannot read"]);
 });
 
-test("the damaged end of a file that a crash left is a loss once, and no backlog for ever", async (t) => {
-  const { journal, start, later } = journalBed(t);
-  journal.write(numbered("m", 1, 11));
-  damage(journal.active, (seqnum) => seqnum > 7);
-  writeFileSync(
-    journal.active.replace(".journal", "@0005f5e100000000-0123456789abcdef.journal~"),
-    readFileSync(journal.active),
-  );
-  rmSync(journal.active);
-  journal.reboot();
-  journal.write(["next boot"]);
-  const first = start();
-  await first.ships([...numbered("m", 1, 8), "next boot"]);
-  await later(() =>
-    assert.partialDeepStrictEqual(first.task.status.journal, { entriesLost: 3, entriesBehind: 0 }),
-  );
-  await first.stop();
-  const second = start();
-  await second.hasReadAll();
-  assert.deepEqual([second.sink.lines(), second.losses().length], [[], 1]);
-});
+for (const kind of ["quiet", "busy"])
+  test(`the damaged end of a file that a crash left is one loss, in a ${kind} journal`, async (t) => {
+    const { journal, start, later } = journalBed(t);
+    journal.write(numbered("m", 1, 11));
+    damage(journal.active, (seqnum) => seqnum > 7);
+    writeFileSync(
+      journal.active.replace(".journal", "@0005f5e100000000-0123456789abcdef.journal~"),
+      readFileSync(journal.active),
+    );
+    rmSync(journal.active);
+    journal.reboot();
+    journal.write(["next boot"]);
+    const first = start();
+    await first.ships([...numbered("m", 1, 8), "next boot"]);
+    await later(() => {
+      if (kind === "busy") journal.write(["more"]);
+      assert.equal(first.task.status.journal.entriesLost, 3);
+    });
+    await first.stop();
+    const second = start();
+    await second.hasReadAll();
+    assert.deepEqual(
+      [second.sink.lines().filter((line) => line !== "more"), second.losses().length],
+      [[], 1],
+    );
+  });
 
 test("messages that journald has suppressed are a loss of their unit", async (t) => {
   const { journal, start } = journalBed(t);

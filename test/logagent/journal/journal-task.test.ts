@@ -163,7 +163,7 @@ test("all boots are shipped, also one whose clock is behind", async (t) => {
   assert.deepEqual(second.losses(), []);
 });
 
-test("a series whose clock is behind is shipped, though journalctl passes over it", async (t) => {
+test("a series whose clock is behind is shipped, though journalctl passes over it and goes on with another", async (t) => {
   const { journal, start, later } = journalBed(t);
   journal.write(["first host"]);
   const { sink, ships, losses } = start();
@@ -171,7 +171,15 @@ test("a series whose clock is behind is shipped, though journalctl passes over i
   journal.reboot();
   journal.timeUs -= 86_400e6;
   journal.write(["late 1", "late 2"], path.join(journal.folder, "remote-b.journal"));
-  await later(() => assert.deepEqual(sink.lines(), ["first host", "late 1", "late 2"]));
+  journal.timeUs += 2 * 86_400e6;
+  journal.reboot();
+  await later(() => {
+    journal.write(["first host"]);
+    assert.deepEqual(
+      sink.lines().filter((line) => line !== "first host"),
+      ["late 1", "late 2"],
+    );
+  });
   assert.deepEqual(losses(), []);
 });
 
