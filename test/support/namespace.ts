@@ -5,28 +5,31 @@ import { test } from "node:test";
 import { run } from "./process.ts";
 
 const INSIDE = "LOGAGENT_TEST_IN_NAMESPACE";
-const UNSHARE = ["--map-root-user", "--mount", "--net"];
+const ONE_USER = ["--map-root-user"];
+/** Root has all users already. Who is not root gets those of /etc/subuid, by `newuidmap`. */
+const ALL_USERS = process.getuid?.() === 0 ? [] : [...ONE_USER, "--map-auto"];
 const TIMEOUT_MS = 280_000;
 
 /**
  * Runs the test file again in namespaces where it may mount and make networks, and calls `define` there. A machine without them
- * fails the test, and the message says what is missing.
+ * fails the test, and the message says what is missing. `hasUsers`: the test may also run programs as other users.
  */
-export function inNamespace(file: string, define: () => void): void {
+export function inNamespace(file: string, define: () => void, { hasUsers = false } = {}): void {
   if (process.env[INSIDE] !== undefined) {
     must("ip", "link", "set", "lo", "up");
     define();
     return;
   }
   test(`${basename(file)}, in namespaces of its own`, async () => {
-    const probe = spawnSync("unshare", [...UNSHARE, "true"], { encoding: "utf8" });
+    const unshare = [...(hasUsers ? ALL_USERS : ONE_USER), "--mount", "--net"];
+    const probe = spawnSync("unshare", [...unshare, "true"], { encoding: "utf8" });
     assert.equal(
       probe.status,
       0,
       `This test needs unshare (util-linux), and root or user namespaces: ${probe.error ?? probe.stderr}`,
     );
     const env = { [INSIDE]: "1", NODE_TEST_CONTEXT: undefined, PATH: `${process.env.PATH}:/usr/sbin:/sbin` };
-    const { code, stdout, stderr } = await run("unshare", [...UNSHARE, process.execPath, file], {
+    const { code, stdout, stderr } = await run("unshare", [...unshare, process.execPath, file], {
       env,
       timeoutMs: TIMEOUT_MS,
     });
