@@ -7,6 +7,7 @@ import { rmSync } from "node:fs";
 import path from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
+import { bundleOptions } from "./bundle-options.js";
 
 const root = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
 
@@ -23,36 +24,17 @@ if (!isInstall || process.env.npm_package_resolved) {
 }
 
 /**
- * A start from source spends most of its time on finding and loading hundreds of files. A bundle is main.cjs, and a file for each
- * part that the program loads with `import()`. It is CommonJS, because Node then loads less of its own modules. Names and lines stay,
- * for who reads a stack trace. Comments go, because V8 keeps the source in memory. The packages are also in node_modules, with
- * their licences. No types are checked: `npm run check` does that.
+ * The packages that a bundle has are also in node_modules, with their licences.
  *
  * @param {string} program the folder of its main.ts
  * @param {string} dist
  */
 async function bundle(program, dist) {
   const { build } = await import("rolldown");
+  const options = bundleOptions(root, program);
   await build({
-    cwd: root,
-    input: path.join(root, program, "main.ts"),
-    platform: "node",
+    ...options,
     external: NOT_BUNDLED,
-    // logctl's `version` is a verb, loaded when asked for, and also what `--version` prints.
-    checks: { ineffectiveDynamicImport: false },
-    // `npm pack` prints the name of a file on stdout, for scripts.
-    onLog: (_level, { message }) => void process.stderr.write(`${message}\n`),
-    output: {
-      dir: path.join(dist, program),
-      format: "cjs",
-      strict: true,
-      comments: false,
-      // One character beyond Latin-1 makes V8 keep the whole file with two bytes for each.
-      minify: { compress: false, mangle: false, codegen: { removeWhitespace: false, asciiOnly: true } },
-      // What the store loads at its start stays in one file. Between files each call goes through a getter, also on the hot path.
-      ...(program === "store" && { codeSplitting: { groups: [{ name: "start", tags: ["$initial"] }] } }),
-      entryFileNames: "[name].cjs",
-      chunkFileNames: "[name].cjs",
-    },
+    output: { ...options.output, dir: path.join(dist, program) },
   });
 }

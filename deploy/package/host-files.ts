@@ -1,0 +1,43 @@
+import { existsSync, readFileSync } from "node:fs";
+import path from "node:path";
+import type { PackedFile } from "./packed-file.ts";
+import type { ProgramName } from "./programs.ts";
+
+const CONFIGS = { logagent: "agent.yaml", logstore: "logstore.env" } as const;
+
+/** nfpm's names of the maintainer scripts. Only rpm has the last. */
+const HOOKS = ["preinstall", "postinstall", "preremove", "postremove", "posttrans"] as const;
+export type Hook = (typeof HOOKS)[number];
+
+/** What makes a program a service of the machine: its unit and its config. */
+export function hostFiles(name: ProgramName): PackedFile[] {
+  return [
+    {
+      path: `/usr/lib/systemd/system/${name}.service`,
+      content: read(`../systemd/${name}.service`),
+      mode: 0o644,
+    },
+    { path: "/etc/logagent", mode: 0o755 },
+    {
+      path: `/etc/logagent/${CONFIGS[name]}`,
+      content: read(`config/${CONFIGS[name]}`),
+      mode: 0o640,
+      group: name,
+      kind: "config",
+    },
+  ];
+}
+
+/** A script is scripts/common.sh and then scripts/FORMAT-HOOK.sh, where there is one. `$name` is the program's name. */
+export function maintainerScripts(name: ProgramName, format: "deb" | "rpm"): Map<Hook, string> {
+  const head = `#!/bin/sh\nset -e\nname=${name}\n\n${read("scripts/common.sh")}\n`;
+  return new Map(
+    HOOKS.filter((hook) => existsSync(path.join(import.meta.dirname, `scripts/${format}-${hook}.sh`))).map(
+      (hook) => [hook, head + read(`scripts/${format}-${hook}.sh`)],
+    ),
+  );
+}
+
+function read(file: string): string {
+  return readFileSync(path.join(import.meta.dirname, file), "utf8");
+}

@@ -1,0 +1,13 @@
+// npm run package -- --help
+import { PartError } from "../part-cache.js";
+import { CommandError } from "../progress.js";
+import { makePackages } from "./make-packages.ts";
+import { readOptions } from "./options.ts";
+
+try {
+  for (const file of await makePackages(readOptions(process.argv.slice(2)))) console.log(file);
+} catch (error) {
+  if (!(error instanceof CommandError || error instanceof PartError)) throw error;
+  console.error(`\n${error.message}\n${error.output}`);
+  process.exitCode = 1;
+}

@@ -1,0 +1,80 @@
+import path from "node:path";
+import type { Bundle } from "./bundle.ts";
+import { NATIVES } from "./natives.ts";
+import type { PackedFile } from "./packed-file.ts";
+import type { Arch, CommandName, ProgramName } from "./programs.ts";
+
+/** The machine code of a package, as files of the machine that builds. */
+export interface MachineCode {
+  readonly node: string;
+  /** By their names in the package. */
+  readonly natives: ReadonlyMap<string, string>;
+}
+
+/**
+ * Variables by which the machine would change what our Node loads, trusts or writes. They are meant for the machine's own Node.
+ * NODE_EXTRA_CA_CERTS and NODE_DISABLE_COMPILE_CACHE hold, as the manual says.
+ */
+const FOREIGN_VARIABLES = [
+  "NODE_OPTIONS",
+  "NODE_CHANNEL_FD",
+  "NODE_ICU_DATA",
+  "NODE_TLS_REJECT_UNAUTHORIZED",
+  "NODE_V8_COVERAGE",
+];
+
+/** What a program needs to run: its commands in /usr/bin, and its folder in /usr/lib. */
+export function programFiles(
+  name: ProgramName,
+  bundles: readonly Bundle[],
+  { node, natives, isMovable }: MachineCode & { readonly isMovable: boolean },
+): PackedFile[] {
+  const lib = `/usr/lib/${name}`;
+  return [
+    { path: lib, mode: 0o755 },
+    { path: `${lib}/node`, content: { file: node }, mode: 0o755 },
+    {
+      path: `${lib}/launch.cjs`,
+      content: { file: path.join(import.meta.dirname, "launch.cjs") },
+      mode: 0o644,
+    },
+    ...Array.from(natives, ([native, file]) => ({
+      path: `${lib}/${native}`,
+      content: { file },
+      mode: 0o644,
+    })),
+    ...bundles.flatMap(({ command, bytes }) => [
+      { path: `${lib}/${command}.bundle`, content: bytes, mode: 0o644 },
+      { path: `/usr/bin/${command}`, content: commandScript(name, command, isMovable), mode: 0o755 },
+    ]),
+  ];
+}
+
+/** The native parts that the bundles load. `folderOf` gives the folder of an npm package. */
+export async function nativesOf(
+  bundles: readonly Bundle[],
+  arch: Arch,
+  folderOf: (name: string) => Promise<string> | string,
+): Promise<MachineCode["natives"]> {
+  const natives = new Map<string, string>();
+  for (const [native, { origin }] of Object.entries(NATIVES)) {
+    if (!bundles.some((bundle) => bundle.natives.includes(native))) continue;
+    const { name, file } = origin(arch);
+    natives.set(native, path.join(await folderOf(name), file));
+  }
+  return natives;
+}
+
+function commandScript(name: ProgramName, command: CommandName, isMovable: boolean): string {
+  const lib = isMovable
+    ? `self=$(command -p readlink -f -- "$0") || exit\nlib=\${self%/*/*}/lib/${name}`
+    : `lib=/usr/lib/${name}`;
+  return `#!/bin/sh
+# Becomes ${command}, on the Node that came with it. What is set for another Node does not count.
+${lib}
+export HIDDEN_NODE_OPTIONS="\${NODE_OPTIONS-}"
+unset ${FOREIGN_VARIABLES.join(" ")}
+# SIGUSR1 would open Node's debugger to each user of the machine.
+exec "$lib/node" --disable-sigusr1 "$lib/launch.cjs" ${command} "$@"
+`;
+}

@@ -1,0 +1,107 @@
+import { execFile } from "node:child_process";
+import { readFile, writeFile } from "node:fs/promises";
+import path from "node:path";
+import { promisify } from "node:util";
+import { gzip } from "node:zlib";
+import { ensurePackers } from "./fetched.ts";
+import type { PackedFile } from "./packed-file.ts";
+import { folderNameOf, type Target } from "./target.ts";
+
+const BLOCK_BYTES = 512;
+const NAME_BYTES_MAX = 100;
+const COMPRESSED_BYTES_MAX = 256 * 1024 * 1024;
+
+/**
+ * Makes tarballs. Nearly all the time goes into Node, which the agent's and the store's have in common. So each file of the
+ * machine that builds is compressed once, as a stream of its own: xz and gzip read streams that follow each other as one.
+ */
+export class TarballWriter {
+  readonly #streams = new Map<string, Promise<Buffer>>();
+
+  /** What a package has in /usr is at the top of its tarball, so that it can be copied to /usr/local. */
+  async write(
+    target: Target,
+    { files, out }: { readonly files: readonly PackedFile[]; readonly out: string },
+  ) {
+    const compress = target.isFast ? gzipFast : xz;
+    const streams: Buffer[] = [];
+    let pending: Buffer[] = [];
+    for (const { path: name, content, mode } of withFolders(files, folderNameOf(target))) {
+      const bytes = await bytesOf(content);
+      pending.push(header({ name, mode, bytes: bytes?.length, timeSeconds: target.timeSeconds }));
+      if (bytes === undefined) continue;
+      if (name.endsWith("/node")) {
+        const key = `${target.arch} ${target.isFast}`;
+        const stream = this.#streams.get(key) ?? compress(bytes);
+        this.#streams.set(key, stream);
+        streams.push(await compress(Buffer.concat(pending)), await stream);
+        pending = [];
+      } else pending.push(bytes);
+      pending.push(Buffer.alloc(-bytes.length & (BLOCK_BYTES - 1)));
+    }
+    streams.push(await compress(Buffer.concat([...pending, Buffer.alloc(2 * BLOCK_BYTES)])));
+    await writeFile(out, streams);
+  }
+}
+
+/** The files by their names in the tarball, in order, each behind the folders that it lies in. */
+function withFolders(files: readonly PackedFile[], top: string): PackedFile[] {
+  const all = new Map<string, PackedFile>();
+  for (const file of files) {
+    const name = path.join(top, file.path.replace(/^\/usr\//, ""));
+    all.set(name, { ...file, path: name });
+    for (let folder = path.dirname(name); folder !== "." && !all.has(folder); folder = path.dirname(folder))
+      all.set(folder, { path: folder, mode: 0o755 });
+  }
+  return [...all.values()].sort((a, b) => (a.path < b.path ? -1 : 1));
+}
+
+async function bytesOf(content: PackedFile["content"]): Promise<Buffer | undefined> {
+  if (typeof content === "string") return Buffer.from(content);
+  return content === undefined || Buffer.isBuffer(content) ? content : readFile(content.file);
+}
+
+/** POSIX's ustar. A folder has no `bytes`. */
+function header(entry: {
+  name: string;
+  mode: number;
+  bytes: number | undefined;
+  timeSeconds: number;
+}): Buffer {
+  const name = entry.bytes === undefined ? `${entry.name}/` : entry.name;
+  // A longer name goes on in the field `prefix`.
+  const cut = name.length > NAME_BYTES_MAX ? name.indexOf("/") : -1;
+  const block = Buffer.alloc(BLOCK_BYTES);
+  const octal = (value: number, at: number, digits: number) =>
+    block.write(value.toString(8).padStart(digits, "0"), at);
+  block.write(name.slice(cut + 1), 0, NAME_BYTES_MAX);
+  octal(entry.mode, 100, 7);
+  octal(0, 108, 7);
+  octal(0, 116, 7);
+  octal(entry.bytes ?? 0, 124, 11);
+  octal(entry.timeSeconds, 136, 11);
+  block.write(`        ${entry.bytes === undefined ? "5" : "0"}`, 148);
+  block.write("ustar\u000000root", 257);
+  block.write("root", 297);
+  block.write(name.slice(0, Math.max(cut, 0)), 345);
+  octal(
+    block.reduce((sum, byte) => sum + byte, 0),
+    148,
+    7,
+  );
+  return block;
+}
+
+function gzipFast(bytes: Buffer): Promise<Buffer> {
+  return promisify(gzip)(bytes, { level: 1 });
+}
+
+async function xz(bytes: Buffer): Promise<Buffer> {
+  const { xz } = await ensurePackers();
+  const running = promisify(execFile)(xz, ["--stdout"], {
+    encoding: "buffer",
+    maxBuffer: COMPRESSED_BYTES_MAX,
+  });
+  running.child.stdin?.end(bytes);
+  return (await running).stdout;
+}
