@@ -1,5 +1,5 @@
 /** Which files would an entry match? It lists folders and asks for sizes. It opens no file, and tells nothing from outside `allow`. */
-import { accessSync, constants } from "node:fs";
+import { closeSync, constants, openSync } from "node:fs";
 import { type Clock, sleepUnlessAborted } from "../../base/clock.ts";
 import { unlessSystemError } from "../../base/errors.ts";
 import { compileGlob, type Glob } from "../../base/glob.ts";
@@ -117,7 +117,16 @@ function lookAt(path: string, globs: readonly Glob[], { allow, own }: Look): Fil
   if (there.kind === "strange") return NOTES.unreadable;
   if (there.kind === "none" || real === undefined) return undefined;
   if (own?.whatIs(real, there.stats) !== undefined) return NOTES.own;
-  return unlessSystemError(() => accessSync(path, constants.R_OK) ?? there.stats) ?? NOTES.unreadable;
+  return mayOpen(path) ? there.stats : NOTES.unreadable;
+}
+
+/** access(2) would ignore CAP_DAC_READ_SEARCH, by which the agent's unit reads files of any owner. */
+function mayOpen(path: string): boolean {
+  const fd = unlessSystemError(() =>
+    openSync(path, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOCTTY),
+  );
+  if (fd !== undefined) closeSync(fd);
+  return fd !== undefined;
 }
 
 function notesOf({ problems, refusals }: FoundFiles): readonly string[] {

@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import path from "node:path";
+import { test } from "node:test";
+import { readAnswer } from "../../../conf/fleet/question.ts";
+import { run, temporaryFolder } from "../../support/process.ts";
+
+const ASK = `
+const { systemClock: clock } = await import("./base/clock.ts");
+const { matchFiles } = await import("./logagent/questions/match-files.ts");
+const question = Buffer.from(JSON.stringify({ match: [{ path: process.argv[1] }] }));
+const rules = { allow: ["/**"], variables: new Map() };
+console.log(await matchFiles(question, { rules, clock, signal: new AbortController().signal }));
+`;
+
+test("matchFiles() counts a file that only a capability lets the agent read", async () => {
+  const file = path.join(temporaryFolder("logs"), "closed.log");
+  writeFileSync(file, "12345", { mode: 0 });
+  const filesWith = async (...flags: readonly string[]) => {
+    const node = [process.execPath, "--input-type=module", "--eval", ASK, file];
+    const cwd = path.resolve(import.meta.dirname, "../../..");
+    const { code, stdout, stderr } = await run(
+      "unshare",
+      ["--map-user=1", "--map-group=1", ...flags, ...node],
+      { cwd },
+    );
+    assert.equal(code, 0, stderr);
+    return readAnswer(Buffer.from(stdout))?.matches?.[0]?.files;
+  };
+  assert.equal(await filesWith("--keep-caps"), 1);
+  assert.equal(await filesWith(), 0);
+});
