@@ -4,6 +4,7 @@ import { errorCode } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import { nodeDisk as disk } from "../base/node-disk.ts";
 import { systemRandom as random } from "../base/random.ts";
+import type { Notifier } from "../base/systemd/notifier.ts";
 import { packageVersion } from "../base/version.ts";
 import type { VersionedFile } from "../base/versioned-file.ts";
 import type { AgentConfig } from "../conf/agent-config.ts";
@@ -34,6 +35,7 @@ import { NO_CONFIG } from "./status/config-state.ts";
 import { HttpKeeper } from "./status/http-keeper.ts";
 import { type AgentMetrics, createMetrics } from "./status/metrics.ts";
 import { Silence } from "./status/silence.ts";
+import { statusLine } from "./status/status-line.ts";
 import { openStoreClient } from "./store-client.ts";
 import type { Supervisor } from "./task/supervisor.ts";
 
@@ -47,6 +49,7 @@ export interface AgentSignals {
 export interface AgentPlace {
   /** Other agents run in this process. Its memory is then not this agent's to limit or to shrink. */
   readonly sharesProcess?: boolean;
+  readonly systemd?: Notifier;
 }
 
 /**
@@ -58,7 +61,7 @@ export async function runAgent(
   config: AgentConfig,
   log: Logger,
   signals: AgentSignals,
-  { sharesProcess = false }: AgentPlace = {},
+  { sharesProcess = false, systemd }: AgentPlace = {},
 ): Promise<void> {
   await using resources = new AsyncDisposableStack();
   const folder = resources.use(await DataFolder.take(config.dataDir));
@@ -134,10 +137,12 @@ export async function runAgent(
     sharesProcess ||
       keepHeap({ ...ownHeap, clock, ...(memory !== undefined && { setRoomy: undefined }) }, signal),
   ];
+  systemd?.ready(() => statusLine(view));
   try {
     await Promise.all(loops);
     sinkGone.signal.throwIfAborted();
   } finally {
+    systemd?.stopping();
     failed.abort(new Error("the agent stops"));
     const hurry = AbortSignal.any([signals.hurry, sinkGone.signal]);
     await drain(supervisor, { drainMs: config.shutdown.drainMs, hurry, log });

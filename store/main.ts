@@ -1,15 +1,17 @@
 import { setFlagsFromString } from "node:v8";
-import { systemClock } from "../base/clock.ts";
+import { sleepUnlessAborted, systemClock } from "../base/clock.ts";
 import { CodedError, errorMessage } from "../base/errors.ts";
 import { createLogger, type Logger } from "../base/log.ts";
 import { nodeDisk } from "../base/node-disk.ts";
 import { systemRandom } from "../base/random.ts";
 import { onStopRequest } from "../base/stop-requests.ts";
+import type { Notifier } from "../base/systemd/notifier.ts";
+import { openNotifier } from "../base/systemd/open-notifier.ts";
 import { packageVersion } from "../base/version.ts";
 import { loadStoreConfig, type StoreCommand } from "../conf/load-store-config.ts";
 import { UsageError } from "../conf/store-command-line.ts";
-import { notifyReady } from "./notify-systemd.ts";
 import { idText } from "./raft/id-text.ts";
+import { NONE } from "./raft/types.ts";
 import type { BoundAddress } from "./server/client-listeners.ts";
 import { warnIfOpenToAll } from "./server/open-to-all.ts";
 import { StoreServer } from "./server/store-server.ts";
@@ -28,10 +30,7 @@ export async function main(argv: string[]): Promise<number> {
     const [first, ...rest] = argv;
     if (first === "gateway" || first === "grpc-proxy") {
       const { runProxy } = await import("./proxy/run-proxy.ts");
-      return await runProxy(first, rest, {
-        stopRequest,
-        onReady: (logger) => notifyReady(process.env.NOTIFY_SOCKET, logger),
-      });
+      return await runProxy(first, rest, { stopRequest });
     }
     command = loadStoreConfig(argv, process.env);
   } catch (error) {
@@ -57,6 +56,7 @@ async function run({ settings, warnings }: Run): Promise<number> {
   const logger = createLogger({ name: "logstore", level: settings.logLevel });
   for (const { message, names } of warnings) logger.warn({ names }, message);
   const stop = stopRequest(logger);
+  using systemd = await openNotifier(process.env, logger);
   const stopping = new AbortController();
   void stop.then(() => stopping.abort());
   const removed = Promise.withResolvers<void>();
@@ -82,11 +82,13 @@ async function run({ settings, warnings }: Run): Promise<number> {
     });
     const bound = await server.listen(settings);
     const end = Promise.race([stop, removed.promise.then(() => leaveCluster(logger))]);
+    void end.then(() => systemd.stopping());
+    void readyWithoutLeader(systemd, server, ended.signal);
     const isReady = await Promise.race([end, server.serving().then(() => true as const)]);
     if (isReady === true) {
       warnIfOpenToAll(settings, { hasLogins: server.replica.state.auth.isEnabled, logger });
       logReady(logger, bound, server);
-      await notifyReady(process.env.NOTIFY_SOCKET, logger);
+      systemd.ready(() => statusLine(server));
     }
     await end;
   } catch (error) {
@@ -100,6 +102,26 @@ async function run({ settings, warnings }: Run): Promise<number> {
   }
   logger.info("stopped");
   return 0;
+}
+
+/** The first member of a cluster has no leader until the second one runs. `systemctl start` and the boot do not wait for that. */
+const LEADER_WAIT_MS = 10_000;
+
+async function readyWithoutLeader(
+  systemd: Notifier,
+  server: StoreServer,
+  signal: AbortSignal,
+): Promise<void> {
+  await sleepUnlessAborted(systemClock, LEADER_WAIT_MS, { signal });
+  if (!signal.aborted) systemd.ready(() => statusLine(server));
+}
+
+/** What `systemctl status` shows. */
+function statusLine({ replica }: StoreServer): string {
+  const { leader } = replica.status;
+  const member = `member ${idText(replica.memberId)}`;
+  if (leader === NONE) return `${member} waits for a leader`;
+  return leader === replica.memberId ? `${member} leads` : `${member} follows ${idText(leader)}`;
 }
 
 function logReady(logger: Logger, addresses: readonly BoundAddress[], { replica }: StoreServer): void {

@@ -1,6 +1,7 @@
 import { Command } from "commander";
 import { createLogger, type Logger } from "../../base/log.ts";
 import { onStopRequest, type StopRequest } from "../../base/stop-requests.ts";
+import { openNotifier } from "../../base/systemd/open-notifier.ts";
 import { withConfig } from "./config-option.ts";
 import { loadConfig } from "./load-config.ts";
 
@@ -18,13 +19,14 @@ async function run(path: string): Promise<void> {
   const { config, warnings } = await loadConfig(path);
   const log = createLogger({ name: "logagent", level: config.logLevel });
   for (const warning of warnings) log.warn({ warning }, "config warning");
+  using systemd = await openNotifier(process.env, log);
   // Loaded here alone: the other commands need none of the agent's machinery to start.
   const { runAgent } = await import("../agent.ts");
   const stop = new AbortController();
   const hurry = new AbortController();
   const forget = onStopRequest((request) => stopOrHurry(request, { stop, hurry, log }));
   try {
-    await runAgent(config, log, { stop: stop.signal, hurry: hurry.signal });
+    await runAgent(config, log, { stop: stop.signal, hurry: hurry.signal }, { systemd });
   } finally {
     forget();
   }

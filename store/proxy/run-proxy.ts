@@ -2,6 +2,7 @@ import { systemClock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import { createLogger, type Logger } from "../../base/log.ts";
 import { systemRandom } from "../../base/random.ts";
+import { openNotifier } from "../../base/systemd/open-notifier.ts";
 import { loadProxyConfig, type ProxyKind } from "../../conf/proxy-command-line.ts";
 import { Gateway } from "./gateway.ts";
 import { GrpcProxy } from "./grpc-proxy.ts";
@@ -9,7 +10,6 @@ import { GrpcProxy } from "./grpc-proxy.ts";
 /** What a proxy shares with a member's process. */
 export interface ProcessHooks {
   stopRequest(logger: Logger): Promise<void>;
-  onReady(logger: Logger): Promise<void>;
 }
 
 /** Runs `logstore gateway` or `logstore grpc-proxy` until it is asked to stop. Resolves with the exit code. Throws UsageError. */
@@ -35,8 +35,10 @@ export async function runProxy(
         ? await Gateway.open(settings, world)
         : await GrpcProxy.open(settings, world);
     logger.info(await proxy.listen(), "ready to proxy client requests");
-    await hooks.onReady(logger);
+    using systemd = await openNotifier(process.env, logger);
+    systemd.ready(() => "serving");
     await stop;
+    systemd.stopping();
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
     logger.fatal({ code: error.code, reason: error.message }, "cannot run");

@@ -1,0 +1,92 @@
+import { type Clock, sleepUnlessAborted } from "../clock.ts";
+import { errorMessage } from "../errors.ts";
+import type { Logger } from "../log.ts";
+
+/** The pause between two reports doubles from the first to the second: the status changes most after a start. */
+const PAUSE_MS_MIN = 1_000;
+const PAUSE_MS_MAX = 15_000;
+/** Signs of life within one `WatchdogSec=`. Three of them may come late. */
+const SIGNS_PER_LIMIT = 4;
+/** systemd drops a message of more than 4,096 bytes. */
+const STATUS_CHARS_MAX = 512;
+
+/** What a program tells its service manager. No call waits or throws. */
+export interface Notifier extends Disposable {
+  /** The start is over. From now on `status` is asked at each report. A later call replaces it. */
+  ready(status: () => string): void;
+  stopping(): void;
+}
+
+export interface NotifierOptions {
+  /** Throws if the message was not taken. */
+  readonly send: (message: string) => void;
+  /** `WatchdogSec=`. Undefined: nobody watches. */
+  readonly watchdogMs: number | undefined;
+  /** A sign of life is given only after this has resolved. It must not reject. */
+  readonly proveAlive: () => Promise<unknown>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Reports to systemd from `ready()` on. What systemd did not take goes into the next report: its queue can be full while a machine boots. */
+export class SystemdNotifier implements Notifier {
+  readonly #options: NotifierOptions;
+  readonly #closed = new AbortController();
+  #phase: { readonly line: "READY=1" | "STOPPING=1"; readonly status: () => string } | undefined;
+  /** The lines that systemd has. */
+  #told: readonly string[] = [];
+  #isFailing = false;
+
+  constructor(options: NotifierOptions) {
+    this.#options = options;
+  }
+
+  ready(status: () => string): void {
+    if (this.#phase?.line === "STOPPING=1") return;
+    if (this.#phase === undefined) void this.#keepReporting();
+    this.#phase = { line: "READY=1", status };
+    this.#report([]);
+  }
+
+  stopping(): void {
+    this.#phase = { line: "STOPPING=1", status: () => "stopping" };
+    this.#report([]);
+  }
+
+  [Symbol.dispose](): void {
+    this.#closed.abort();
+  }
+
+  async #keepReporting(): Promise<void> {
+    const { clock, watchdogMs, proveAlive } = this.#options;
+    const { signal } = this.#closed;
+    const longestMs = Math.min(PAUSE_MS_MAX, (watchdogMs ?? Number.POSITIVE_INFINITY) / SIGNS_PER_LIMIT);
+    for (let pauseMs = PAUSE_MS_MIN; !signal.aborted; pauseMs *= 2) {
+      pauseMs = Math.min(pauseMs, longestMs);
+      await sleepUnlessAborted(clock, pauseMs, { signal });
+      if (watchdogMs !== undefined) await proveAlive();
+      this.#report(watchdogMs === undefined ? [] : ["WATCHDOG=1"]);
+    }
+  }
+
+  #report(signs: readonly string[]): void {
+    if (this.#phase === undefined || this.#closed.signal.aborted) return;
+    const state = [this.#phase.line, `STATUS=${oneLine(this.#phase.status())}`];
+    const news = [...state.filter((line) => !this.#told.includes(line)), ...signs];
+    if (news.length === 0) return;
+    try {
+      this.#options.send(news.join("\n"));
+      this.#told = state;
+      this.#isFailing = false;
+    } catch (error) {
+      if (!this.#isFailing)
+        this.#options.logger.error({ reason: errorMessage(error) }, "failed to notify systemd");
+      this.#isFailing = true;
+    }
+  }
+}
+
+/** A status may quote a config or a broker. A newline in it would begin another order to systemd. */
+function oneLine(text: string): string {
+  return text.slice(0, STATUS_CHARS_MAX).replaceAll(/\p{Cc}/gu, " ");
+}

@@ -1,0 +1,38 @@
+const AF_UNIX = 1;
+const SOCK_DGRAM = 2;
+const SOCK_CLOEXEC = 0x80000;
+const MSG_DONTWAIT = 0x40;
+/** sizeof(sun_path) */
+const PATH_BYTES_MAX = 108;
+
+/**
+ * Resolves with a function that sends one message to systemd (sd_notify(3)). It never waits, and throws if the message was not taken.
+ * systemd listens only to the main process, and Node has no Unix datagrams. So it calls the C library. The socket lasts as long as
+ * the process.
+ */
+export async function openNotifySocket(socketPath: string): Promise<(message: string) => void> {
+  const address = addressOf(socketPath);
+  const { default: koffi } = await import("koffi");
+  const libc = koffi.load("libc.so.6");
+  const socket = libc.func("int socket(int, int, int)");
+  const sendTo = libc.func("long sendto(int, const void *, size_t, int, const void *, unsigned int)");
+  const strerror = libc.func("const char *strerror(int)");
+  const checked = (result: number) => {
+    if (result < 0) throw new Error(strerror(koffi.errno()));
+    return result;
+  };
+  // It is kept, so that a process that has run out of descriptors can still say that it is alive.
+  const fd = checked(socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  return (message) => {
+    const bytes = Buffer.from(message);
+    checked(sendTo(fd, bytes, bytes.length, MSG_DONTWAIT, address, address.length));
+  };
+}
+
+/** A `sockaddr_un`. A name with `@` in front is abstract. */
+function addressOf(socketPath: string): Buffer {
+  const name = Buffer.from(socketPath.replace(/^@/, "\0"));
+  if (name.length >= PATH_BYTES_MAX)
+    throw new Error(`its name has ${name.length} bytes, expected fewer than ${PATH_BYTES_MAX}`);
+  return Buffer.concat([Buffer.from(Uint16Array.of(AF_UNIX).buffer), name]);
+}

@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { freePort, spawnBin, startProcess, temporaryFolder } from "../../support/process.ts";
+
+/** Receives as systemd does, with the sender's process id. Node has no Unix datagrams. */
+const RECEIVER = `
+import socket, struct, sys
+s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+s.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
+s.bind(sys.argv[1].replace("@", "\\0"))
+print("bound", flush=True)
+while True:
+    text, [(_, _, credentials)], _, _ = s.recvmsg(4096, 100)
+    for line in text.decode().split("\\n"):
+        print(struct.unpack("3i", credentials)[0], "says", line, flush=True)
+`;
+
+async function startSystemd(prefix = "") {
+  const socket = `${prefix}${join(temporaryFolder("notify"), "socket")}`;
+  const receiver = await startProcess("python3", ["-c", RECEIVER, socket], { readyLine: "bound" });
+  return Object.assign(receiver, { env: { NOTIFY_SOCKET: socket, WATCHDOG_USEC: "400000" } });
+}
+
+async function startStore(env: Readonly<Record<string, string>>) {
+  const url = `http://127.0.0.1:${await freePort()}`;
+  const args = [
+    `--data-dir=${temporaryFolder("store")}`,
+    `--listen-client-urls=${url}`,
+    `--advertise-client-urls=${url}`,
+    "--listen-peer-urls=http://127.0.0.1:0",
+  ];
+  return Object.assign(await spawnBin("logstore", args, { env }), { url });
+}
+
+for (const kind of ["path", "abstract name"]) {
+  test(`logstore tells systemd from its main process that it serves, lives and stops, at a ${kind}`, async () => {
+    await using systemd = await startSystemd(kind === "path" ? "" : "@");
+    await using store = await startStore(systemd.env);
+    await systemd.waitForLine(`${store.pid} says READY=1`);
+    await systemd.waitForLine(/says STATUS=member \w+ leads$/);
+    assert.equal((await fetch(`${store.url}/readyz`)).status, 200);
+    await systemd.waitForLine(`${store.pid} says WATCHDOG=1`);
+    assert.equal((await store.stop()).code, 0);
+    await systemd.waitForLine(`${store.pid} says STOPPING=1`);
+  });
+}
+
+test("logstore serves although systemd can't be told, and says why", async () => {
+  await using store = await startStore({ NOTIFY_SOCKET: "/nowhere/socket" });
+  assert.match(await store.waitForLine("failed to notify systemd"), /No such file/);
+  await store.waitForLine("ready to serve client requests");
+  assert.equal((await fetch(`${store.url}/readyz`)).status, 200);
+});
+
+test("logagent is ready and alive without a store and without Kafka, and its status says what it waits for", async () => {
+  await using systemd = await startSystemd();
+  const file = join(temporaryFolder("agent"), "agent.yaml");
+  const nobody = `127.0.0.1:${await freePort()}`;
+  const config = { store: { endpoints: [`http://${nobody}`] }, sink: { brokers: [nobody] } };
+  writeFileSync(file, JSON.stringify({ ip: "web1", dataDir: "data", http: "off", ...config }));
+  await using agent = await spawnBin("logagent", ["run", "--config", file], { env: systemd.env });
+  await systemd.waitForLine(`${agent.pid} says READY=1`);
+  await systemd.waitForLine(/says STATUS=web1: config not known: the store has not answered/);
+  await systemd.waitForLine(`${agent.pid} says WATCHDOG=1`);
+  assert.equal((await agent.stop()).code, 0);
+  await systemd.waitForLine(`${agent.pid} says STOPPING=1`);
+});
