@@ -6,8 +6,16 @@
 #   docker compose exec kafka /opt/kafka/bin/kafka-console-consumer.sh --bootstrap-server kafka:9092 --topic demo
 name: logagent
 
+# Our programs need no rights, and write only to their volumes. /tmp is for `logctl snapshot`.
+x-confined: &confined
+  read_only: true
+  tmpfs: [/tmp]
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+
 # What the members of the store have in common; each adds its name and its own addresses.
 x-store: &store
+  <<: *confined
   image: logagent
   environment:
     ETCD_DATA_DIR: /var/lib/logstore
@@ -82,6 +90,9 @@ services:
       - store3:/var/lib/logstore
 
   agent:
+    <<: *confined
+    # More than shutdown.drainMs, in which the agent waits for the last acknowledgements.
+    stop_grace_period: 30s
     image: logagent
     command: [logagent, run, --config=/etc/logagent/agent.yaml]
     environment:

@@ -42,7 +42,7 @@ suite("docker-compose.yml, deploy/Dockerfile and the systemd units", () => {
   });
 
   test("name files, folders, volumes and services that exist", () => {
-    for (const [, sources = ""] of dockerfile.matchAll(/^COPY (.+) \S+$/gm)) {
+    for (const [, sources = ""] of dockerfile.matchAll(/^COPY (?!--from=)(.+) \S+$/gm)) {
       for (const source of sources.split(/\s+/)) assert.ok(existsSync(path.join(root, source)), source);
     }
     for (const [name, { build, volumes = [], depends_on = {} }] of Object.entries(compose.services)) {

@@ -11,6 +11,8 @@ export interface Service {
   readonly build?: { readonly context: string; readonly dockerfile: string };
   readonly environment?: Readonly<Record<string, string | number>>;
   readonly volumes?: readonly string[];
+  readonly user?: string;
+  readonly read_only?: boolean;
   readonly depends_on?: Readonly<Record<string, unknown>>;
   readonly healthcheck: { readonly test: readonly string[] };
 }

@@ -1,0 +1,66 @@
+/** A bridge with a network namespace for each pod. Make it only inside `inNamespace()`: nothing leads out of there. */
+import { chmodSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { must } from "../../support/namespace.ts";
+import { temporaryFolder } from "../../support/process.ts";
+
+export interface Host {
+  readonly name: string;
+  readonly address: string;
+  /** The file of its network namespace. */
+  readonly namespace: string;
+  /** Stands in for the cluster's DNS. */
+  readonly hostsFile: string;
+}
+
+/** Where pods reach the test. */
+export const BRIDGE_ADDRESS = "10.244.0.1";
+
+export class Network {
+  readonly #folder: string;
+  readonly #names = new Map([["localhost", "127.0.0.1"]]);
+  #last = 1;
+
+  static open(): Network {
+    must("ip", "link", "add", "pods", "up", "type", "bridge");
+    must("ip", "address", "add", `${BRIDGE_ADDRESS}/24`, "dev", "pods");
+    return new Network(temporaryFolder("network"));
+  }
+
+  private constructor(folder: string) {
+    this.#folder = folder;
+    // A file that holds a namespace can't be deleted.
+    process.prependOnceListener("exit", () => {
+      for (let number = 2; number <= this.#last; number += 1) must("umount", this.#namespace(number));
+    });
+  }
+
+  /** Each one gets a new address, also if it has a name that was there before. */
+  addHost(name: string): Host {
+    const number = this.#last + 1;
+    const namespace = this.#namespace(number);
+    const address = `10.244.0.${number}`;
+    writeFileSync(namespace, "");
+    must("unshare", `--net=${namespace}`, "ip", "link", "set", "lo", "up");
+    this.#last = number;
+    const peer = ["peer", "name", "eth0", "netns", namespace];
+    must("ip", "link", "add", `pod${number}`, "up", "master", "pods", "type", "veth", ...peer);
+    must("nsenter", `--net=${namespace}`, "ip", "address", "add", `${address}/24`, "dev", "eth0");
+    must("nsenter", `--net=${namespace}`, "ip", "link", "set", "eth0", "up");
+    return { name, address, namespace, hostsFile: this.#hostsFile };
+  }
+
+  publish(name: string, address: string): void {
+    this.#names.set(name, address);
+    writeFileSync(this.#hostsFile, [...this.#names].map(([one, at]) => `${at} ${one}\n`).join(""));
+    chmodSync(this.#hostsFile, 0o644);
+  }
+
+  get #hostsFile(): string {
+    return path.join(this.#folder, "hosts");
+  }
+
+  #namespace(number: number): string {
+    return path.join(this.#folder, String(number));
+  }
+}
