@@ -180,6 +180,13 @@ export const agentConfigSchema = z.strictObject({
     .regex(/^[A-Za-z0-9][A-Za-z0-9._:-]{0,252}$/, "auto, an address, or a name of a-z A-Z 0-9 . _ : -")
     .default("auto")
     .describe("The identity: auto (the address that routes to the store), an address, or any name."),
+  machineName: z
+    .string()
+    .regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,252}$/, "a name of a-z A-Z 0-9 . _ -")
+    .optional()
+    .describe(
+      "The host of JSON records, and the variable hostname; absent: what the command hostname prints.",
+    ),
   groups: z
     .array(groupNameField)
     .max(GROUPS_MAX)

@@ -38,7 +38,8 @@ export function openSupervisor(
   const deletedFiles = new DeletedFiles({ bytesMax: config.deletedFiles.maxHeldBytes, logger });
   const leftFiles = new LeftFiles({ checkpoints: parts.checkpoints, claims, openFiles, clock, logger });
   const allow = compileAllowList(config.allow);
-  const deps = { ...rest, claims, openFiles, deletedFiles, leftFiles, allow, clock, logger };
+  const { machineName } = config;
+  const deps = { ...rest, machineName, claims, openFiles, deletedFiles, leftFiles, allow, clock, logger };
   const pulse = new Pulse(deps);
   return new Supervisor({
     startTask: (entry, sender) => startTask(entry, { ...deps, ...sender, config }, pulse),

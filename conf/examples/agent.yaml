@@ -4,6 +4,9 @@
 # The identity: auto (the address that routes to the store), an address, or any name. [LOGAGENT_IP]
 ip: auto
 
+# The host of JSON records, and the variable hostname; absent: what the command hostname prints. [LOGAGENT_MACHINE_NAME]
+# machineName:
+
 # Groups whose lists it runs too, the first one first. The store may name more; `all` comes last. [LOGAGENT_GROUPS]
 groups: []
 

@@ -9,7 +9,7 @@ import { type EntryCheck, type MergedConfig, parseLists } from "../../conf/parse
 import { POD_STAND_INS } from "../../conf/pod-variables.ts";
 import type { Variables } from "../../conf/variables-in-text.ts";
 
-type Asking = Pick<AgentConfig, "allow" | "variables" | "ip">;
+type Asking = Pick<AgentConfig, "allow" | "variables" | "ip" | "machineName">;
 
 /** Who asks. */
 interface Reader {
@@ -45,9 +45,9 @@ export function listRules(config: Asking, { ip }: Pick<Reader, "ip"> = {}): List
 }
 
 /** What the agent with this config knows by name. */
-export function variablesOf(config: Pick<Asking, "variables" | "ip">, ip?: string): Variables {
+export function variablesOf(config: Omit<Asking, "allow">, ip?: string): Variables {
   const identity = ip ?? (config.ip === "auto" ? anyAddress() : config.ip);
-  const all = { hostname: hostname(), ip: identity, ...config.variables };
+  const all = { hostname: config.machineName ?? hostname(), ip: identity, ...config.variables };
   const own = new Map(Object.entries(all).map(([name, value]) => [name.toLowerCase(), value]));
   return new Map([...own, ...[...POD_STAND_INS].filter(([name]) => !own.has(name))]);
 }

@@ -15,6 +15,8 @@ import type { ScanQueue } from "../shared/scan-queue.ts";
 export interface TailDeps {
   /** The address that identifies this agent. */
   readonly ip: string;
+  /** Absent: the name that the kernel has. In a container that is not the server's. */
+  readonly machineName?: string | undefined;
   /** See `ShippedFile`. */
   readonly partitionBy?: string;
   readonly sink: Pick<Sink, "deliver" | "topic" | "flows" | "letGo">;

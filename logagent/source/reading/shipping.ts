@@ -9,7 +9,7 @@ import { TopicTurns } from "./topic-turns.ts";
 export class Shipping {
   readonly context: SourceContext;
   /** The name of this server when the task began. */
-  readonly host: string = hostname();
+  readonly host: string;
   /** Turns bytes into records, using the encoding of each file. */
   readonly encodings: FileEncodings;
   readonly topicTurns: TopicTurns;
@@ -21,6 +21,7 @@ export class Shipping {
   constructor(context: SourceContext) {
     const { entry, problems } = context;
     this.context = context;
+    this.host = context.deps.machineName ?? hostname();
     this.encodings = new FileEncodings(entry, problems);
     this.topicTurns = new TopicTurns(context);
     this.rateLimit = entry.rateLimit === undefined ? undefined : new RateLimit(entry.rateLimit);

@@ -28,6 +28,11 @@ function textsOf(entry: object, file: string, variables: Record<string, string> 
   return "texts" in found ? { topic: found.texts.topic, ...found.texts.fields } : found;
 }
 
+test("the variable hostname is the agent's machineName, if it has one", () => {
+  const config = { ...AGENT, machineName: "node-7" };
+  assert.equal(readLists(ownList(listOf({ topic: "#hostname" })), config, AGENT).entries[0]?.topic, "node-7");
+});
+
 suite("the variables of a pod", () => {
   test("stand in topic, key and fields, in any letter case", () => {
     const written = { topic: "logs-#Namespace", key: "#ip/#POD", ...ALL };
