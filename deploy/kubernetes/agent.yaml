@@ -70,6 +70,10 @@ spec:
             - name: LOGAGENT_IP
               valueFrom:
                 fieldRef: { fieldPath: spec.nodeName }
+            # Without it, the host of each record would be the name of this pod.
+            - name: LOGAGENT_MACHINE_NAME
+              valueFrom:
+                fieldRef: { fieldPath: spec.nodeName }
           ports:
             - { name: http, containerPort: 2381 }
           # /healthz asks for neither store nor brokers, because a restart repairs neither.

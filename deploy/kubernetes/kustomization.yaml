@@ -18,5 +18,5 @@ configMapGenerator:
   - name: logagent
     files: [agent.yaml=agent-config.yaml]
 
-# For nodes with CRI-O, or others on which only root reads the logs of pods:
+# root-reader is for nodes with CRI-O, or others on which only root reads the logs. For Docker Engine, write docker-engine.
 # components: [root-reader]

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync } from "node:fs";
 import path from "node:path";
+import { unlessSystemError } from "../../../base/errors.ts";
 import { type Exit, eventually, type RunResult, run, startProcess } from "../../support/process.ts";
 import type { Image } from "./image.ts";
 import type { Host } from "./network.ts";
@@ -28,13 +29,13 @@ export interface ContainerSpec {
 }
 
 export interface Container {
-  /** Of its first process, as this machine counts. */
+  /** Of its first process, as this machine counts. NaN: it has ended at once. */
   readonly pid: number;
   output(): string;
   /** Runs a further command in it, with the same rights. */
   exec(command: readonly string[], stdin?: string): Promise<RunResult>;
-  /** Signals its first process, and waits for the end. */
-  end(signal: "SIGTERM" | "SIGKILL"): Promise<Exit>;
+  /** Waits for the end, after a signal to its first process. */
+  end(signal?: "SIGTERM" | "SIGKILL"): Promise<Exit>;
 }
 
 export const PATIENCE = { timeoutMs: 120_000, intervalMs: 100 };
@@ -43,8 +44,10 @@ export const PATIENCE = { timeoutMs: 120_000, intervalMs: 100 };
 export async function startContainer(spec: ContainerSpec): Promise<Container> {
   const running = await startProcess("nsenter", launchOf(spec));
   const pid = await eventually(() => {
-    const child = readFileSync(`/proc/${running.pid}/task/${running.pid}/children`, "utf8");
-    assert.match(child, /^\d+ $/, running.output());
+    const child = unlessSystemError(() =>
+      readFileSync(`/proc/${running.pid}/task/${running.pid}/children`, "utf8"),
+    );
+    assert.notEqual(child, "");
     return Number(child);
   }, PATIENCE);
   const enter = [`--target=${pid}`, "--mount", "--net", "--pid", "--uts", "--root", "--wd"];
@@ -53,7 +56,7 @@ export async function startContainer(spec: ContainerSpec): Promise<Container> {
     output: () => running.output(),
     exec: (command, stdin = "") => run("nsenter", [...enter, ...asUser(spec), ...command], { stdin }),
     end: (signal) => {
-      process.kill(pid, signal);
+      if (signal !== undefined) process.kill(pid, signal);
       // The handle does not keep this process alive.
       const alive = setInterval(() => undefined, PATIENCE.intervalMs);
       return running.exited.finally(() => clearInterval(alive));

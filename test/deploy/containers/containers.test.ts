@@ -14,14 +14,7 @@ import { compose, read, type Service } from "../deployed-files.ts";
 import { type Container, type ContainerSpec, PATIENCE, runContainer, startContainer } from "./container.ts";
 import { ensureBase, type Image, runBuildStage, runLastStage } from "./image.ts";
 import { Kubelet, NODE_NAME, type Pod } from "./kubelet.ts";
-import {
-  KUBERNETES,
-  type ProbeName,
-  render,
-  renderSecrets,
-  renderWithRootReader,
-  resourcesIn,
-} from "./manifests.ts";
+import { KUBERNETES, type ProbeName, render, renderSecrets, renderWith, resourcesIn } from "./manifests.ts";
 import { BRIDGE_ADDRESS, Network } from "./network.ts";
 import { PodLog } from "./pod-log.ts";
 
@@ -191,10 +184,10 @@ function testPods(): void {
     }).write("own");
     await startAgent("logagent-aaaaa");
     await logctl(["put", "/logagent/groups/kubernetes/collect_config"], read("deploy/kubernetes/pods.json"));
-    const [{ ip, namespace, pod, container, stream } = {}] = await allArrive();
+    const [{ ip, host, namespace, pod, container, stream } = {}] = await allArrive();
     assert.deepEqual(
-      [ip, namespace, pod, container, stream],
-      [NODE_NAME, "shop", "web-7d9f-x2", "nginx", "stdout"],
+      [ip, host, namespace, pod, container, stream],
+      [NODE_NAME, NODE_NAME, "shop", "web-7d9f-x2", "nginx", "stdout"],
     );
     for (const probe of ["livenessProbe", "readinessProbe"] as const) await answers(agent, probe, /^200/);
     assert.ok((await logctl(["agents"])).includes(NODE_NAME));
@@ -202,7 +195,7 @@ function testPods(): void {
     for (const one of [agent, ...members]) assert.doesNotMatch(one.output(), /unknown|EROFS|EACCES/);
   });
 
-  test("the next agent keeps the place, over rotations and a restart of the container meanwhile", async () => {
+  test("the next agent keeps the place over rotations meanwhile, and follows a restart of the container", async () => {
     web.rotate();
     write("after a rotation");
     await allArrive();
@@ -242,8 +235,16 @@ function testPods(): void {
     await member(2).end("SIGKILL");
     kubelet.deleteClaim("data-logstore-2");
     kubelet.apply([{ kind: "ConfigMap", metadata: { name: "logstore-join" }, data: { state: "existing" } }]);
+    // The kubelet starts it again and again, also between the commands.
+    const isRefused = async (reason: RegExp) => {
+      await startMember(2);
+      assert.equal((await member(2).end()).code, 1);
+      assert.match(member(2).output(), reason);
+    };
+    await isRefused(/has already been bootstrapped/);
     const slowly = { ...PATIENCE, intervalMs: 2_000 };
     await eventually(() => logctl(["member", "remove", id]), slowly);
+    await isRefused(/member count is unequal/);
     await eventually(
       () => logctl(["member", "add", "logstore-2", "--peer-urls=https://logstore-2.logstore:2380"]),
       slowly,
@@ -278,11 +279,22 @@ function testPods(): void {
       assert.match(tasks, /bank_api-0_.*(EACCES|ermission)/);
     }, PATIENCE);
     assert.deepEqual(await agent.end("SIGTERM"), STOPPED);
-    kubelet.apply(resourcesIn(await renderWithRootReader()));
+    kubelet.apply(resourcesIn(await renderWith("root-reader")));
     await startAgent("logagent-ccccc");
     written.push("only for root");
     await allArrive();
     assertConfined(agent, 0);
+  });
+
+  test("with docker-engine it follows the links into Docker's folder", async () => {
+    assert.deepEqual(await agent.end("SIGTERM"), STOPPED);
+    new PodLog(kubelet.nodeRoot, { namespace: "old", pod: "cron-1", container: "job" }, "docker").write(
+      "by Docker",
+    );
+    written.push("by Docker");
+    kubelet.apply(resourcesIn(await renderWith("docker-engine")));
+    await startAgent("logagent-ddddd");
+    assert.equal((await allArrive()).at(-1)?.pod, "cron-1");
   });
 
   test("the links in /var/log/containers give the same names, also to a rotated file after a kill", async () => {
@@ -310,7 +322,7 @@ function testPods(): void {
       mail.rotate();
     }
     mail.write("4");
-    await startAgent("logagent-ddddd");
+    await startAgent("logagent-eeeee");
     const records = await shipped("logs-mail", 4);
     assert.deepEqual(
       [...new Set(records.map(({ from, line }) => `${from} ${line}`))],

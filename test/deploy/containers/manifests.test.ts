@@ -5,7 +5,7 @@ import { suite, test } from "node:test";
 import { ensurePythonPackages } from "../../../deploy/writer-parts.js";
 import { run, temporaryFolder } from "../../support/process.ts";
 import { read, root } from "../deployed-files.ts";
-import { KUBERNETES, render, renderSecrets, renderWithRootReader, resourcesIn } from "./manifests.ts";
+import { KUBERNETES, render, renderSecrets, renderWith, resourcesIn } from "./manifests.ts";
 
 /** The oldest and the newest that kubernetes-validate has. */
 const VERSIONS = ["1.25", "1.37"];
@@ -21,9 +21,9 @@ async function validate(yaml: string) {
 }
 
 suite("deploy/kubernetes", () => {
-  test("fits Kubernetes' schemas, with its Secrets and its component", async () => {
+  test("fits Kubernetes' schemas, with its Secrets and its components", async () => {
     const secrets = await renderSecrets(temporaryFolder("certificates"));
-    const yaml = `${await render(KUBERNETES)}---\n${await renderWithRootReader()}${secrets}`;
+    const yaml = `${await render(KUBERNETES)}---\n${await renderWith("docker-engine")}${secrets}`;
     const { code, stdout, stderr } = await validate(yaml);
     assert.equal(code, 0, stdout + stderr);
     // A kind without a schema gets only a warning.

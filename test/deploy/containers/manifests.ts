@@ -83,10 +83,13 @@ export async function render(folder: string): Promise<string> {
 }
 
 /** The same of deploy/kubernetes, after the edit that its comment offers. */
-export function renderWithRootReader(): Promise<string> {
+export function renderWith(component: "root-reader" | "docker-engine"): Promise<string> {
   const folder = temporaryFolder("kustomization");
   cpSync(KUBERNETES, folder, { recursive: true });
-  const edited = read("deploy/kubernetes/kustomization.yaml").replace("# components:", "components:");
+  const edited = read("deploy/kubernetes/kustomization.yaml").replace(
+    "# components: [root-reader]",
+    `components: [${component}]`,
+  );
   writeFileSync(path.join(folder, "kustomization.yaml"), edited);
   return render(folder);
 }

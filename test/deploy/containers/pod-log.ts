@@ -5,8 +5,9 @@ import { runtimeLog } from "../../logagent/container/runtime-log.ts";
 
 const UID = "5b1c0c52-8f0e-4c57-9d1b-3f6f0a7c2e11";
 const CONTAINER_ID = "0123456789abcdef".repeat(4);
+const DOCKER_FILE = `/var/lib/docker/containers/${CONTAINER_ID}/${CONTAINER_ID}-json.log`;
 /** Of the files. containerd lets root's group read them, and CRI-O's conmon does not. */
-const MODES = { containerd: 0o640, conmon: 0o600 };
+const MODES = { containerd: 0o640, conmon: 0o600, docker: 0o640 };
 
 export interface PodNames {
   readonly namespace: string;
@@ -29,13 +30,13 @@ export class PodLog {
   }
 
   write(...lines: readonly string[]): void {
-    if (!fs.existsSync(this.#file)) this.#create();
+    if (!fs.existsSync(this.#written)) this.#create();
     const writes = lines.map((line) => ({
       stream: "stdout" as const,
       text: Buffer.from(`${line}\n`),
       atMs: Date.now(),
     }));
-    fs.appendFileSync(this.#file, runtimeLog(writes, { runtime: this.#runtime, bufferBytes: 16_384 }));
+    fs.appendFileSync(this.#written, runtimeLog(writes, { runtime: this.#runtime, bufferBytes: 16_384 }));
   }
 
   /** Compresses what was rotated before, then renames the live file (the kubelet's container_log_manager.go). */
@@ -63,9 +64,18 @@ export class PodLog {
     for (const folder of [path.dirname(this.#file), links])
       fs.mkdirSync(folder, { recursive: true, mode: 0o755 });
     fs.chmodSync(path.join(this.#nodeRoot, "var/log/pods"), 0o750);
-    fs.writeFileSync(this.#file, "", { mode: MODES[this.#runtime] });
+    if (this.#runtime === "docker") {
+      fs.mkdirSync(path.dirname(this.#written), { recursive: true, mode: 0o710 });
+      fs.symlinkSync(DOCKER_FILE, this.#file);
+    }
+    fs.writeFileSync(this.#written, "", { mode: MODES[this.#runtime] });
     const id = `${this.#restarts}${CONTAINER_ID.slice(1)}`;
     fs.symlinkSync(this.#path, path.join(links, `${pod}_${namespace}_${container}-${id}.log`));
+  }
+
+  /** Docker writes into its own folder, and the pod's file is a link to there. */
+  get #written(): string {
+    return this.#runtime === "docker" ? path.join(this.#nodeRoot, DOCKER_FILE) : this.#file;
   }
 
   get #path(): string {

@@ -5,6 +5,7 @@ import { listRules, readLists } from "../../../logagent/config/entry-checks.ts";
 import { textsOfFile } from "../../../logagent/rules/file-texts.ts";
 import { keyOfAll, recordKeys } from "../../../logagent/rules/record-key.ts";
 import { shownRules } from "../../../logagent/status/shown-rules.ts";
+import { alive, planOf } from "../../ctl/plan/planned-fleet.ts";
 import { ownList } from "./own-list.ts";
 
 const AGENT = { allow: ["/**"], ip: "node-1", variables: {} };
@@ -113,5 +114,13 @@ suite("the variables of a pod", () => {
     }
     const withOwn = { ...older, variables: { ...older.variables, pod: "eu1" } };
     assert.deepEqual(checkConfig(listOf({ topic: "#pod" }), withOwn), []);
+  });
+
+  test("make a plan name the hosts that are too old", () => {
+    const keys = { ...alive("new", { accepts: shownRules(listRules(AGENT)) }), ...alive("older") };
+    const file = { groups: { all: { collect: [{ path: PODS, topic: "logs-#namespace" }] } } };
+    const { refusals } = planOf(v(JSON.stringify(file)), keys);
+    assert.equal(refusals.length, 1);
+    assert.match(refusals.join(), /^1 host \(older\) would refuse: .*too old to find/);
   });
 });
