@@ -26,12 +26,7 @@ const EXIT = { done: 0, failed: 1, usage: 2 } as const;
  * when it fails.
  */
 export async function main(argv: readonly string[]): Promise<number> {
-  const program = new Command("logagent")
-    .description("ships log files to Kafka, as its config in the store says")
-    .version(packageVersion());
-  const [word = ""] = argv;
-  for (const [name, load] of Object.entries(COMMANDS))
-    if (name === word || !Object.hasOwn(COMMANDS, word)) program.addCommand(await load());
+  const program = await createProgram(argv[0] ?? "");
   for (const command of [program, ...program.commands]) command.exitOverride();
   try {
     await program.parseAsync(withoutHelpOfUnknown(program, argv), { from: "user" });
@@ -42,6 +37,16 @@ export async function main(argv: readonly string[]): Promise<number> {
     process.stderr.write(`${errorMessage(error)}\n`);
     return EXIT.failed;
   }
+}
+
+/** The command line with the command that `word` names, or with all where it names none. */
+export async function createProgram(word: string): Promise<Command> {
+  const program = new Command("logagent")
+    .description("ships log files to Kafka, as its config in the store says")
+    .version(packageVersion());
+  for (const [name, load] of Object.entries(COMMANDS))
+    if (name === word || !Object.hasOwn(COMMANDS, word)) program.addCommand(await load());
+  return program;
 }
 
 /** Commander answers help for any word with that of the program. The word alone it refuses, and names what was meant. */
