@@ -6,6 +6,7 @@ import path from "node:path";
 import PQueue from "p-queue";
 import { PartError, root } from "../part-cache.js";
 import { type Bundle, bundleCommand } from "./bundle.ts";
+import { documentFiles } from "./document-files.ts";
 import { ensureLocked, ensureNode, ensurePackers } from "./fetched.ts";
 import { hostFiles } from "./host-files.ts";
 import { type Needs, needsOf } from "./needs.ts";
@@ -47,8 +48,10 @@ async function planJobs({ names, arches, formats, version, source, isFast }: Pac
     for (const command of PROGRAMS[name].commands)
       bundles.push(await bundleCommand(command, { source, version }));
     for (const arch of arches) {
+      const nodeFolder = await ensureNode(arch);
+      const libraries = [nodeFolder, ...bundles.flatMap((bundle) => bundle.libraries)];
       const code: MachineCode = {
-        node: path.join(await ensureNode(arch), "bin", "node"),
+        node: path.join(nodeFolder, "bin", "node"),
         natives: await nativesOf(bundles, arch, (locked) => ensureLocked(locked, source)),
       };
       const needs = needsOf([code.node, ...code.natives.values()]);
@@ -57,6 +60,7 @@ async function planJobs({ names, arches, formats, version, source, isFast }: Pac
         const files = [
           ...programFiles(name, bundles, { ...code, isMovable: format === "tar" }),
           ...hostFiles(name),
+          ...(await documentFiles(target, libraries)),
         ];
         jobs.push({ target, files, needs });
       }

@@ -26,7 +26,10 @@ export class TarballWriter {
     const compress = target.isFast ? gzipFast : xz;
     const streams: Buffer[] = [];
     let pending: Buffer[] = [];
-    for (const { path: name, content, mode } of withFolders(files, folderNameOf(target))) {
+    for (const { path: name, content, mode } of withFolders(
+      [...files, await installer(target)],
+      folderNameOf(target),
+    )) {
       const bytes = await bytesOf(content);
       pending.push(header({ name, mode, bytes: bytes?.length, timeSeconds: target.timeSeconds }));
       if (bytes === undefined) continue;
@@ -42,6 +45,11 @@ export class TarballWriter {
     streams.push(await compress(Buffer.concat([...pending, Buffer.alloc(2 * BLOCK_BYTES)])));
     await writeFile(out, streams);
   }
+}
+
+async function installer({ name }: Target): Promise<PackedFile> {
+  const script = await readFile(path.join(import.meta.dirname, "install.sh"), "utf8");
+  return { path: "/install", content: script.replace("@NAME@", name), mode: 0o755 };
 }
 
 /** The files by their names in the tarball, in order, each behind the folders that it lies in. */

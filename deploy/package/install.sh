@@ -1,0 +1,82 @@
+#!/bin/sh
+# Installs this folder as a service, into /usr/local. The programs in bin/ also run where they are, without this and without root.
+#
+#   ./install             installs or updates; it starts nothing new, and keeps the config that is there
+#   ./install --remove    stops the service, and removes all but its config, its data and its user
+set -eu
+name=@NAME@
+prefix=/usr/local
+# The files that the last run has installed.
+list=$prefix/lib/$name/installed-files
+
+fail() {
+  echo "$1" >&2
+  exit "$2"
+}
+
+tell_systemd() {
+  if [ -d /run/systemd/system ]; then systemctl "$@"; fi
+}
+
+make_user() {
+  getent group "$name" >/dev/null || groupadd --system "$name"
+  getent passwd "$name" >/dev/null ||
+    useradd --system --gid "$name" --home-dir "/var/lib/$name" --no-create-home --shell /usr/sbin/nologin "$name"
+}
+
+# Each file is made anew and then takes the place of the old one, which a program that runs keeps.
+copy_files() {
+  for file in $files; do
+    mkdir -p "$prefix/${file%/*}"
+    case $file in
+    *.service) sed "s|/usr/bin/$name|$prefix/bin/$name|g" "$file" >"$prefix/$file.new" ;;
+    *) cp "$file" "$prefix/$file.new" ;;
+    esac
+    if [ -x "$file" ]; then chmod 755 "$prefix/$file.new"; else chmod 644 "$prefix/$file.new"; fi
+  done
+  for file in $files; do mv -f "$prefix/$file.new" "$prefix/$file"; done
+}
+
+# Removes what the last run has installed and this one has not.
+remove_others() {
+  [ -f "$list" ] || return 0
+  while read -r file; do
+    echo "$files" | grep -qxF "$file" || rm -f "$prefix/$file"
+  done <"$list"
+}
+
+install_all() {
+  "bin/$name" --version >/dev/null || fail "Nothing is installed, because bin/$name does not run on this machine." 1
+  files=$(find bin lib share -type f)
+  make_user
+  copy_files
+  remove_others
+  echo "$files" >"$list"
+  mkdir -p /etc/logagent
+  for config in etc/logagent/*; do
+    [ -e "/$config" ] || command install -m 640 -g "$name" "$config" "/$config"
+  done
+  tell_systemd daemon-reload
+  tell_systemd try-restart "$name.service"
+  echo "$name is in $prefix. If it is new: edit /$config, then run: systemctl enable --now $name"
+}
+
+remove_all() {
+  [ -f "$list" ] || fail "Nothing is removed, because $name is not installed in $prefix." 1
+  tell_systemd disable --now "$name.service"
+  files=
+  remove_others
+  rm -rf "${prefix:?}/lib/$name" "${prefix:?}/share/doc/$name" "${prefix:?}/share/licenses/$name"
+  tell_systemd daemon-reload
+  echo "$name is removed. /etc/logagent, /var/lib/$name and the user $name stay."
+}
+
+case $* in
+"") action=install_all ;;
+--remove) action=remove_all ;;
+*) fail "Usage: $0 [--remove]" 2 ;;
+esac
+[ "$(id -u)" = 0 ] || fail "This needs root. Without root, run bin/$name where it is." 1
+umask 022
+cd "$(dirname "$0")"
+$action

@@ -1,0 +1,46 @@
+import type { Term } from "./verbs.ts";
+
+/** Text as man(7) shows it letter by letter. What stands in backticks is bold. */
+export function text(plain: string): string {
+  return plain
+    .replaceAll("\\", "\\e")
+    .replace(/[-'^~"]/g, (sign) => SIGNS[sign] ?? sign)
+    .replace(
+      /[^\n -~]/gu,
+      (sign) => `\\[u${sign.codePointAt(0)?.toString(16).toUpperCase().padStart(4, "0")}]`,
+    )
+    .replace(/`([^`]+)`/g, "\\fB$1\\fR")
+    .replace(/^\./gm, "\\&.");
+}
+
+/** roff would print these as a hyphen, curly quotes and accents, which no shell takes. */
+const SIGNS: Readonly<Record<string, string>> = {
+  "-": "\\-",
+  "'": "\\(aq",
+  '"': "\\(dq",
+  "^": "\\(ha",
+  "~": "\\(ti",
+};
+
+/** Nothing if there is no body. */
+export function section(title: string, body: readonly string[]): string[] {
+  return body.length === 0 ? [] : [`.SH ${title}`, ...body];
+}
+
+export function paragraphs(...texts: readonly string[]): string[] {
+  return texts.flatMap((one, index) => [...(index === 0 ? [] : [".PP"]), text(one)]);
+}
+
+/** Each term is bold, but for its `<placeholders>`. */
+export function terms(list: readonly Term[]): string[] {
+  return list.flatMap(({ term, description }) => [
+    ".TP",
+    `\\fB${text(term).replace(/<([^>]+)>/g, "\\fI$1\\fB")}\\fR`,
+    text(description),
+  ]);
+}
+
+/** Lines that are shown as they are. */
+export function example(lines: readonly string[]): string[] {
+  return [".EX", ...lines.map(text), ".EE"];
+}
