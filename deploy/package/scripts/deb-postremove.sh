@@ -1,0 +1,13 @@
+# A purge can come long after the removal. By then a tarball or npm may have taken the package's place.
+purge() {
+  if [ -e "/usr/bin/$name" ] || [ -e "/usr/local/bin/$name" ]; then
+    echo "$data stays, because $name is installed in another way." >&2
+    return
+  fi
+  rm -f /etc/systemd/system/*.wants/"$unit"
+  # A folder that is a disk of its own is emptied, and stays.
+  rm -rf --one-file-system "$data" || true
+}
+
+if [ "$1" = purge ]; then purge; fi
+case $1 in remove | purge) reload_units ;; esac
