@@ -10,7 +10,6 @@ import { tableOf } from "./runner/table.ts";
 
 const PAGE = join(import.meta.dirname, "../docs/performance.md");
 const ENDING = ".bench.ts";
-const FOLDERS = { logagent: "logagent", logstore: "store", logctl: "ctl" } as const;
 
 let built: Promise<string> | undefined;
 
@@ -33,10 +32,10 @@ for (const name of names) {
   }
 }
 
-/** A clone strips types at each start, which costs time and memory that no user pays. So the benchmarks run the package's build. */
+/** A clone strips types at each start, which costs time and memory that no user pays. So the benchmarks run the packages' commands. */
 async function builtCommand(program: BinName): Promise<readonly [string, ...string[]]> {
   built ??= builtPackage();
-  return [process.execPath, join(await built, FOLDERS[program], "bin.js")];
+  return [join(await built, "usr", "bin", program)];
 }
 
 /** Replaces what stands between the benchmark's two marks in the page. */

@@ -6,7 +6,6 @@ import { run } from "node:test";
 import { spec } from "node:test/reporters";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
-import { builtPackage } from "./installed/built-package.ts";
 import { PROGRAMS_VARIABLE } from "./support/process.ts";
 import { brokerUsers, longestFirst, programStarters, quickTests } from "./support/runner/kinds-of-tests.ts";
 
@@ -16,7 +15,7 @@ import { brokerUsers, longestFirst, programStarters, quickTests } from "./suppor
  *   npm test                                       all of them
  *   npm run test:quick                             only the quick ones
  *   node test/run.ts test/base test/tidy.test.ts   those that are named, by file or folder
- *   TEST_PROGRAMS=$PWD node test/run.ts …          with commands that start from the source, and not from a built package
+ *   TEST_PROGRAMS=$PWD node test/run.ts …          with commands that start from the source, and not from the packages' bundles
  */
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -42,7 +41,8 @@ if (long.length + quick.length === 0) {
   console.error(`No test file is named ${positionals.join(" ")}`);
   process.exitCode = 2;
 } else {
-  if (long.some(programStarters(read))) process.env[PROGRAMS_VARIABLE] ??= await builtPackage();
+  if (long.some(programStarters(read)))
+    process.env[PROGRAMS_VARIABLE] ??= await (await import("./installed/built-package.ts")).builtPackage();
   const results = run({
     files: [...long.map((file) => path.join(root, file)), ...bundles(quick)],
     cwd: root,

@@ -4,7 +4,7 @@
 #   ./install             installs or updates; it starts nothing new, and keeps the config that is there
 #   ./install --remove    stops the service, and removes all but its config, its data and its user
 set -eu
-name=@NAME@
+@SHARED@
 prefix=/usr/local
 # The files that the last run has installed.
 list=$prefix/lib/$name/installed-files
@@ -12,16 +12,6 @@ list=$prefix/lib/$name/installed-files
 fail() {
   echo "$1" >&2
   exit "$2"
-}
-
-tell_systemd() {
-  if [ -d /run/systemd/system ]; then systemctl "$@"; fi
-}
-
-make_user() {
-  getent group "$name" >/dev/null || groupadd --system "$name"
-  getent passwd "$name" >/dev/null ||
-    useradd --system --gid "$name" --home-dir "/var/lib/$name" --no-create-home --shell /usr/sbin/nologin "$name"
 }
 
 # Each file is made anew and then takes the place of the old one, which a program that runs keeps.
@@ -56,19 +46,20 @@ install_all() {
   for config in etc/logagent/*; do
     [ -e "/$config" ] || command install -m 640 -g "$name" "$config" "/$config"
   done
-  tell_systemd daemon-reload
-  tell_systemd try-restart "$name.service"
+  make_data_folder
+  restart_if_running systemctl
   echo "$name is in $prefix. If it is new: edit /$config, then run: systemctl enable --now $name"
 }
 
 remove_all() {
   [ -f "$list" ] || fail "Nothing is removed, because $name is not installed in $prefix." 1
-  tell_systemd disable --now "$name.service"
+  stop_unit systemctl
+  disable_unit
   files=
   remove_others
   rm -rf "${prefix:?}/lib/$name" "${prefix:?}/share/doc/$name" "${prefix:?}/share/licenses/$name"
-  tell_systemd daemon-reload
-  echo "$name is removed. /etc/logagent, /var/lib/$name and the user $name stay."
+  reload_units
+  echo "$name is removed. /etc/logagent, $data and the user $name stay."
 }
 
 case $* in

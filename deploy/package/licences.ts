@@ -6,6 +6,10 @@ const COMPILED_IN: Readonly<Record<string, readonly string[]>> = {
   lmdb: ["dependencies/lmdb/libraries/liblmdb/{COPYRIGHT,LICENSE}", "dependencies/lz4/lib/LICENSE"],
   koffi: ["vendor/*/LICENSE*"],
 };
+/** Libraries that have their licences only in the comment at the top of these files. */
+const IN_COMMENTS: Readonly<Record<string, readonly string[]>> = {
+  "@bufbuild/protobuf": ["dist/esm/index.js", "dist/esm/wire/varint.js"],
+};
 const OWN = "{LICEN[CS]E,Licen[cs]e,licen[cs]e,COPYING,NOTICE}*";
 const RULE = "=".repeat(79);
 
@@ -15,14 +19,19 @@ export function licencesOf(folders: readonly string[]): string {
 }
 
 function licenceOf(folder: string): string {
-  const { name, version, license } = JSON.parse(readFileSync(path.join(folder, "package.json"), "utf8"));
-  const files = globSync([OWN, ...(COMPILED_IN[name] ?? [])], { cwd: folder }).sort();
-  if (files.length === 0 && typeof license !== "string")
-    throw new Error(`Cannot pack ${name} ${version}: it names no licence`);
-  const texts = files.map(
-    (file) => `${file}:\n\n${readFileSync(path.join(folder, file), "utf8").trimEnd()}\n`,
-  );
-  const body =
-    texts.length === 0 ? `Its package has no text of the licence. It names ${license}.\n` : texts.join("\n");
-  return `${RULE}\n${name} ${version}\n${RULE}\n\n${body.replaceAll("\r\n", "\n")}`;
+  const read = (file: string) => readFileSync(path.join(folder, file), "utf8").replaceAll("\r\n", "\n");
+  const { name, version, license, author } = JSON.parse(read("package.json"));
+  const texts = [
+    ...globSync([OWN, ...(COMPILED_IN[name] ?? [])], { cwd: folder })
+      .sort()
+      .map((file) => `${file}:\n\n${read(file).trimEnd()}\n`),
+    ...(IN_COMMENTS[name] ?? []).map((file) => `${file}:\n\n${/^(\/\/.*\n)*/.exec(read(file))?.[0]}`),
+  ];
+  if (texts.length === 0) {
+    if (typeof license !== "string") throw new Error(`Cannot pack ${name} ${version}: it names no licence`);
+    texts.push(
+      `Its package has no text of its licence, which is ${license}. Its author is ${author?.name ?? author ?? "not named"}.\n`,
+    );
+  }
+  return `${RULE}\n${name} ${version}\n${RULE}\n\n${texts.join("\n")}`;
 }

@@ -31,7 +31,7 @@ export function readOptions(argv: readonly string[]): PackageOptions {
     .option("--version <version>", "their version (default: that of package.json)", checkedVersion)
     .option(
       "--source <folder>",
-      "bundle the programs of another checkout, which has its node_modules",
+      "bundle the programs of another checkout, which has its node_modules; all else is of this one",
       folder,
     )
     .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : 2))

@@ -47,9 +47,12 @@ export class TarballWriter {
   }
 }
 
+/** It makes the user and restarts the unit with the functions of the maintainer scripts. */
 async function installer({ name }: Target): Promise<PackedFile> {
-  const script = await readFile(path.join(import.meta.dirname, "install.sh"), "utf8");
-  return { path: "/install", content: script.replace("@NAME@", name), mode: 0o755 };
+  const read = (file: string) => readFile(path.join(import.meta.dirname, file), "utf8");
+  const shared = `name=${name}\n${await read("scripts/common.sh")}`;
+  const content = (await read("install.sh")).replace("@SHARED@", () => shared);
+  return { path: "/install", content, mode: 0o755 };
 }
 
 /** The files by their names in the tarball, in order, each behind the folders that it lies in. */

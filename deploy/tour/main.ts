@@ -5,6 +5,8 @@ import { fileURLToPath } from "node:url";
 import { styleText } from "node:util";
 import { stringify } from "yaml";
 import { errorMessage } from "../../base/errors.ts";
+import { type CommandName, SOURCES } from "../package/programs.ts";
+import { onPath } from "../part-cache.js";
 import type { Account } from "./account.ts";
 import { type Destination, fileDestination } from "./destination.ts";
 import { type Actor, choosePort, start } from "./stage.ts";
@@ -14,6 +16,7 @@ import { type Actor, choosePort, start } from "./stage.ts";
  * the story as it happens and ends with an account. Exit code 0 only if nothing was lost.
  *   npm start                lines go to files
  *   npm start -- --kafka     lines go to a real broker (KAFKA_BROKERS, or one that it fetches and starts)
+ *   npm start -- --installed with the logagent, logstore and logctl of the PATH: those of the packages
  */
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const folder = join(root, ".tour");
@@ -27,7 +30,7 @@ const heading = (text: string) => print(`\n${styleText(["bold", "cyan"], text)}`
 const command = (text: string) => print(styleText("green", `  $ ${text}`));
 const say = (text: string) => print(`  ${text}`);
 
-const useKafka = parseArguments(process.argv.slice(2));
+const { useKafka, isInstalled } = parseArguments(process.argv.slice(2));
 const cast = new Set<Actor>();
 const interrupted = new AbortController();
 process.on("SIGINT", () => interrupted.abort());
@@ -89,7 +92,7 @@ async function setUp(destination: Destination): Promise<Stage> {
   command(`logstore --data-dir .tour/store --listen-client-urls ${endpoint}`);
   const storeLog = join(folder, "store.log");
   await enter({
-    script: "store/bin.js",
+    ...program("logstore"),
     args: storeArgs,
     log: storeLog,
     readyText: "ready to serve client requests",
@@ -100,7 +103,7 @@ async function setUp(destination: Destination): Promise<Stage> {
     command("logagent run --config .tour/agent.yaml");
     const agentLog = join(folder, "agent.log");
     return enter({
-      script: "logagent/bin.js",
+      ...program("logagent"),
       args: ["run", "--config", config],
       log: agentLog,
       readyText: "agent is ready",
@@ -110,7 +113,7 @@ async function setUp(destination: Destination): Promise<Stage> {
     const value = JSON.stringify(entries);
     command(`logctl put ${configKey} '${value.replaceAll(root, ".")}'`);
     const args = ["put", "--endpoints", endpoint, configKey, value];
-    const logctl = await start({ script: "ctl/bin.js", args, log: join(folder, "logctl.log") });
+    const logctl = await start({ ...program("logctl"), args, log: join(folder, "logctl.log") });
     await logctl.ended;
     const output = logctl.stdout();
     if (output.trim() !== "OK")
@@ -265,11 +268,23 @@ async function openDestination(): Promise<Destination> {
   return kafkaDestination({ topics: ["app_log", "api_log", "try_log"], folder, say });
 }
 
-function parseArguments(args: readonly string[]): boolean {
-  const unknown = args.find((arg) => arg !== "--kafka");
-  if (unknown === undefined) return args.length > 0;
-  process.stderr.write(`Unknown argument ${unknown}. Usage: npm start [-- --kafka]\n`);
-  process.exit(2);
+function program(name: CommandName) {
+  return { script: `${SOURCES[name]}/bin.js`, installed: isInstalled ? name : undefined };
+}
+
+function parseArguments(args: readonly string[]) {
+  const refuse = (message: string) => {
+    process.stderr.write(`${message}\n`);
+    process.exit(2);
+  };
+  const unknown = args.find((arg) => arg !== "--kafka" && arg !== "--installed");
+  if (unknown !== undefined)
+    refuse(`Unknown argument ${unknown}. Usage: npm start [-- [--kafka] [--installed]]`);
+  const isInstalled = args.includes("--installed");
+  const missing = Object.keys(SOURCES).find((name) => isInstalled && !onPath(name));
+  if (missing !== undefined)
+    refuse(`${missing} is not on the PATH. Install the packages: see docs/install.md.`);
+  return { useKafka: args.includes("--kafka"), isInstalled };
 }
 
 function print(text: string): void {

@@ -24,6 +24,8 @@ export interface Actor {
 export interface Cue {
   /** Path of the script, from the root of the clone. */
   readonly script: string;
+  /** A command of the PATH that is started in its place. */
+  readonly installed?: string | undefined;
   readonly args: readonly string[];
   /** File that takes its stderr. */
   readonly log: string;
@@ -33,9 +35,8 @@ export interface Cue {
 
 /** Starts a program of this project, and waits until it is ready. Throws with the end of its log if it does not get there. */
 export async function start(cue: Cue): Promise<Actor> {
-  const child = spawn(process.execPath, [join(root, cue.script), ...cue.args], {
-    stdio: ["ignore", "pipe", "pipe"],
-  });
+  const args = cue.installed === undefined ? [join(root, cue.script), ...cue.args] : cue.args;
+  const child = spawn(cue.installed ?? process.execPath, args, { stdio: ["ignore", "pipe", "pipe"] });
   const ended = once(child, "exit");
   const { pid } = child;
   if (pid !== undefined) {
@@ -71,7 +72,8 @@ export async function start(cue: Cue): Promise<Actor> {
 async function ready(child: ChildProcess, cue: Cue, log: () => string): Promise<void> {
   const { readyText = "" } = cue;
   const { promise, resolve, reject } = Promise.withResolvers<void>();
-  const fail = (what: string) => reject(new Error(`${cue.script} ${what}. The end of its log:\n${log()}`));
+  const fail = (what: string) =>
+    reject(new Error(`${cue.installed ?? cue.script} ${what}. The end of its log:\n${log()}`));
   const timer = setTimeout(
     () => fail(`did not say "${readyText}" within ${READY_LIMIT_MS} ms`),
     READY_LIMIT_MS,

@@ -1,23 +1,53 @@
-import { cpSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
+import { symlinkSync } from "node:fs";
 import path from "node:path";
-import { run, temporaryFolder } from "../support/process.ts";
+import { packageVersion } from "../../base/version.ts";
+import { bundleCommand } from "../../deploy/package/bundle.ts";
+import { type PackedFile, writeFiles } from "../../deploy/package/packed-file.ts";
+import { nativesOf, programFiles } from "../../deploy/package/program-files.ts";
+import {
+  ARCHES,
+  type CommandName,
+  PROGRAM_NAMES,
+  PROGRAMS,
+  type ProgramName,
+  SOURCES,
+} from "../../deploy/package/programs.ts";
+import { temporaryFolder } from "../support/process.ts";
 
 const root = path.resolve(import.meta.dirname, "../..");
 
-/** Makes a folder as an installation does, and downloads nothing: the built files, beside the packages of this clone. */
+/**
+ * Makes a folder with usr/bin and usr/lib of both packages, and downloads nothing: Node and the native parts are those of this clone,
+ * which has the same versions. A test that starts Node itself finds a bin.js for each command, where a clone has it.
+ * On a kind of machine that there are no packages for, this is the clone.
+ */
 export async function builtPackage(): Promise<string> {
+  const arch = ARCHES.find((one) => one === process.arch);
+  if (process.platform !== "linux" || arch === undefined) return root;
   const folder = temporaryFolder("package");
-  const { code, stderr } = await run(process.execPath, [path.join(root, "deploy/build-package.js"), folder]);
-  if (code !== 0) throw new Error(`The package is not built, exit code ${code}: ${stderr}`);
-  const { files } = JSON.parse(readFileSync(path.join(root, "package.json"), "utf8")) as Manifest;
-  for (const file of ["package.json", ...files.filter((file) => file !== "dist")]) {
-    mkdirSync(path.dirname(path.join(folder, file)), { recursive: true });
-    cpSync(path.join(root, file), path.join(folder, file), { recursive: true });
+  for (const name of PROGRAM_NAMES) {
+    const { commands } = PROGRAMS[name];
+    const bundles = await Promise.all(
+      commands.map((command) => bundleCommand(command, { source: root, version: packageVersion() })),
+    );
+    const natives = await nativesOf(bundles, arch, (library) => path.join(root, "node_modules", library));
+    const files = programFiles(name, bundles, { node: process.execPath, natives, isMovable: true });
+    const node = `/usr/lib/${name}/node`;
+    writeFiles(
+      [...files.filter((file) => file.path !== node), ...commands.map((command) => binScript(name, command))],
+      folder,
+    );
+    symlinkSync(process.execPath, path.join(folder, node));
   }
-  symlinkSync(path.join(root, "node_modules"), path.join(folder, "node_modules"));
+  // Whatever a package.json further up says, the bin.js are CommonJS, as the launcher is.
+  writeFiles([{ path: "package.json", content: '{ "type": "commonjs" }\n', mode: 0o644 }], folder);
   return folder;
 }
 
-interface Manifest {
-  readonly files: readonly string[];
+function binScript(name: ProgramName, command: CommandName): PackedFile {
+  return {
+    path: `${SOURCES[command]}/bin.js`,
+    content: `#!/usr/bin/env node\nprocess.argv.splice(2, 0, "${command}");\nrequire("../usr/lib/${name}/launch.cjs");\n`,
+    mode: 0o755,
+  };
 }

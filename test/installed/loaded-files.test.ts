@@ -4,14 +4,14 @@ import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { startEtcd } from "../support/etcd.ts";
 import { run } from "../support/process.ts";
-import { builtPackage } from "./built-package.ts";
+import { npmPackage } from "./npm-package.ts";
 
 const PRINT_MODULES = path.resolve(import.meta.dirname, "../ctl/print-modules.js");
 
 /** A person waits for each file that is loaded. */
 test("logctl put loads its own bundle alone, and of that neither other verbs nor schemas", async () => {
   await using store = await startEtcd();
-  const folder = await builtPackage();
+  const folder = await npmPackage();
   const { code, stdout, stderr } = await run(
     process.execPath,
     ["--import", PRINT_MODULES, path.join(folder, "ctl/bin.js"), "put", "key", "value"],
@@ -35,7 +35,7 @@ test("logctl put loads its own bundle alone, and of that neither other verbs nor
 
 /** A call from one file of a bundle into another is slow. */
 test("logstore starts from one file, though its proxies share the code of its hot path", async () => {
-  const folder = await builtPackage();
+  const folder = await npmPackage();
   const args = ["--import", PRINT_MODULES, path.join(folder, "store/bin.js"), "--version"];
   const { stdout } = await run(process.execPath, args);
   const files = [...stdout.matchAll(/^module .*\/dist\/store\/(.*)$/gm)].map(([, name]) => name);

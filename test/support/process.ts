@@ -14,7 +14,7 @@ export type BinName = keyof typeof BINS;
 /** Set by test/run.ts for the test files of one run. */
 export const PROGRAMS_VARIABLE = "TEST_PROGRAMS";
 /**
- * The folder whose commands tests start. In a run of test/run.ts it is a package that was built for that run: a start from the
+ * The folder whose commands tests start. In a run of test/run.ts it has the programs of the packages, built for that run: a start from the
  * source costs more than twice as much, and tests start hundreds. Elsewhere it is this clone.
  */
 export const PROGRAMS = process.env[PROGRAMS_VARIABLE] || root;

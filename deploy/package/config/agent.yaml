@@ -18,6 +18,5 @@ sink:
   brokers: [127.0.0.1:9092]
   # tls: {enabled: true, ca: /etc/logagent/kafka-ca.pem}
   # sasl: {mechanism: scram-sha-512, username: logagent, password: secret}
-
 # Nothing outside these patterns is ever opened, whatever the store says. The service may read files of any owner, so keep them narrow.
 allow: [/var/log/**]

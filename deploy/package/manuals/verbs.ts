@@ -68,7 +68,8 @@ function fromCommander(command: Command, before: readonly string[]): Verb {
     description: command.description(),
     operands: help
       .visibleArguments(command)
-      .map((operand) => ({ term: operand.name(), description: help.argumentDescription(operand) })),
+      .map((operand) => ({ term: operand.name(), description: help.argumentDescription(operand) }))
+      .filter(({ description }) => description !== ""),
     flags: options.map((option) => ({
       term: option.flags,
       long: option.long ?? option.flags,
@@ -110,7 +111,7 @@ function describeStore(): Verb {
 function fromSchemas(shape: Readonly<Record<string, z.ZodType>>): Flag[] {
   return Object.entries(shape).map(([name, schema]) => {
     const written = schema instanceof z.ZodPrefault ? schema.def.defaultValue : schema.parse(undefined);
-    const shown = written === false || written === "" ? "" : ` (default: ${String(written)})`;
+    const shown = written === false || String(written) === "" ? "" : ` (default: ${String(written)})`;
     return flagOf(name, `${schema.description}${shown}`, typeof written === "boolean");
   });
 }

@@ -1,0 +1,67 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { bashCompletion } from "../../../deploy/package/manuals/completion.ts";
+import { commandPage } from "../../../deploy/package/manuals/man-pages.ts";
+import { text } from "../../../deploy/package/manuals/roff.ts";
+import { allVerbs, describeCommand } from "../../../deploy/package/manuals/verbs.ts";
+import type { CommandName } from "../../../deploy/package/programs.ts";
+import { run, runBin } from "../../support/process.ts";
+
+const EDITION = { version: "1.2.3", timeSeconds: 1_700_000_000 };
+
+for (const [name, ...words] of [
+  ["logagent", "preview"],
+  ["logstore"],
+  ["logstore", "gateway", "start"],
+  ["logctl", "rollout", "undo"],
+] as const)
+  test(`the man page has each flag that \`${[name, ...words].join(" ")} --help\` shows`, async () => {
+    const page = commandPage(name, await describeCommand(name), EDITION);
+    const flags =
+      (await runBin(name, [...words, "--help"])).stdout.match(/(?<=^ {2}(-\w, )?)--[a-z0-9-]+/gm) ?? [];
+    assert.ok(flags.length > 1);
+    assert.deepEqual(
+      flags.filter((flag) => !page.includes(text(flag))),
+      [],
+    );
+  });
+
+test("describeCommand() knows which flags of the store take a value", async () => {
+  const flags = allVerbs(await describeCommand("logstore")).flatMap((verb) => verb.flags);
+  const takesValue = (long: string) => flags.find((flag) => flag.long === long)?.values !== undefined;
+  assert.deepEqual(["--data-dir", "--config-file", "--client-cert-auth", "--help"].map(takesValue), [
+    true,
+    true,
+    false,
+    false,
+  ]);
+});
+
+test("text() keeps roff from reading a text as its own signs", () => {
+  assert.equal(text(".a 'b' --c \\n … `d`"), "\\&.a \\(aqb\\(aq \\-\\-c \\en \\[u2026] \\fBd\\fR");
+});
+
+/** The words are as bash splits them; the last one is being typed. */
+async function offers(name: CommandName, ...words: string[]): Promise<string> {
+  const script = `${bashCompletion(await describeCommand(name))}
+COMP_WORDS=("$@") COMP_CWORD=$(($# - 1)); _${name}; echo "\${COMPREPLY[*]}"`;
+  const { stdout, stderr } = await run("bash", ["-c", script, "bash", name, ...words]);
+  assert.equal(stderr, "");
+  return stdout.trim();
+}
+
+test("bashCompletion() offers verbs, their flags and the choices of a flag", async () => {
+  assert.equal(await offers("logagent", "pre"), "preview");
+  assert.equal(await offers("logagent", "preview", "a.log", "--f"), "--from --follow");
+  assert.equal(await offers("logagent", "preview", "--from", ""), "beginning end");
+  assert.equal(await offers("logagent", "preview", "--from", "="), "beginning end");
+  assert.equal(await offers("logagent", "preview", "--from", "=", "e"), "end");
+  assert.equal(await offers("logstore", "--data"), "--data-dir");
+  assert.equal(await offers("logstore", "gateway", ""), "start");
+  assert.equal(await offers("logstore", "gateway", "start", "--re"), "--retry-delay");
+});
+
+test("bashCompletion() leaves the value of a flag, and a path, to bash's files", async () => {
+  assert.equal(await offers("logstore", "--data-dir", "g"), "");
+  assert.equal(await offers("logagent", "preview", ""), "");
+});
