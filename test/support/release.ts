@@ -8,15 +8,20 @@ import { run, temporaryFolder } from "./process.ts";
 export const RELEASED = "70310e8";
 
 /** Returns a folder with the sources of the release, and today's packages. */
-export async function checkOutRelease(): Promise<string> {
+export function checkOutRelease(): Promise<string> {
+  return checkOut(RELEASED);
+}
+
+/** The same for any commit. */
+export async function checkOut(commit: string): Promise<string> {
   const folder = temporaryFolder("released");
-  const archived = await run("git", ["archive", "--output", path.join(folder, "sources.tar"), RELEASED], {
+  const archived = await run("git", ["archive", "--output", path.join(folder, "sources.tar"), commit], {
     cwd: root,
   });
   assert.equal(
     archived.code,
     0,
-    `Commit ${RELEASED} cannot be had: ${archived.stderr}Run git fetch --unshallow.`,
+    `Commit ${commit} cannot be had: ${archived.stderr}Run git fetch --unshallow.`,
   );
   const unpacked = await run("tar", ["-xf", "sources.tar"], { cwd: folder });
   assert.equal(unpacked.code, 0, unpacked.stderr);

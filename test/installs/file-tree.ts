@@ -1,0 +1,34 @@
+import type { System } from "./system.ts";
+
+/** What a system and its package managers write by themselves. */
+const SYSTEMS_OWN =
+  /^\/(?:root|tmp|var\/(?:tmp|log|cache|backups)|var\/lib\/(?:dpkg|apt|rpm|dbus|systemd\/(?:timers|catalog|random-seed)))(?:\/|$)|^\/etc\/(?:\.pwd\.lock|(?:passwd|group|g?shadow|sub[ug]id)-)$/;
+
+/** The files that change when a user is made. */
+export const USERS = ["/etc/group", "/etc/gshadow", "/etc/passwd", "/etc/shadow"];
+
+/** Each path of the disk, with its type, rights, owners, and for a file its size and time. */
+export type FileTree = ReadonlyMap<string, string>;
+
+export async function fileTree(system: System): Promise<FileTree> {
+  const listed = await system.sh(
+    String.raw`find / -xdev \( -type d -printf '%p\t%M %U %G\n' \) -o -printf '%p\t%M %U %G %s %T@\n'`,
+  );
+  const rows = listed.split("\n").map((row) => row.split("\t") as [string, string]);
+  return new Map(rows.filter(([file]) => !SYSTEMS_OWN.test(file)));
+}
+
+/** The paths that are new, changed or gone. A new folder stands for all that is in it, unless it is in /etc. */
+export function differences({
+  before,
+  after,
+}: {
+  readonly before: FileTree;
+  readonly after: FileTree;
+}): string[] {
+  const files = [...new Set([...before.keys(), ...after.keys()])];
+  return files
+    .filter((file) => before.get(file) !== after.get(file))
+    .filter((file) => file.startsWith("/etc/") || before.has(file.replace(/\/[^/]*$/, "") || "/"))
+    .sort();
+}
