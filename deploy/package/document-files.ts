@@ -18,12 +18,19 @@ const MANUAL = [
   "deploy/certificates",
   "deploy/{grafana,prometheus,systemd}/*",
 ];
+/** A system may lack these. rpm removes only the folders that a package names, and only when no other names them. */
+const SHARED_FOLDERS = [
+  "/usr/share/bash-completion",
+  "/usr/share/bash-completion/completions",
+  "/usr/share/licenses",
+];
 /** In a gzip header: the system that made it. zlib writes the one that it runs on. */
 const GZIP_SYSTEM = { at: 9, unix: 3 };
 
 /** What people read: man pages, completion, the manual, and the licences of the npm packages in `libraries`. */
 export async function documentFiles(target: Target, libraries: readonly string[]): Promise<PackedFile[]> {
   const files = [...manualFiles(target), ...licenceFiles(target, libraries)];
+  if (target.format === "rpm") files.push(...SHARED_FOLDERS.map((folder) => ({ path: folder, mode: 0o755 })));
   for (const name of PROGRAMS[target.name].commands) {
     const command = await describeCommand(name);
     files.push(manPage(`man1/${name}.1`, commandPage(name, command, target)), {
@@ -42,7 +49,6 @@ function manPage(place: string, roff: string): PackedFile {
   return { path: `/usr/share/man/${place}.gz`, content, mode: 0o644, kind: "doc" };
 }
 
-/** rpm removes only the folders that a package names. */
 function manualFiles({ name }: Target): PackedFile[] {
   const top = `/usr/share/doc/${name}`;
   const files = globSync(MANUAL, { cwd: root }).filter((file) => statSync(path.join(root, file)).isFile());

@@ -90,6 +90,7 @@ function configOf(
           rpm: {
             compression,
             summary,
+            group: "System/Daemons",
             buildhost: "localhost",
             scripts: scripts((hook) => hook === "posttrans"),
           },

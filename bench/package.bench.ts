@@ -1,0 +1,177 @@
+// What the packages cost: to download, on disk, at the start, and in memory. The programs are the commands of the packages.
+import assert from "node:assert/strict";
+import { statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { packageVersion } from "../base/version.ts";
+import { makePackages } from "../deploy/package/make-packages.ts";
+import { ARCHES, PROGRAM_NAMES } from "../deploy/package/programs.ts";
+import { root } from "../deploy/part-cache.js";
+import { npmPackage } from "../test/installed/npm-package.ts";
+import { etcdProgram } from "../test/support/etcd.ts";
+import { type KafkaServer, startKafka, uniqueTopic, withAdmin } from "../test/support/kafka.ts";
+import { eventually, freePort, run, startProcess, temporaryFolder } from "../test/support/process.ts";
+import { startLogstore } from "../test/support/scene.ts";
+import type { Command } from "./footprint/stage.ts";
+import type { Benchmark, Row, Setting } from "./runner/row.ts";
+import { linesIn } from "./runner/topic-lines.ts";
+import { inTurns } from "./runner/turns.ts";
+import { usageOf } from "./runner/usage.ts";
+import type { Shipper } from "./shipping/measure.ts";
+import { ourAgent } from "./shipping/our-agent.ts";
+import { SHIPPERS } from "./shipping/peers.ts";
+
+const IDLE_MS = 2_000;
+const PUTS = 10;
+const BY_NPM = "the same, installed by npm";
+
+export const benchmark: Benchmark = async (setting) => {
+  const npm = await npmPackage();
+  // Tests give each process a compile cache. A user's have none.
+  const byNpm = (folder: string): Command => [
+    "env",
+    "-u",
+    "NODE_COMPILE_CACHE",
+    process.execPath,
+    join(npm, folder, "bin.js"),
+  ];
+  const rows = [
+    ...(await sizeRows(setting)),
+    ...(await agentRows(setting, byNpm("logagent"))),
+    ...(await storeRows(setting, byNpm("store"))),
+    ...(await logctlRows(setting, byNpm("ctl"))),
+  ];
+  return rows.map((row) => ({ ...row, better: "less" }));
+};
+
+type Rows = Promise<Omit<Row, "better">[]>;
+
+/** Of the three formats the .rpm is the largest, and the quickest to make. */
+async function sizeRows({ isQuick }: Setting): Rows {
+  const files = await makePackages({
+    names: PROGRAM_NAMES,
+    arches: ARCHES.filter((arch) => arch === process.arch),
+    formats: ["rpm"],
+    out: temporaryFolder("packages"),
+    isFast: isQuick,
+    version: packageVersion(),
+    source: root,
+  });
+  return files.map((file, index) => ({
+    work: `${PROGRAM_NAMES[index]}: to download, as ${isQuick ? "a weakly compressed" : "an"} .rpm`,
+    unit: "MB",
+    ours: statSync(file).size / 1e6,
+    ...(!isQuick && { goal: { figure: 45 } }),
+  }));
+}
+
+async function agentRows(setting: Setting, byNpm: Command): Rows {
+  await using kafka = await startKafka();
+  await using store = await startLogstore();
+  const agent = (command: Command) => () =>
+    firstLine(ourAgent({ command, endpoint: store.endpoint }, {}), kafka);
+  const peers = Object.entries(SHIPPERS).map(
+    ([name, shipper]) => [name, () => firstLine(shipper, kafka)] as const,
+  );
+  const contestants = {
+    ours: agent(await setting.command("logagent")),
+    [BY_NPM]: agent(byNpm),
+    ...Object.fromEntries(peers),
+  };
+  // A broker's first lines are slow, and a peer is fetched at its first start.
+  for (const warmUp of [contestants.ours, ...peers.slice(0, 1).map(([, turn]) => turn)]) await warmUp();
+  const figures = await inTurns(contestants, setting);
+  return [
+    ...beside(figures, "startMs", { work: "agent: start, until a line is in Kafka", unit: "ms" }),
+    ...beside(figures, "idleMb", { work: `agent: memory ${IDLE_MS / 1000} s later`, unit: "MB" }),
+  ];
+}
+
+/** For our agent the time includes the put of its list. */
+async function firstLine(shipper: Shipper, kafka: KafkaServer) {
+  const folder = temporaryFolder("first-line");
+  const [path, topic] = [join(folder, "app.log"), uniqueTopic("package")];
+  writeFileSync(path, "a first line\n");
+  await kafka.createTopic(topic, { partitions: 1 });
+  return withAdmin(kafka.brokers, async (admin) => {
+    await linesIn(admin, topic);
+    const beganAtMs = performance.now();
+    await using running = await shipper({
+      log: { path, lines: 1 },
+      broker: kafka.brokers.join(),
+      topic,
+      folder,
+    });
+    await eventually(async () => assert.equal(await linesIn(admin, topic), 1), { timeoutMs: 60_000 });
+    return await idleAfter(beganAtMs, running.pid);
+  });
+}
+
+async function storeRows(setting: Setting, byNpm: Command): Rows {
+  const [ours, etcd] = [await setting.command("logstore"), await etcdProgram("etcd")];
+  const figures = await inTurns(
+    { ours: () => startStore(ours), [BY_NPM]: () => startStore(byNpm), etcd: () => startStore([etcd]) },
+    setting,
+  );
+  return [
+    ...beside(figures, "startMs", { work: "store: first start, until it serves", unit: "ms" }),
+    ...beside(figures, "idleMb", { work: `store: memory ${IDLE_MS / 1000} s later`, unit: "MB" }),
+  ];
+}
+
+async function startStore([program, ...args]: Command) {
+  const endpoint = `http://127.0.0.1:${await freePort()}`;
+  args.push("--data-dir", join(temporaryFolder("store"), "data"), "--listen-client-urls", endpoint);
+  args.push("--advertise-client-urls", endpoint, "--listen-peer-urls", "http://127.0.0.1:0");
+  const beganAtMs = performance.now();
+  await using running = await startProcess(program, args, { readyLine: "ready to serve client requests" });
+  return await idleAfter(beganAtMs, running.pid);
+}
+
+async function logctlRows(setting: Setting, byNpm: Command): Rows {
+  await using store = await startLogstore();
+  const env = { ETCDCTL_ENDPOINTS: store.endpoint, XDG_CACHE_HOME: temporaryFolder("cache") };
+  const puts =
+    ([program, ...args]: Command) =>
+    async () => {
+      let putMs = Number.POSITIVE_INFINITY;
+      for (let count = 0; count < PUTS; count++) {
+        const beganAtMs = performance.now();
+        const { code, stderr } = await run(program, [...args, "put", "key", "value"], { env });
+        assert.equal(code, 0, stderr);
+        putMs = Math.min(putMs, performance.now() - beganAtMs);
+      }
+      return { putMs };
+    };
+  const contestants = {
+    ours: puts(await setting.command("logctl")),
+    [BY_NPM]: puts(byNpm),
+    etcdctl: puts([await etcdProgram("etcdctl")]),
+  };
+  return beside(await inTurns(contestants, setting), "putMs", {
+    work: `logctl put: the fastest of ${PUTS}`,
+    unit: "ms",
+  });
+}
+
+async function idleAfter(beganAtMs: number, pid: number) {
+  const startMs = performance.now() - beganAtMs;
+  await sleep(IDLE_MS);
+  return { startMs, idleMb: usageOf(pid).residentMb };
+}
+
+/** A row for each other contestant. */
+function beside<Figure extends string>(
+  {
+    ours,
+    ...others
+  }: { readonly ours: Record<Figure, number> } & Readonly<Record<string, Record<Figure, number>>>,
+  figure: Figure,
+  row: Pick<Row, "work" | "unit">,
+): Omit<Row, "better">[] {
+  return Object.entries(others).map(([name, figures]) => ({
+    ...row,
+    ours: ours[figure],
+    peer: { name, figure: figures[figure] },
+  }));
+}
