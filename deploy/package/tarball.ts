@@ -26,7 +26,10 @@ export class TarballWriter {
     const compress = target.isFast ? gzipFast : xz;
     const streams: Buffer[] = [];
     let pending: Buffer[] = [];
-    for (const { path: name, content, mode } of withFolders(files, folderNameOf(target))) {
+    for (const { path: name, content, mode } of withFolders(
+      [...files, await installer(target)],
+      folderNameOf(target),
+    )) {
       const bytes = await bytesOf(content);
       pending.push(header({ name, mode, bytes: bytes?.length, timeSeconds: target.timeSeconds }));
       if (bytes === undefined) continue;
@@ -42,6 +45,14 @@ export class TarballWriter {
     streams.push(await compress(Buffer.concat([...pending, Buffer.alloc(2 * BLOCK_BYTES)])));
     await writeFile(out, streams);
   }
+}
+
+/** It makes the user and restarts the unit with the functions of the maintainer scripts. */
+async function installer({ name }: Target): Promise<PackedFile> {
+  const read = (file: string) => readFile(path.join(import.meta.dirname, file), "utf8");
+  const shared = `name=${name}\n${await read("scripts/common.sh")}`;
+  const content = (await read("install.sh")).replace("@SHARED@", () => shared);
+  return { path: "/install", content, mode: 0o755 };
 }
 
 /** The files by their names in the tarball, in order, each behind the folders that it lies in. */
