@@ -43,7 +43,8 @@ export function openSupervisor(
   const deletedFiles = new DeletedFiles({ bytesMax: config.deletedFiles.maxHeldBytes, logger });
   const leftFiles = new LeftFiles({ checkpoints: parts.checkpoints, claims, openFiles, clock, logger });
   const allow = compileAllowList(config.allow);
-  const deps = { ...rest, claims, openFiles, deletedFiles, leftFiles, allow, clock, logger };
+  const { machineName } = config;
+  const deps = { ...rest, machineName, claims, openFiles, deletedFiles, leftFiles, allow, clock, logger };
   const pulse = new Pulse(deps);
   const folder = dataPath(config.dataDir, "syslogBuffers");
   const syslog = new SyslogOnDemand({ ...deps, ...config.syslog, folder, descriptors, disk, random });

@@ -5,6 +5,7 @@ import { listRules, readLists } from "../../../logagent/config/entry-checks.ts";
 import { textsOfFile } from "../../../logagent/rules/file-texts.ts";
 import { keyOfAll, recordKeys } from "../../../logagent/rules/record-key.ts";
 import { shownRules } from "../../../logagent/status/shown-rules.ts";
+import { alive, planOf } from "../../ctl/plan/planned-fleet.ts";
 import { ownList } from "./own-list.ts";
 
 const AGENT = { allow: ["/**"], ip: "node-1", variables: {} };
@@ -27,6 +28,11 @@ function textsOf(entry: object, file: string, variables: Record<string, string> 
   const found = textsOfFile(read(entry, variables).entry, file);
   return "texts" in found ? { topic: found.texts.topic, ...found.texts.fields } : found;
 }
+
+test("the variable hostname is the agent's machineName, if it has one", () => {
+  const config = { ...AGENT, machineName: "node-7" };
+  assert.equal(readLists(ownList(listOf({ topic: "#hostname" })), config, AGENT).entries[0]?.topic, "node-7");
+});
 
 suite("the variables of a pod", () => {
   test("stand in topic, key and fields, in any letter case", () => {
@@ -108,5 +114,13 @@ suite("the variables of a pod", () => {
     }
     const withOwn = { ...older, variables: { ...older.variables, pod: "eu1" } };
     assert.deepEqual(checkConfig(listOf({ topic: "#pod" }), withOwn), []);
+  });
+
+  test("make a plan name the hosts that are too old", () => {
+    const keys = { ...alive("new", { accepts: shownRules(listRules(AGENT)) }), ...alive("older") };
+    const file = { groups: { all: { collect: [{ path: PODS, topic: "logs-#namespace" }] } } };
+    const { refusals } = planOf(v(JSON.stringify(file)), keys);
+    assert.equal(refusals.length, 1);
+    assert.match(refusals.join(), /^1 host \(older\) would refuse: .*too old to find/);
   });
 });
