@@ -107,6 +107,7 @@ function json({ checkpoints, writtenAtMs, losses }: WrittenAccounts, result: Aud
     totals,
     losses: said,
     unaccounted,
+    ...(result.journals.length > 0 && { journals: result.journals }),
     addsUp: problems.length === 0,
     problems,
   };

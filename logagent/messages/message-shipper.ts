@@ -49,7 +49,7 @@ export class MessageShipper<Mark> {
     this.#deps = deps;
     this.logger = deps.logger.child({ entry: path, topic });
     this.problems = new Problems(this.logger, source);
-    this.#rules = new MessageRules(entry, { ip, host: hostname(), path, fields });
+    this.#rules = new MessageRules(entry, { ip, host: deps.machineName ?? hostname(), path, fields });
     this.#rateLimit = rateLimit === undefined ? undefined : new RateLimit(rateLimit);
     this.#refused = new RefusedLines({ entry, clock, logger: this.logger, problems: this.problems });
     this.#ledger = new MessageLedger({

@@ -5,7 +5,10 @@ import type { TailDeps } from "../task/types.ts";
 export type { Attributes } from "../rules/schemas/attributes.ts";
 
 /** What a task of messages takes from the agent. */
-export type MessageDeps = Pick<TailDeps, "ip" | "partitionBy" | "sink" | "chunks" | "clock" | "logger">;
+export type MessageDeps = Pick<
+  TailDeps,
+  "ip" | "machineName" | "partitionBy" | "sink" | "chunks" | "clock" | "logger"
+>;
 
 /** One whole message. It becomes one record, or several parts if it is longer than `maxLineBytes`. */
 export interface Message<Mark = unknown> {
