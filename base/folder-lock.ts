@@ -75,6 +75,14 @@ export async function isFolderLocked(folder: string): Promise<boolean> {
   }
 }
 
+/** The process that owns the folder, and since when by the wall clock. Undefined: none does that can be seen from here. Throws what reading throws. */
+export async function folderOwner(folder: string): Promise<{ pid: number; sinceMs: number } | undefined> {
+  const path = join(folder, OWNER_FILE);
+  const owner = await readOwner(path);
+  if (owner === undefined || !isAlive(owner)) return undefined;
+  return { pid: owner.pid, sinceMs: (await stat(path)).mtimeMs };
+}
+
 function inUse(folder: string, { by }: { readonly by: string }): CodedError {
   return new CodedError(
     "ELOCKED",

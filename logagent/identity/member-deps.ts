@@ -35,7 +35,7 @@ export interface MemberDeps {
 }
 
 /** The agent as it would follow its config under this identity. */
-export function hostOf(ip: string, { config: { store, groups } }: MemberDeps): FollowedHost {
+export function hostOf(ip: string, { config: { store, groups } }: Pick<MemberDeps, "config">): FollowedHost {
   const prefix = prefixOfTemplate(store.key);
   const keys = hostKeys(prefix ?? "", ip, store.key.replace("%s", ip));
   return { ip, keys, groups, hasFleet: prefix !== undefined };

@@ -10,6 +10,8 @@ import type { KafkaOptions } from "../topic-facts.ts";
 const PIN_VERSION = 1;
 const pinSchema = z.object({ clusterId: z.string(), brokers: z.array(z.string()) });
 
+type Pin = z.output<typeof pinSchema>;
+
 /**
  * Knows which cluster is ours. Addresses are used again, and another cluster would take our lines and confirm them.
  * The first cluster that answers at one of `sink.brokers` is ours, and a file remembers it.
@@ -18,7 +20,7 @@ export class ClusterPin {
   readonly #options: KafkaOptions;
   readonly #logger: Logger;
   readonly #onReplaced: () => void;
-  readonly #file: VersionedFile<z.output<typeof pinSchema>> | undefined;
+  readonly #file: VersionedFile<Pin> | undefined;
   #id: string | undefined;
   /** The file has `#id`. Only then does a missing file mean that a person has removed it. */
   #isSaved = false;
@@ -33,15 +35,7 @@ export class ClusterPin {
     this.#options = options;
     this.#logger = logger;
     this.#onReplaced = onReplaced;
-    this.#file =
-      path === undefined
-        ? undefined
-        : versionedFile({
-            disk: nodeDisk,
-            path,
-            version: PIN_VERSION,
-            parse: (value) => pinSchema.parse(value),
-          });
+    this.#file = path === undefined ? undefined : pinFile(path);
     this.#id = clusterId === "auto" || clusterId === "any" ? undefined : clusterId;
   }
 
@@ -62,9 +56,7 @@ export class ClusterPin {
     if (clusterId !== "auto") return clusterId === "any" ? undefined : clusterId;
     if (this.#id !== undefined && !this.#isSaved) return this.#id;
     try {
-      const pin = await this.#file?.read();
-      // A config with all new brokers names another cluster on purpose.
-      return pin?.brokers.some((broker) => brokers.includes(broker)) ? pin.clusterId || undefined : undefined;
+      return pinnedId(await this.#file?.read(), brokers);
     } catch (cause) {
       throw new DeliveryError(
         "ECLUSTERFILE",
@@ -106,4 +98,18 @@ export class ClusterPin {
       { remedy: isConfigured ? "wait" : "again" },
     );
   }
+}
+
+export function pinFile(path: string): VersionedFile<Pin> {
+  return versionedFile({
+    disk: nodeDisk,
+    path,
+    version: PIN_VERSION,
+    parse: (value) => pinSchema.parse(value),
+  });
+}
+
+/** The cluster that a pin holds an agent with these brokers to. A config with all new brokers names another cluster on purpose. */
+export function pinnedId(pin: Pin | undefined, brokers: readonly string[]): string | undefined {
+  return pin?.brokers.some((broker) => brokers.includes(broker)) ? pin.clusterId || undefined : undefined;
 }

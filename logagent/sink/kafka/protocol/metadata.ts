@@ -17,6 +17,8 @@ export interface TopicAnswer {
   readonly name: string;
   readonly id: string;
   readonly partitions: readonly PartitionAnswer[];
+  /** A bit for each of Kafka's AclOperation codes. Absent: they were not asked for, or the broker does not tell. */
+  readonly rights?: number;
 }
 
 interface PartitionAnswer {
@@ -25,7 +27,11 @@ interface PartitionAnswer {
   /** It grows with each new leader. -1: the broker does not tell. */
   readonly leaderEpoch: number;
   readonly replicas: number;
+  readonly inSync: number;
 }
+
+/** What stands in the place of rights that are not told. */
+const NO_RIGHTS_TOLD = -0x8000_0000;
 
 /** Asks about topics by name. Before version 4 the question alone could create them. */
 export const METADATA: Api<readonly string[], MetadataResponse> = {
@@ -33,12 +39,7 @@ export const METADATA: Api<readonly string[], MetadataResponse> = {
   key: 3,
   versions: { min: 4, max: 13 },
   flexibleFrom: 9,
-  write(writer, topics, version) {
-    writer.structs(topics, (name) => (version >= 10 ? writer.uuid(NO_UUID) : writer).string(name));
-    writer.boolean(false); // create missing topics
-    if (version >= 8 && version <= 10) writer.boolean(false); // tell our rights on the cluster
-    if (version >= 8) writer.boolean(false); // and on the topics
-  },
+  write: requestWriter({ asksRights: false }),
   read(reader, version) {
     reader.int32(); // throttle time
     const nodes = new Map(
@@ -55,14 +56,29 @@ export const METADATA: Api<readonly string[], MetadataResponse> = {
   },
 };
 
+/** The same, with our rights on each topic (KIP-430). */
+export const METADATA_WITH_RIGHTS: typeof METADATA = {
+  ...METADATA,
+  write: requestWriter({ asksRights: true }),
+};
+
+function requestWriter({ asksRights }: { readonly asksRights: boolean }): (typeof METADATA)["write"] {
+  return (writer, topics, version) => {
+    writer.structs(topics, (name) => (version >= 10 ? writer.uuid(NO_UUID) : writer).string(name));
+    writer.boolean(false); // create missing topics
+    if (version >= 8 && version <= 10) writer.boolean(false); // tell our rights on the cluster
+    if (version >= 8) writer.boolean(asksRights); // and on the topics
+  };
+}
+
 function readTopic(reader: WireReader, version: number): TopicAnswer {
   const errorCode = reader.int16();
   const name = reader.string();
   const id = version >= 10 ? reader.uuid() : NO_UUID;
   reader.skip(1); // is internal
   const partitions = reader.structs(() => readPartition(reader, version));
-  if (version >= 8) reader.int32(); // rights
-  return { errorCode, name, id, partitions };
+  const rights = version >= 8 ? reader.int32() : NO_RIGHTS_TOLD;
+  return { errorCode, name, id, partitions, ...(rights !== NO_RIGHTS_TOLD && { rights }) };
 }
 
 function readPartition(reader: WireReader, version: number): PartitionAnswer {
@@ -72,7 +88,7 @@ function readPartition(reader: WireReader, version: number): PartitionAnswer {
   const leaderId = reader.int32();
   const leaderEpoch = version >= 7 ? reader.int32() : -1;
   const replicas = nodes().length;
-  nodes(); // in sync
+  const inSync = nodes().length;
   if (version >= 5) nodes(); // offline
-  return { index, leaderId, leaderEpoch, replicas };
+  return { index, leaderId, leaderEpoch, replicas, inSync };
 }

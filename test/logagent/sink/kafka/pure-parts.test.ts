@@ -71,7 +71,7 @@ test("Leaders keeps a leader against old news, until it fails", () => {
           name: "t",
           id: NO_UUID,
           errorCode: 0,
-          partitions: [{ index: 0, leaderId: 1, leaderEpoch, replicas: 1 }],
+          partitions: [{ index: 0, leaderId: 1, leaderEpoch, replicas: 1, inSync: 1 }],
         },
       ],
     });
