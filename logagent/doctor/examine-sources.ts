@@ -1,0 +1,95 @@
+/** The check of each entry's source, and what the list needs of Kafka and of the machine. */
+import type { Entry } from "../../conf/collect-config.ts";
+import { variablesIn } from "../../conf/variables-in-text.ts";
+import { WrittenFiles } from "../own/written-files.ts";
+import { compileAllowList } from "../source/disk/allow-list.ts";
+import { MountTable } from "../source/disk/mount-table.ts";
+import { type Visit, WITHOUT_RIGHTS, within } from "./examination.ts";
+import { type FileLook, lookAtFiles } from "./facts/files.ts";
+import { lookAtJournal, lookAtSyslog } from "./facts/messages.ts";
+import { judgeFiles } from "./judge/files.ts";
+import { type Finding, failed, orOk, skipped } from "./judge/finding.ts";
+import { judgeJournal, judgeSyslog } from "./judge/messages.ts";
+import type { TopicNeeds } from "./judge/topics.ts";
+import { counted } from "./judge/words.ts";
+
+export interface Sources {
+  readonly topics: readonly TopicNeeds[];
+  /** Those with a variable that no file has filled in. */
+  readonly unknownTopics: readonly string[];
+  /** Undefined: not all entries were looked at. */
+  readonly needs: { readonly files: number; readonly folders: number } | undefined;
+  readonly buffersBytes: number;
+}
+
+interface Looked {
+  readonly findings: readonly Finding[];
+  readonly topics?: readonly string[];
+  readonly folders?: readonly string[];
+}
+
+/** Undefined: there is no list. */
+export async function examineSources(
+  entries: readonly Entry[] | undefined,
+  visit: Visit,
+): Promise<Sources | undefined> {
+  const { config, subject, timeoutMs, tell } = visit;
+  if (entries === undefined) {
+    tell("sources", [skipped("there is no list")]);
+    return undefined;
+  }
+  const limits = {
+    allow: compileAllowList(config.allow),
+    mounts: new MountTable({ allowsNetwork: config.networkMounts }),
+    own: WrittenFiles.open(config, { isAgent: false }),
+  };
+  const look = { ...within(timeoutMs), limits, seen: new Set<string>() };
+  const looked: Looked[] = [];
+  try {
+    for (const entry of subject.hasRights ? entries : []) looked.push(await examineEntry(entry, look, visit));
+  } catch (error) {
+    if (!look.signal.aborted) throw error;
+  }
+  const left = entries.length - looked.length;
+  const late = failed(`time was up before ${counted(left, "entry", "entries")}`, {
+    advice: "Run the doctor with a longer --timeout.",
+  });
+  const rest = left === 0 ? [] : [subject.hasRights ? late : skipped(WITHOUT_RIGHTS)];
+  tell("sources", orOk([...looked.flatMap(({ findings }) => findings), ...rest], "the list is empty"));
+  const folders = new Set(looked.flatMap((one) => one.folders ?? []));
+  return {
+    ...topicsOf(entries, looked),
+    needs: left === 0 ? { files: look.seen.size, folders: folders.size } : undefined,
+    buffersBytes: entries.reduce((sum, { syslog }) => sum + (syslog?.bufferBytes ?? 0), 0),
+  };
+}
+
+async function examineEntry(entry: Entry, look: FileLook, { subject, config }: Visit): Promise<Looked> {
+  look.signal.throwIfAborted();
+  if (entry.journal !== undefined)
+    return { findings: judgeJournal(await lookAtJournal(entry, look), subject) };
+  if (entry.syslog !== undefined) {
+    const hasCertificate = false;
+    return { findings: judgeSyslog(await lookAtSyslog(entry, look), { subject, hasCertificate }) };
+  }
+  const facts = await lookAtFiles(entry, look);
+  return { findings: judgeFiles(facts, subject), topics: facts.topics, folders: facts.folders };
+}
+
+function topicsOf(
+  entries: readonly Entry[],
+  looked: readonly Looked[],
+): Pick<Sources, "topics" | "unknownTopics"> {
+  const topics = new Map<string, TopicNeeds>();
+  const unknown = new Set<string>();
+  for (const [at, { topic, key }] of entries.entries()) {
+    const names = variablesIn(topic).length === 0 ? [topic] : (looked[at]?.topics ?? []);
+    if (names.length === 0) unknown.add(topic);
+    for (const name of names)
+      topics.set(name, {
+        name,
+        hasLinesWithoutKey: key === "none" || topics.get(name)?.hasLinesWithoutKey === true,
+      });
+  }
+  return { topics: [...topics.values()], unknownTopics: [...unknown] };
+}

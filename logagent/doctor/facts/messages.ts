@@ -1,0 +1,108 @@
+/** The sources that are no files. */
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { isIPv6, SocketAddress } from "node:net";
+import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { escapeGlob } from "../../../base/glob.ts";
+import type { Abortable } from "../../../base/until-aborted.ts";
+import type { JournalEntry, SyslogEntry } from "../../../conf/collect-config.ts";
+import { JOURNAL_DIRECTORY_DEFAULT, type Journal } from "../../../conf/journal-field.ts";
+import { type SyslogAddress, syslogAddress } from "../../../conf/syslog-address.ts";
+import type { JournalFacts, Listener, SyslogFacts } from "../judge/messages.ts";
+import { type FileLook, lookAtFiles } from "./files.ts";
+import { textOf } from "./processes.ts";
+import { outputOf } from "./programs.ts";
+
+/** Where journald writes while /var/log/journal is not there. */
+const VOLATILE_DIRECTORY = "/run/log/journal";
+/** Column `st` of /proc/net/tcp and udp. */
+const LISTENING = { tcp: "0A", udp: "07" } as const;
+
+/** journalctl leaves out the files that it may not read, and succeeds. So each file is opened here. */
+export async function lookAtJournal({ path, journal }: JournalEntry, look: FileLook): Promise<JournalFacts> {
+  const folders =
+    journal.directory === undefined ? [JOURNAL_DIRECTORY_DEFAULT, VOLATILE_DIRECTORY] : [journal.directory];
+  const anywhere = {
+    ...look,
+    seen: new Set<string>(),
+    limits: { mounts: look.limits.mounts, allow: { patterns: [], allows: () => true } },
+  };
+  const files = await Promise.all(
+    folders.map((folder) =>
+      lookAtFiles(
+        { path: `${escapeGlob(folder)}/**/*.journal`, topic: "", fields: {}, excludePaths: [] },
+        anywhere,
+      ),
+    ),
+  );
+  const words = ["--no-pager", "--lines=1", ...filtersOf(journal)];
+  const answer = await outputOf(
+    "journalctl",
+    [...words, "--quiet", "--output=json", "--output-fields=PRIORITY"],
+    look,
+  ).then(
+    (text) => ({ hasMessages: text.trim() !== "" }),
+    (error: unknown) => ({
+      isMissing: errorCode(error) === "ENOENT",
+      message: errorMessage(error).trim().split("\n").at(-1) ?? "",
+    }),
+  );
+  look.signal.throwIfAborted();
+  return { path, folders, files, words, answer };
+}
+
+/** The port itself is never taken: a sender could lose a message to the doctor, and a starting agent its port. */
+export async function lookAtSyslog({ path, syslog }: SyslogEntry, options: Abortable): Promise<SyslogFacts> {
+  const address = syslogAddress(syslog.listen);
+  return {
+    path,
+    address,
+    isOwnAddress: await isOwnAddress(address.host, options),
+    unprivilegedFrom: Number(textOf("/proc/sys/net/ipv4/ip_unprivileged_port_start") ?? 1024),
+    listeners: listenersAt(address),
+  };
+}
+
+function filtersOf({ units = [], identifiers = [], priority, directory }: Journal): readonly string[] {
+  return [
+    ...(directory === undefined ? [] : [`--directory=${directory}`]),
+    ...units.map((unit) => `--unit=${unit}`),
+    ...identifiers.map((identifier) => `--identifier=${identifier}`),
+    ...(priority === undefined ? [] : [`--priority=${priority}`]),
+  ];
+}
+
+/** Binds any free port of the address. */
+async function isOwnAddress(address: string, { signal }: Abortable): Promise<boolean> {
+  const socket = createSocket(isIPv6(address) ? "udp6" : "udp4");
+  try {
+    await once(socket.bind({ address, port: 0 }), "listening", { signal });
+    return true;
+  } catch {
+    signal.throwIfAborted();
+    return false;
+  } finally {
+    socket.close();
+  }
+}
+
+function listenersAt({ protocol, port }: SyslogAddress): readonly Listener[] {
+  const table = protocol === "udp" ? "udp" : "tcp";
+  const rows = [table, `${table}6`].flatMap((name) => (textOf(`/proc/self/net/${name}`) ?? "").split("\n"));
+  return rows.flatMap((row) => {
+    const [, local = "", , state, , , , , , inode] = row.trim().split(/\s+/);
+    const [host = "", hexPort = ""] = local.split(":");
+    return state === LISTENING[table] && Number.parseInt(hexPort, 16) === port
+      ? { host: hostIn(host), inode: Number(inode) }
+      : [];
+  });
+}
+
+/** The kernel writes each four bytes as a number of this machine. */
+function hostIn(hex: string): string {
+  const numbers = (hex.match(/.{8}/g) ?? []).map((part) => Number.parseInt(part, 16));
+  const bytes = Buffer.from(Uint32Array.from(numbers).buffer);
+  if (bytes.length === 4) return bytes.join(".");
+  return new SocketAddress({ address: bytes.toString("hex").replace(/.{4}(?!$)/g, "$&:"), family: "ipv6" })
+    .address;
+}

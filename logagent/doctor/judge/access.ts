@@ -1,0 +1,98 @@
+/** Why the agent cannot read or write at a path, and the least change that lets it. */
+import type { Mend } from "./finding.ts";
+import { changeUnit, install, restart, unitPath } from "./mends.ts";
+import { isInside, type Subject } from "./subject.ts";
+import { command } from "./words.ts";
+
+/** The groups that exist to read logs. Another one would give the agent more than it asks for. */
+const LOG_GROUPS = ["adm", "systemd-journal"];
+const GROUP_MAY_READ = 0o040;
+const HOMES = ["/home", "/root", "/run/user"];
+const TEMPORARY = ["/tmp", "/var/tmp"];
+
+/** The file or folder at which the kernel has said no. */
+export interface Obstacle {
+  /** What was asked for, with its links resolved as far as they can be read. */
+  readonly wanted: string;
+  /** `wanted`, or a folder on the way to it. */
+  readonly path: string;
+  readonly owner: string;
+  readonly group: string;
+  readonly mode: number;
+}
+
+/** `/var/log/app has owner app:app and mode 0750` */
+export function obstacleText({ path, owner, group, mode }: Obstacle): string {
+  return `${path} has owner ${owner}:${group} and mode ${(mode & 0o7777).toString(8).padStart(4, "0")}`;
+}
+
+/** Lets the agent read what lies behind an obstacle. `grants` does it for the files themselves, if no group does. */
+export function letRead(subject: Subject, obstacle: Obstacle, grants: readonly string[]): Mend {
+  const { group, mode } = obstacle;
+  if (LOG_GROUPS.includes(group) && (mode & GROUP_MAY_READ) !== 0 && !subject.groupNames.includes(group)) {
+    return {
+      advice: `Give the agent the group ${group}. It has it from its next start on.`,
+      commands:
+        subject.unit === undefined
+          ? [command("usermod", "-aG", group, subject.user), ...restart(subject)]
+          : changeUnit(subject, [`SupplementaryGroups=${group}`]),
+    };
+  }
+  const closed = foldersBetween(obstacle);
+  return {
+    commands: [
+      ...install(subject, { program: "setfacl", from: "acl" }),
+      ...(closed.length === 0 ? [] : [command("setfacl", "-m", `u:${subject.user}:x`, ...closed)]),
+      ...grants,
+    ],
+  };
+}
+
+/** For one file. */
+export function letReadFile(subject: Subject, obstacle: Obstacle): Mend {
+  return letRead(subject, obstacle, [command("setfacl", "-m", `u:${subject.user}:r`, obstacle.wanted)]);
+}
+
+/** The setting of the agent's unit that hides a path, and its mend. Undefined: none does. */
+export function hiddenBy(
+  subject: Subject,
+  path: string,
+): { readonly setting: string; readonly mend: Mend } | undefined {
+  const sandbox = subject.unit?.sandbox;
+  const isIn = (folders: readonly string[]) => folders.some((folder) => isInside(path, folder));
+  if (sandbox === undefined) return undefined;
+  const by = (setting: string, ...instead: readonly string[]) => ({
+    setting: `${setting} of ${subject.unit?.name}`,
+    mend: { commands: changeUnit(subject, instead) },
+  });
+  if (isIn(sandbox.inaccessible)) {
+    const others = sandbox.inaccessible.filter((folder) => !isInside(path, folder));
+    const kept = others.map((folder) => `InaccessiblePaths=${unitPath(`-${folder}`)}`);
+    return by("InaccessiblePaths=", "InaccessiblePaths=", ...kept);
+  }
+  if (isIn(sandbox.bound)) return undefined;
+  if (sandbox.privateTmp && isIn(TEMPORARY)) return by("PrivateTmp=", "PrivateTmp=no");
+  const hidesHomes = sandbox.protectHome === "yes" || sandbox.protectHome === "tmpfs";
+  return hidesHomes && isIn(HOMES) ? by("ProtectHome=", "ProtectHome=read-only") : undefined;
+}
+
+/** Does the agent's unit mount a path read-only? */
+export function isReadOnlyByUnit({ unit }: Subject, path: string): boolean {
+  const isIn = (folders: readonly string[]) => folders.some((folder) => isInside(path, folder));
+  if (unit === undefined) return false;
+  const { protectSystem, protectHome, privateTmp, writable, stateFolders, bound } = unit.sandbox;
+  if (isIn([...writable, ...stateFolders, ...bound, ...(privateTmp ? TEMPORARY : [])])) return false;
+  const system = { strict: ["/"], full: ["/usr", "/boot", "/etc"], yes: ["/usr", "/boot"] }[protectSystem];
+  return isIn(system ?? []) || (protectHome !== "no" && isIn(HOMES));
+}
+
+export function folderOf(path: string): string {
+  return path.slice(0, path.lastIndexOf("/")) || "/";
+}
+
+/** From the obstacle down to the folder of what is wanted. Those behind the obstacle cannot be seen, and may be closed too. */
+function foldersBetween({ path, wanted }: Obstacle): readonly string[] {
+  const folders: string[] = [];
+  for (let at = wanted; at !== path && at !== "/"; at = folderOf(at)) folders.unshift(folderOf(at));
+  return folders;
+}

@@ -1,0 +1,52 @@
+/** What to do when a store or a broker cannot be reached, by the cause. */
+import type { HostPort } from "../../../base/host-port.ts";
+import { hostPortText } from "../../../base/host-port.ts";
+import type { Mend } from "./finding.ts";
+import { editConfig } from "./mends.ts";
+import type { Subject } from "./subject.ts";
+import { command } from "./words.ts";
+
+/** Who was dialled. */
+export interface Peer {
+  readonly section: "store" | "sink";
+  readonly address: HostPort | { readonly path: string };
+}
+
+/** `cause` is the code and the message of the error. */
+export function connectionMend(cause: string, { section, address }: Peer, subject: Subject): Mend {
+  const [server, option] = section === "store" ? ["store", "store.endpoints"] : ["broker", "sink.brokers"];
+  if ("path" in address)
+    return {
+      advice: `See whether the ${server} runs, and whether user ${subject.user} may write its socket.`,
+      commands: [command("namei", "-l", address.path)],
+    };
+  const { host, port } = address;
+  const shown = `${command("openssl", "s_client", "-connect", hostPortText(address))} < /dev/null | openssl x509 -noout -subject -issuer -dates -ext subjectAltName`;
+  if (/ENOTFOUND|EAI_AGAIN|Name resolution/.test(cause))
+    return {
+      advice: `Correct the name in ${option}, or this machine's DNS.`,
+      commands: [command("getent", "hosts", "--", host)],
+    };
+  if (/has expired|not yet valid|CERT_HAS_EXPIRED/.test(cause))
+    return { advice: `Renew the ${server}'s certificate, or set this machine's clock.`, commands: [shown] };
+  if (/ALTNAME|altnames/.test(cause))
+    return { advice: `Use a name in ${option} that the ${server}'s certificate has.`, commands: [shown] };
+  if (/unable to (verify|get)|self.signed|signature failure/.test(cause))
+    return {
+      advice: `Set ${section}.tls.ca to the authority that has signed the ${server}'s certificate.`,
+      commands: [shown],
+    };
+  if (/certificate|tls\.cert|alert/i.test(cause))
+    return editConfig(
+      subject,
+      `Set ${section}.tls.cert and ${section}.tls.key to a certificate that the ${server} trusts.`,
+    );
+  if (/ECONNREFUSED|ETIMEDOUT|UNREACH|no answer|no connection|timed out/i.test(cause)) {
+    return {
+      advice: `See whether the ${server} runs, and whether a firewall is in the way. On ${host}, this shows who listens.`,
+      commands: [command("ss", "-ltnp", `sport = :${port}`)],
+    };
+  }
+  const tls = section === "store" ? "https:// or http://" : "sink.tls.enabled and sink.sasl";
+  return editConfig(subject, `See whether ${option} has the right port, and whether ${tls} fit it.`);
+}

@@ -1,0 +1,180 @@
+/** The agent's list, and its place in the fleet. */
+import type { AgentConfig } from "../../../conf/agent-config.ts";
+import type { AgentStatus } from "../../../conf/agent-status.ts";
+import { type Finding, failed, ok, skipped, warning } from "./finding.ts";
+import { edit, editConfig, editOption, logctl } from "./mends.ts";
+import type { Subject } from "./subject.ts";
+import { command, counted, durationText, sizeText, someOf } from "./words.ts";
+
+const WARNINGS_SHOWN_MAX = 5;
+/** A line that waits for so long is not just on its way. */
+const UNACKED_MS_MAX = 60_000;
+/** Other checks find the causes of these, or nobody has to act. */
+const FLAGS_LEFT_OUT =
+  /^(?:topic-(?!waiting)|more-topic-flags|worst-truncated|identity-con|address-shared|another-machine|memory-limits-reading|config-slip)/;
+
+export type ListState =
+  | { readonly kind: "unread"; readonly why: string }
+  | { readonly kind: "missing"; readonly key: string }
+  /** `key` has the mistake. */
+  | { readonly kind: "refused"; readonly key: string; readonly reason: string }
+  | {
+      readonly kind: "valid";
+      readonly entries: number;
+      readonly revision: number;
+      readonly keys: readonly string[];
+      readonly warnings: readonly string[];
+      readonly groupsWithoutList: readonly { readonly group: string; readonly key: string }[];
+    };
+
+export interface ListFacts {
+  readonly state: ListState;
+  /** The entries of the last good list, if the other checks go by it. */
+  readonly keptEntries: number | undefined;
+}
+
+/** An agent that shows itself under the identity. */
+export interface Claimant {
+  /** Undefined: it cannot be read. */
+  readonly status: AgentStatus | undefined;
+  /** Its lease is one that the data folder remembers. */
+  readonly hasOurLease: boolean;
+}
+
+export interface IdentityFacts {
+  readonly ip: string;
+  readonly hostname: string;
+  /** Sentences about the choice of `ip: auto`. */
+  readonly doubts: readonly string[];
+  /** A text: why the store has not told. */
+  readonly claimants: readonly Claimant[] | string;
+}
+
+interface Context {
+  readonly store: AgentConfig["store"];
+  readonly subject: Subject;
+}
+
+export function judgeList({ state, keptEntries }: ListFacts, { store }: Context): readonly Finding[] {
+  const kept =
+    keptEntries === undefined
+      ? ""
+      : `; the checks below go by the last good list (${counted(keptEntries, "entry", "entries")})`;
+  const put = (key: string) => [edit("list.json"), `${logctl(store, "put", "--", key)} < list.json`];
+  switch (state.kind) {
+    case "unread":
+      return [skipped(state.why + kept)];
+    case "missing": {
+      const advice =
+        'Put a list, such as [{"path": "/var/log/syslog", "topic": "syslog"}], or add the agent to a group.';
+      return [
+        failed(`the store has no list under ${state.key}, and none of a group${kept}`, {
+          advice,
+          commands: put(state.key),
+        }),
+      ];
+    }
+    case "refused": {
+      const get = `${logctl(store, "get", "--print-value-only", "--", state.key)} > list.json`;
+      return [
+        failed(`the agent refuses ${state.key}: ${state.reason}${kept}`, {
+          commands: [get, ...put(state.key)],
+        }),
+      ];
+    }
+    case "valid": {
+      const { entries, revision, keys, warnings, groupsWithoutList } = state;
+      return [
+        ok(`${counted(entries, "entry", "entries")} at revision ${revision}, from ${someOf(keys)}`),
+        ...groupsWithoutList.map(({ group, key }) =>
+          warning(`group ${group} has no list`, {
+            advice: "Correct the name, or put a list for the group.",
+            commands: put(key),
+          }),
+        ),
+        ...warnings
+          .slice(0, WARNINGS_SHOWN_MAX)
+          .map((text) =>
+            warning(text, {
+              advice: "Correct the entry and put the list again, or leave it if it is meant so.",
+            }),
+          ),
+      ];
+    }
+    default:
+      return state satisfies never;
+  }
+}
+
+/** `why` are the reasons why no endpoint has a route. */
+export function judgeNoIdentity(why: readonly string[], subject: Subject): Finding {
+  const text = `ip is auto, and this machine's address cannot be found${why.length === 0 ? "" : `: ${someOf(why)}`}`;
+  return failed(text, editConfig(subject, "Look at the network, or set ip: to a name."));
+}
+
+export function judgeIdentity(facts: IdentityFacts, context: Context): readonly Finding[] {
+  const { ip, claimants } = facts;
+  const { subject, store } = context;
+  const doubts = facts.doubts.map((text) =>
+    warning(text, editConfig(subject, "Put a list under the machine's address, or set ip: to a name.")),
+  );
+  if (typeof claimants === "string") return [skipped(`${claimants}; the agent goes by ${ip}`), ...doubts];
+  const own = claimants.find((claimant) => isOwn(claimant, facts, subject));
+  const others = claimants.filter((claimant) => claimant !== own);
+  if (others.length > 0) {
+    const names = others.map(({ status }) =>
+      status?.instance ? `process ${status.instance.pid} on ${status.instance.host}` : "one without a name",
+    );
+    const mend = editOption(subject, {
+      variable: "LOGAGENT_IP",
+      advice: "Give one of them another ip:, and put a list for it.",
+    });
+    return [failed(`another agent has the identity ${ip}: ${someOf(names)}`, mend), ...doubts];
+  }
+  if (subject.process === undefined) return [ok(`no other agent has the identity ${ip}`), ...doubts];
+  if (own?.status === undefined) {
+    const advice = "It may have just started, or run with other values than were checked. Its log says more.";
+    const commands =
+      subject.unit === undefined
+        ? []
+        : [command("journalctl", "--no-pager", "-n", 20, "-u", subject.unit.name)];
+    return [
+      warning(`the agent runs, and the store has no status of it under ${ip}`, { advice, commands }),
+      ...doubts,
+    ];
+  }
+  const page = logctl(store, "agents", ip);
+  return [
+    ok(`this agent alone has the identity ${ip}`),
+    ...doubts,
+    ...complaintsIn(own.status, { page, subject }),
+  ];
+}
+
+/** The status of an agent that was killed stays until its lease is over. A clone has its leases too, and another host name. */
+function isOwn(
+  { status, hasOurLease }: Claimant,
+  { hostname }: IdentityFacts,
+  { process }: Subject,
+): boolean {
+  const instance = status?.instance;
+  if (instance === undefined) return hasOurLease;
+  return instance.host === hostname && (hasOurLease || instance.pid === process?.ownPid);
+}
+
+/** What only the running agent knows. */
+function complaintsIn(
+  { flags, details, totals }: AgentStatus,
+  { page, subject }: { page: string; subject: Subject },
+): readonly Finding[] {
+  const said = flags.filter((flag) => !FLAGS_LEFT_OUT.test(flag)).map((flag) => details?.[flag] ?? flag);
+  if (totals.oldestUnackedAgeMs > UNACKED_MS_MAX)
+    said.push(`lines have waited for ${durationText(totals.oldestUnackedAgeMs)}`);
+  const audit = command("logagent", "audit", "--config", subject.configFile);
+  return [
+    ...(said.length === 0 ? [] : [warning(`its status says: ${someOf(said)}`, { commands: [page] })]),
+    ...(totals.bytesLost === 0
+      ? []
+      : [warning(`it has lost ${sizeText(totals.bytesLost)} since its start`, { commands: [audit] })]),
+  ];
+}

@@ -1,0 +1,50 @@
+/** Names in one sentence. */
+const NAMES_SHOWN_MAX = 3;
+const PLAIN_WORD = /^[\w@%+=:,./-]+$/;
+/** What would move a terminal's cursor, end a line or stay unseen. */
+const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
+
+/** `1 file`, `3 files` */
+export function counted(count: number, one: string, many = `${one}s`): string {
+  return `${count} ${count === 1 ? one : many}`;
+}
+
+/** `a, b, c and 7 more` */
+export function someOf(names: readonly string[]): string {
+  const more = names.length - NAMES_SHOWN_MAX;
+  return names.slice(0, NAMES_SHOWN_MAX).join(", ") + (more > 0 ? ` and ${more} more` : "");
+}
+
+/** `512 B`, `1.5 GiB` */
+export function sizeText(bytes: number): string {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  return `${Number((bytes / 1024 ** power).toFixed(1))} ${units[power]}`;
+}
+
+/** `40 s`, `12 min`, `5 h`, `30 days` */
+export function durationText(ms: number): string {
+  const seconds = Math.round(Math.abs(ms) / 1000);
+  if (seconds < 120) return `${seconds} s`;
+  if (seconds < 7_200) return `${Math.round(seconds / 60)} min`;
+  return seconds < 172_800 ? `${Math.round(seconds / 3_600)} h` : `${Math.round(seconds / 86_400)} days`;
+}
+
+/** Text that cannot steer a terminal: such characters are written as the bytes that they are. */
+export function printable(text: string): string {
+  return text.replace(UNPRINTABLE, (character) =>
+    [...Buffer.from(character)].map((byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join(""),
+  );
+}
+
+/** A line for a shell, in which each word stays one word and is only text. */
+export function command(...words: readonly (string | number)[]): string {
+  return words.map((word) => shellWord(String(word))).join(" ");
+}
+
+function shellWord(word: string): string {
+  if (PLAIN_WORD.test(word)) return word;
+  if (printable(word) === word) return `'${word.replaceAll("'", `'\\''`)}'`;
+  // Only these quotes can hold a line end that is not pasted as one (bash, zsh, POSIX.1-2024).
+  return `$'${printable(word.replace(/[\\']/g, "\\$&"))}'`;
+}
