@@ -15,6 +15,7 @@ const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   preview: async () => (await import("./commands/preview.ts")).previewCommand(),
   explain: async () => (await import("./commands/explain.ts")).explainCommand(),
   audit: async () => (await import("./commands/audit.ts")).auditCommand(),
+  doctor: async () => (await import("./commands/doctor.ts")).doctorCommand(),
 };
 
 /** Exit codes of every command. */

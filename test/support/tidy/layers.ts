@@ -27,7 +27,7 @@ const AGENT_STEPS: readonly (readonly string[])[] = [
   ["journal", "syslog"],
   ["config"],
   ["identity"],
-  ["commands", "."],
+  ["commands", "doctor", "."],
 ];
 
 /** The folders of logagent/source/, and the files above them. */
@@ -116,6 +116,7 @@ const PURE = [
   "logagent/container/",
   "logagent/rules/",
   "logagent/source/lanes/",
+  "logagent/doctor/judge/",
   "logagent/task/diff.ts",
   "logagent/messages/message-rules.ts",
   "logagent/identity/choose-identity.ts",
