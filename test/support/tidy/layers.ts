@@ -117,6 +117,8 @@ const PURE = [
   "logagent/rules/",
   "logagent/source/lanes/",
   "logagent/doctor/judge/",
+  "logagent/syslog/wire/",
+  "logagent/syslog/buffer/frame.ts",
   "logagent/task/diff.ts",
   "logagent/messages/message-rules.ts",
   "logagent/identity/choose-identity.ts",
