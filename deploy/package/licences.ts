@@ -1,0 +1,37 @@
+import { globSync, readFileSync } from "node:fs";
+import path from "node:path";
+
+/** Licences of what is compiled into a library's native part, below the library's folder. */
+const COMPILED_IN: Readonly<Record<string, readonly string[]>> = {
+  lmdb: ["dependencies/lmdb/libraries/liblmdb/{COPYRIGHT,LICENSE}", "dependencies/lz4/lib/LICENSE"],
+  koffi: ["vendor/*/LICENSE*"],
+};
+/** Libraries that have their licences only in the comment at the top of these files. */
+const IN_COMMENTS: Readonly<Record<string, readonly string[]>> = {
+  "@bufbuild/protobuf": ["dist/esm/index.js", "dist/esm/wire/varint.js"],
+};
+const OWN = "{LICEN[CS]E,Licen[cs]e,licen[cs]e,COPYING,NOTICE}*";
+const RULE = "=".repeat(79);
+
+/** The licences of npm packages, given by their folders, as one text in the order of their names. */
+export function licencesOf(folders: readonly string[]): string {
+  return [...new Set(folders.map(licenceOf))].sort().join("\n");
+}
+
+function licenceOf(folder: string): string {
+  const read = (file: string) => readFileSync(path.join(folder, file), "utf8").replaceAll("\r\n", "\n");
+  const { name, version, license, author } = JSON.parse(read("package.json"));
+  const texts = [
+    ...globSync([OWN, ...(COMPILED_IN[name] ?? [])], { cwd: folder })
+      .sort()
+      .map((file) => `${file}:\n\n${read(file).trimEnd()}\n`),
+    ...(IN_COMMENTS[name] ?? []).map((file) => `${file}:\n\n${/^(\/\/.*\n)*/.exec(read(file))?.[0]}`),
+  ];
+  if (texts.length === 0) {
+    if (typeof license !== "string") throw new Error(`Cannot pack ${name} ${version}: it names no licence`);
+    texts.push(
+      `Its package has no text of its licence, which is ${license}. Its author is ${author?.name ?? author ?? "not named"}.\n`,
+    );
+  }
+  return `${RULE}\n${name} ${version}\n${RULE}\n\n${texts.join("\n")}`;
+}
