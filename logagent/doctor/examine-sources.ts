@@ -6,7 +6,7 @@ import { compileAllowList } from "../source/disk/allow-list.ts";
 import { MountTable } from "../source/disk/mount-table.ts";
 import { type Visit, WITHOUT_RIGHTS, within } from "./examination.ts";
 import { type FileLook, lookAtFiles } from "./facts/files.ts";
-import { lookAtJournal, lookAtSyslog } from "./facts/messages.ts";
+import { buffersGrowth, lookAtJournal, lookAtSyslog } from "./facts/messages.ts";
 import { judgeFiles } from "./judge/files.ts";
 import { type Finding, failed, orOk, skipped } from "./judge/finding.ts";
 import { judgeJournal, judgeSyslog } from "./judge/messages.ts";
@@ -60,7 +60,7 @@ export async function examineSources(
   return {
     ...topicsOf(entries, looked),
     needs: left === 0 ? { files: look.seen.size, folders: folders.size } : undefined,
-    buffersBytes: entries.reduce((sum, { syslog }) => sum + (syslog?.bufferBytes ?? 0), 0),
+    buffersBytes: buffersGrowth(entries, config.dataDir),
   };
 }
 
@@ -69,7 +69,8 @@ async function examineEntry(entry: Entry, look: FileLook, { subject, config }: V
   if (entry.journal !== undefined)
     return { findings: judgeJournal(await lookAtJournal(entry, look), subject) };
   if (entry.syslog !== undefined) {
-    const hasCertificate = false;
+    const { cert, key } = config.syslog.tls;
+    const hasCertificate = cert !== undefined && key !== undefined;
     return { findings: judgeSyslog(await lookAtSyslog(entry, look), { subject, hasCertificate }) };
   }
   const facts = await lookAtFiles(entry, look);

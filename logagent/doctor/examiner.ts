@@ -27,14 +27,7 @@ export async function runExaminer(
 ): Promise<readonly Result[]> {
   const { subject } = found;
   const { words, changesUser } = launcherOf(found);
-  const [program = "", ...rest] = [
-    ...words,
-    process.execPath,
-    ...process.execArgv,
-    process.argv[1] ?? "",
-    "doctor",
-    EXAMINER_OPTION,
-  ];
+  const [program = "", ...rest] = [...words, ...ownCommandLine(), "doctor", EXAMINER_OPTION];
   // Passwords go by the pipe. The other variables have to be there when Node starts.
   const variables = Object.entries(subject.variables).filter(([name]) => !name.startsWith("LOGAGENT_"));
   const child = spawn(program, rest, {
@@ -101,8 +94,21 @@ function launcherOf({ subject, caller, namespaces }: Found): {
   const sets = (uid === 0 ? ["bounding-set", "inh-caps"] : ["inh-caps", "ambient-caps"]).map(
     (set) => `--${set}=${signed}`,
   );
-  const user = [`--reuid=${uid}`, `--regid=${gid}`, `--groups=${groups.join(",")}`];
+  // A user namespace may forbid setgroups(2), also for the groups that a process has.
+  const isSameUser = isDeepStrictEqual({ ...account, capabilities: [] }, { ...caller, capabilities: [] });
+  const user = isSameUser ? [] : [`--reuid=${uid}`, `--regid=${gid}`, `--groups=${groups.join(",")}`];
   return { words: [...enter, "setpriv", ...user, ...sets, "--"], changesUser: false };
+}
+
+/** What starts this program again. The launcher of the packages serves several commands, and takes the name of one. */
+function ownCommandLine(): readonly string[] {
+  const [, script = ""] = process.argv;
+  return [
+    process.execPath,
+    ...process.execArgv,
+    script,
+    ...(script.endsWith("/launch.cjs") ? ["logagent"] : []),
+  ];
 }
 
 function withUntold(results: readonly Result[], why: string): readonly Result[] {

@@ -99,9 +99,10 @@ export function isKafka({ sink }: AgentConfig): boolean {
 }
 
 function tlsSections(config: AgentConfig): readonly (readonly [Section, TlsPaths])[] {
-  const { store, sink } = config;
+  const { store, sink, syslog } = config;
   return [
     ["store", store.tls],
+    ["syslog", syslog.tls],
     ...(isKafka(config) && sink.tls.enabled ? [["sink", sink.tls] as const] : []),
   ];
 }

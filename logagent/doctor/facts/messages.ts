@@ -1,13 +1,19 @@
 /** The sources that are no files. */
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
+import { readdirSync } from "node:fs";
 import { isIPv6, SocketAddress } from "node:net";
-import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { join } from "node:path";
+import { errorCode, errorMessage, unlessSystemError } from "../../../base/errors.ts";
 import { escapeGlob } from "../../../base/glob.ts";
 import type { Abortable } from "../../../base/until-aborted.ts";
-import type { JournalEntry, SyslogEntry } from "../../../conf/collect-config.ts";
+import type { Entry, JournalEntry, SyslogEntry } from "../../../conf/collect-config.ts";
 import { JOURNAL_DIRECTORY_DEFAULT, type Journal } from "../../../conf/journal-field.ts";
 import { type SyslogAddress, syslogAddress } from "../../../conf/syslog-address.ts";
+import { dataPath } from "../../own/data-files.ts";
+import { compileAllowList } from "../../source/disk/allow-list.ts";
+import { statOf } from "../../source/disk/stat-of.ts";
+import { bufferFolder } from "../../syslog/buffer-folders.ts";
 import type { JournalFacts, Listener, SyslogFacts } from "../judge/messages.ts";
 import { type FileLook, lookAtFiles } from "./files.ts";
 import { textOf } from "./processes.ts";
@@ -22,16 +28,14 @@ const LISTENING = { tcp: "0A", udp: "07" } as const;
 export async function lookAtJournal({ path, journal }: JournalEntry, look: FileLook): Promise<JournalFacts> {
   const folders =
     journal.directory === undefined ? [JOURNAL_DIRECTORY_DEFAULT, VOLATILE_DIRECTORY] : [journal.directory];
-  const anywhere = {
-    ...look,
-    seen: new Set<string>(),
-    limits: { mounts: look.limits.mounts, allow: { patterns: [], allows: () => true } },
-  };
+  // The journal of this machine is allowed as a whole, wherever journald keeps it.
+  const allow = journal.directory === undefined ? compileAllowList(["/**"]) : look.limits.allow;
+  const ofJournal = { ...look, seen: new Set<string>(), limits: { ...look.limits, allow } };
   const files = await Promise.all(
     folders.map((folder) =>
       lookAtFiles(
-        { path: `${escapeGlob(folder)}/**/*.journal`, topic: "", fields: {}, excludePaths: [] },
-        anywhere,
+        { path: `${escapeGlob(folder)}/**/*.journal*`, topic: "", fields: {}, excludePaths: [] },
+        ofJournal,
       ),
     ),
   );
@@ -61,6 +65,23 @@ export async function lookAtSyslog({ path, syslog }: SyslogEntry, options: Abort
     unprivilegedFrom: Number(textOf("/proc/sys/net/ipv4/ip_unprivileged_port_start") ?? 1024),
     listeners: listenersAt(address),
   };
+}
+
+/** How many bytes the buffers of syslog entries may still grow by. */
+export function buffersGrowth(entries: readonly Entry[], dataDir: string): number {
+  let bytes = 0;
+  for (const entry of entries) {
+    if (entry.syslog === undefined) continue;
+    const folder = bufferFolder(dataPath(dataDir, "syslogBuffers"), entry);
+    const sizes = (unlessSystemError(() => readdirSync(folder)) ?? []).map((name) =>
+      Number(statOf(join(folder, name))?.size ?? 0),
+    );
+    bytes += Math.max(
+      0,
+      sizes.reduce((left, size) => left - size, entry.syslog.bufferBytes),
+    );
+  }
+  return bytes;
 }
 
 function filtersOf({ units = [], identifiers = [], priority, directory }: Journal): readonly string[] {

@@ -76,7 +76,9 @@ function rightsOf(subject: Subject, { askedUser, words }: AgentFacts): Finding {
   }[origin];
   const capabilities = account.capabilities.map((name) => `CAP_${name.toUpperCase()}`);
   const more =
-    account.uid === 0 && capabilities.length > 0 ? [] : [capabilities.join(", ") || "no capabilities"];
+    account.uid === 0 && account.capabilities.includes("dac_override")
+      ? []
+      : [capabilities.join(", ") || "no capabilities"];
   const who = `user ${user} (${[`groups ${groupNames.join(", ")}`, ...more].join("; ")}), from ${whose}`;
   if (!subject.hasRights) {
     const commands = [command("sudo", "logagent", "doctor", ...words)];

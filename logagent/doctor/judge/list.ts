@@ -92,13 +92,11 @@ export function judgeList({ state, keptEntries }: ListFacts, { store }: Context)
             commands: put(key),
           }),
         ),
-        ...warnings
-          .slice(0, WARNINGS_SHOWN_MAX)
-          .map((text) =>
-            warning(text, {
-              advice: "Correct the entry and put the list again, or leave it if it is meant so.",
-            }),
-          ),
+        ...warnings.slice(0, WARNINGS_SHOWN_MAX).map((text) =>
+          warning(text, {
+            advice: "Correct the entry and put the list again, or leave it if it is meant so.",
+          }),
+        ),
       ];
     }
     default:

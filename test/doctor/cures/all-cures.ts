@@ -1,0 +1,13 @@
+// Started by run-cures.ts, in a network that has nothing yet.
+import { must } from "../../support/namespace.ts";
+import { fileCures } from "./files.ts";
+import { kafkaCures } from "./kafka.ts";
+import { storeCures } from "./store.ts";
+import { unitCures } from "./unit.ts";
+
+must("ip", "link", "set", "lo", "up");
+
+fileCures();
+storeCures();
+kafkaCures();
+unitCures();

@@ -1,0 +1,110 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import path from "node:path";
+import { test } from "node:test";
+import { CHECKS } from "../../logagent/doctor/judge/finding.ts";
+import { sharedKafka, uniqueTopic, withAdmin } from "../support/kafka.ts";
+import { eventually, runBin } from "../support/process.ts";
+import { startLogstore } from "../support/scene.ts";
+import { Practice, RUN } from "./practice.ts";
+
+test("logagent doctor finds a missing list and topic, changes nothing, and passes when they are there", async () => {
+  await using store = await startLogstore();
+  const kafka = await sharedKafka();
+  const practice = new Practice(store.endpoint);
+  const topic = uniqueTopic("doctor");
+  practice.configure({ sink: { brokers: kafka.brokers } });
+
+  const empty = await practice.doctor();
+  empty.all("skipped", "sources", "topics", "open-files", "inotify");
+  writeFileSync(
+    path.join(practice.folder, "list.json"),
+    JSON.stringify([{ path: practice.log("app.log"), topic }]),
+  );
+  await practice.sh(empty.has("list", "failed", /no list/).commands, { EDITOR: "true" });
+
+  const state = () => practice.sh([`logctl --endpoints=${store.endpoint} get '' --prefix -w json`]);
+  const before = await state();
+  const missing = await practice.doctor();
+  assert.match(
+    missing.has("topics", "failed", /does not exist/).commands.join(),
+    /^kafka-topics.sh .* --create /,
+  );
+  assert.equal(await state(), before);
+  assert.match(await practice.logctl("lease", "list"), /found 0 leases/);
+  assert.ok(!(await withAdmin(kafka.brokers, (admin) => admin.listTopics())).includes(topic));
+  assert.ok(!existsSync(practice.dataDir));
+
+  await kafka.createTopic(topic);
+  await using agent = await practice.startAgent();
+  await eventually(async () => assert.match(await state(), /"count":3/), RUN);
+  const well = await practice.doctor();
+  well.has("agent", "ok", new RegExp(`runs as process ${agent.pid}$`));
+  well.all("ok", ...CHECKS.filter((check) => !["agent", "clock", "disk"].includes(check)));
+  well.has("clock", "ok", /of the clock of http:/);
+  well.has("topics", "ok", /may be written/);
+
+  const twin = new Practice(store.endpoint);
+  (await twin.doctor()).has("identity", "failed", new RegExp(`another agent .* process ${agent.pid} on `));
+
+  await practice.put([{ path: "/etc/passwd", topic }]);
+  const refused = await practice.doctor();
+  refused.has(
+    "list",
+    "failed",
+    /refuses \/logagent\/web1\/collect_config: .*allow.*last good list \(1 entry\)/,
+  );
+  refused.all("ok", "sources", "topics");
+});
+
+test("logagent doctor mends a login by the commands that it prints, and prints no password", async () => {
+  await using store = await startLogstore();
+  const practice = new Practice(store.endpoint);
+  const root = { ETCDCTL_PASSWORD: "of-root" };
+  await practice.put([]);
+  await practice.logctl("user", "add", "root:of-root");
+  await practice.logctl("user", "add", "web:a-good-secret");
+  await practice.logctl("auth", "enable");
+
+  practice.configure({ store: { username: "web", password: "a-wrong-secret" } });
+  const wrong = await practice.doctor();
+  wrong.has("login", "failed", /refuses user web/);
+  wrong.all("ok", "store");
+  wrong.all("skipped", "list", "identity");
+
+  practice.configure({ store: { username: "web", password: "a-good-secret" } });
+  const bare = await practice.doctor();
+  await practice.sh(bare.has("login", "failed", /user web may not read .* and 6 more/).commands, root);
+  const mended = await practice.doctor();
+  mended.all("ok", "login", "list", "identity");
+
+  const revoke = "role revoke-permission logagent-web1 /logagent/web1/status";
+  await practice.logctl("--user=root:of-root", ...revoke.split(" "));
+  (await practice.doctor()).has("login", "failed", /may not write \/logagent\/web1\/status$/);
+
+  writeFileSync(practice.configFile, 'store:\n  password: "a-torn-secret\n  username: [web\n');
+  const torn = await practice.doctor();
+  torn.all("failed", "config");
+  torn.all("skipped", "data", "store", "login", "sink", "disk");
+  for (const report of [wrong, bare, mended, torn]) assert.doesNotMatch(report.printed, /-secret/);
+});
+
+test("logagent doctor ends when the servers are silent, and passes nothing that needs them", async () => {
+  await using silent = createServer((socket) => socket.on("error", () => undefined).resume());
+  await once(silent.listen(0, "127.0.0.1"), "listening");
+  const address = `127.0.0.1:${(silent.address() as AddressInfo).port}`;
+  const practice = new Practice(`http://${address}`);
+  practice.configure({ sink: { brokers: [address] } });
+  const report = await practice.doctor("--timeout", "2");
+  report.has("store", "failed", /no answer|no connection/);
+  report.has("sink", "failed", /no answer within 2 s/);
+  report.all("skipped", "login", "list", "identity", "sources", "topics");
+});
+
+test("logagent doctor ends with 2 for wrong usage, and the manual names each of its checks", async () => {
+  assert.equal((await runBin("logagent", ["doctor", "--timeout", "soon"])).code, 2);
+  const manual = readFileSync(path.join(import.meta.dirname, "../../docs/operations/doctor.md"), "utf8");
+  for (const check of CHECKS) assert.ok(manual.includes(`| \`${check}\` |`), check);
+});
