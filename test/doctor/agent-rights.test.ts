@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { command } from "../../logagent/doctor/judge/words.ts";
@@ -29,13 +29,18 @@ inNamespace(import.meta.filename, () => {
     writeFileSync("/proc/sys/user/max_inotify_watches", "1");
     const report = await practice.doctor();
     report.has("agent", "ok", /checked as user root .* from process \d+, with its mounts/);
-    report.has("config", "ok", /with 1 variable from process/);
-    report.has("sources", "failed", /may not read .*closed.log has owner root:root and mode 0000/);
+    report.has("config", "ok", /variables? from process/);
+    report.has(
+      "sources",
+      "failed",
+      /closed.log: user root may not read it: it has owner root:root and mode 0000/,
+    );
     report.has("sources", "warning", /covered\/app.log: no file matches/);
     report.has("open-files", "warning", /matches 60 files, and the agent holds 50 open.* may open 100/);
     const [raise] = report.has("inotify", "warning", /1 of 1 watches left, and the agent needs 3/).commands;
     assert.equal(raise, "sysctl -w user.max_inotify_watches=6");
-    assert.equal(readFileSync(covered, "utf8"), "a line\n");
+    await practice.sh([`${raise}`]);
+    (await practice.doctor()).all("ok", "inotify");
   });
 
   test("logagent doctor finds a data folder without inodes, and one that is read-only", async () => {

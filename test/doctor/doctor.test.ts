@@ -62,7 +62,7 @@ test("logagent doctor finds a missing list and topic, changes nothing, and passe
 test("logagent doctor mends a login by the commands that it prints, and prints no password", async () => {
   await using store = await startLogstore();
   const practice = new Practice(store.endpoint);
-  const root = { ETCDCTL_PASSWORD: "of-root" };
+  const root = { types: "of-root" };
   await practice.put([]);
   await practice.logctl("user", "add", "root:of-root");
   await practice.logctl("user", "add", "web:a-good-secret");

@@ -127,10 +127,15 @@ export class Practice {
     return new Report(await run(process.execPath, all, RUN));
   }
 
-  /** Runs lines as they are, in the folder. Throws if one fails. */
-  async sh(lines: readonly string[], env: Record<string, string> = {}): Promise<string> {
+  /** Runs lines as they are, in the folder, with variables. `types` is the answer to each question. Throws if one fails. */
+  async sh(lines: readonly string[], { types, ...env }: Record<string, string> = {}): Promise<string> {
+    const typing = types === undefined ? [] : [`exec < <(${command("yes", types)})`];
     const options = { ...RUN, cwd: this.folder, env: { PATH: `${this.#bin}:${process.env.PATH}`, ...env } };
-    const { code, stdout, stderr } = await run("bash", ["-e", "-c", lines.join("\n")], options);
+    const { code, stdout, stderr } = await run(
+      "bash",
+      ["-e", "-c", [...typing, ...lines].join("\n")],
+      options,
+    );
     assert.equal(code, 0, `${lines.join("\n")}\n${stdout}${stderr}`);
     return stdout;
   }

@@ -58,7 +58,7 @@ export async function lookAtFiles(entry: Pattern, look: FileLook): Promise<FileF
   return {
     pattern: entry.path,
     root: globs[0]?.literalPrefix ?? entry.path,
-    namePattern: globs.length === 1 ? name : undefined,
+    namePattern: /[{}]/.test(name) ? undefined : name,
     readable,
     denials: [
       ...(await denialsOf(deniedFolders, "folder", look)),

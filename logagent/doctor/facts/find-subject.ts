@@ -49,14 +49,11 @@ export async function findSubject(asked: Asked, options: Abortable): Promise<Fou
   invariant(self !== undefined, "/proc is mounted");
   const { configFile, unit } = await findUnit(asked, options);
   const expected = nextVariables({ configFile, unit });
-  const { dataDir } = await loadAgentConfig(configFile, expected.variables).then(
-    ({ config }) => config,
-    () => ({ dataDir: undefined }),
-  );
-  // A process is never found by its command line: any user can start one that looks like the agent, with endpoints of their own.
-  const owner = dataDir === undefined ? undefined : await folderOwner(dataDir).catch(() => undefined);
-  const pid = owner?.pid ?? unit?.mainPid;
-  const running = pid === undefined ? undefined : readProcess(pid);
+  const { running, isUnseen, isConfigNewer } = await findProcess({
+    configFile,
+    unit,
+    variables: expected.variables,
+  });
   const ownUnit = running === undefined || unit?.mainPid !== undefined ? unit : undefined;
   const { unreadableVariableFiles, ...variables } =
     ownUnit === undefined && running?.variables !== undefined ? variablesOfProcess(running) : expected;
@@ -64,7 +61,7 @@ export async function findSubject(asked: Asked, options: Abortable): Promise<Fou
     { running, unit: ownUnit, asked, configFile, caller: self.account },
     options,
   );
-  const hasRights = self.account.uid === 0 || isDeepStrictEqual(account, self.account);
+  const hasRights = !isUnseen && (self.account.uid === 0 || isDeepStrictEqual(account, self.account));
   const way = running !== undefined && hasRights ? wayInto(running.pid) : undefined;
   const subject: Subject = {
     configFile,
@@ -73,6 +70,7 @@ export async function findSubject(asked: Asked, options: Abortable): Promise<Fou
     account,
     groupNames: await Promise.all(account.groups.map((gid) => nameOf("group", gid, options))),
     process: running && { ...running, variables: running.variables && thatMatter(running.variables) },
+    isUnseen,
     unit: ownUnit,
     descriptorsMax: (running ?? ownUnit ?? self).descriptorsMax,
     ...variables,
@@ -80,14 +78,7 @@ export async function findSubject(asked: Asked, options: Abortable): Promise<Fou
     hasMounts: way !== undefined,
     programs: installedPrograms(),
   };
-  const changedAtMs = unlessSystemError(() => statSync(configFile).mtimeMs) ?? 0;
-  const facts = {
-    unreadableVariableFiles,
-    askedUser: asked.user,
-    isHeldElsewhere:
-      running === undefined && dataDir !== undefined && (await isFolderLocked(dataDir).catch(() => false)),
-    isConfigNewer: owner !== undefined && changedAtMs > owner.sinceMs,
-  };
+  const facts = { unreadableVariableFiles, askedUser: asked.user, isConfigNewer };
   return { subject, facts, caller: self.account, namespaces: way ?? [] };
 }
 
@@ -99,6 +90,25 @@ async function findUnit(asked: Asked, options: Abortable): Promise<Pick<Subject,
   const ofUnit = unit?.configFile ?? unit?.variables.LOGAGENT_CONFIG ?? PACKAGED.configFile;
   const configFile = resolve(asked.config ?? ofUnit);
   return { configFile, unit: configFile === ofUnit || asked.unit !== PACKAGED.unit ? unit : undefined };
+}
+
+/** Never by its command line: any user can start a process that looks like the agent, with endpoints of their own. */
+async function findProcess({
+  configFile,
+  unit,
+  variables,
+}: Pick<Subject, "configFile" | "unit" | "variables">) {
+  const dataDir = (await loadAgentConfig(configFile, variables).catch(() => undefined))?.config.dataDir;
+  const owner = dataDir === undefined ? undefined : await folderOwner(dataDir).catch(() => undefined);
+  const pid = owner?.pid ?? unit?.mainPid;
+  const running = pid === undefined ? undefined : readProcess(pid);
+  const changedAtMs = unlessSystemError(() => statSync(configFile).mtimeMs) ?? 0;
+  return {
+    running,
+    isUnseen:
+      running === undefined && dataDir !== undefined && (await isFolderLocked(dataDir).catch(() => false)),
+    isConfigNewer: owner !== undefined && changedAtMs > owner.sinceMs,
+  };
 }
 
 async function whose(

@@ -6,7 +6,7 @@ import { type Abortable, untilAborted } from "../../../base/until-aborted.ts";
 import type { AgentConfig } from "../../../conf/agent-config.ts";
 import { agentStatusSchema } from "../../../conf/agent-status.ts";
 import type { Entry } from "../../../conf/collect-config.ts";
-import { type HostLists, hostLists } from "../../../conf/fleet/host-lists.ts";
+import { type HostLists, hostLists, type Source } from "../../../conf/fleet/host-lists.ts";
 import { ALL, groupListKey, switchKey } from "../../../conf/fleet/keys.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
@@ -108,7 +108,7 @@ export async function askList(
       },
     };
   } catch (error) {
-    return { state: { kind: "refused", key: refusedKey(lists, host, asking), reason: errorMessage(error) } };
+    return { state: { kind: "refused", ...refusedKey(lists, host, asking), reason: errorMessage(error) } };
   }
 }
 
@@ -194,8 +194,11 @@ async function askOffer(
 }
 
 /** The first list with which the lists before it are refused. */
-function refusedKey({ lists, refusal }: HostLists, host: FollowedHost, { config }: Asking): string {
-  if (refusal !== undefined) return host.keys.groups;
+function refusedKey(
+  { lists, refusal, membership }: HostLists,
+  host: FollowedHost,
+  { config }: Asking,
+): Pick<Source, "key" | "isStaged"> {
   const isRefusedUpTo = (_: unknown, at: number) => {
     try {
       readLists({ lists: lists.slice(0, at + 1), refusal }, config, host);
@@ -204,5 +207,7 @@ function refusedKey({ lists, refusal }: HostLists, host: FollowedHost, { config 
       return true;
     }
   };
-  return lists.find(isRefusedUpTo)?.key ?? host.keys.list;
+  const { key = host.keys.list, isStaged = false } =
+    (refusal === undefined ? lists.find(isRefusedUpTo) : membership) ?? {};
+  return { key, isStaged };
 }

@@ -21,6 +21,8 @@ import { outputOf } from "./programs.ts";
 
 /** Where journald writes while /var/log/journal is not there. */
 const VOLATILE_DIRECTORY = "/run/log/journal";
+/** The name of a machine's folder, as a pattern. */
+const MACHINE_ID = "[0-9a-f]".repeat(32);
 /** Column `st` of /proc/net/tcp and udp. */
 const LISTENING = { tcp: "0A", udp: "07" } as const;
 
@@ -31,10 +33,18 @@ export async function lookAtJournal({ path, journal }: JournalEntry, look: FileL
   // The journal of this machine is allowed as a whole, wherever journald keeps it.
   const allow = journal.directory === undefined ? compileAllowList(["/**"]) : look.limits.allow;
   const ofJournal = { ...look, seen: new Set<string>(), limits: { ...look.limits, allow } };
+  const ownId = escapeGlob(textOf("/etc/machine-id")?.trim() || "none");
+  const machines = (folder: string) =>
+    journal.directory === undefined && folder === JOURNAL_DIRECTORY_DEFAULT ? ownId : MACHINE_ID;
   const files = await Promise.all(
     folders.map((folder) =>
       lookAtFiles(
-        { path: `${escapeGlob(folder)}/**/*.journal*`, topic: "", fields: {}, excludePaths: [] },
+        {
+          path: `${escapeGlob(folder)}{,/${machines(folder)}}/*.journal*`,
+          topic: "",
+          fields: {},
+          excludePaths: [],
+        },
         ofJournal,
       ),
     ),

@@ -21,9 +21,9 @@ export interface Obstacle {
   readonly mode: number;
 }
 
-/** `/var/log/app has owner app:app and mode 0750` */
-export function obstacleText({ path, owner, group, mode }: Obstacle): string {
-  return `${path} has owner ${owner}:${group} and mode ${(mode & 0o7777).toString(8).padStart(4, "0")}`;
+/** `/var/log/app has owner app:app and mode 0750`. `named` is the path that the sentence has named already. */
+export function obstacleText({ path, owner, group, mode }: Obstacle, named: string): string {
+  return `${path === named ? "it" : path} has owner ${owner}:${group} and mode ${(mode & 0o7777).toString(8).padStart(4, "0")}`;
 }
 
 /** Lets the agent read what lies behind an obstacle. `grants` does it for the files themselves, if no group does. */

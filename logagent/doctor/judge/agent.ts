@@ -5,12 +5,10 @@ import { command, someOf } from "./words.ts";
 
 /** What was noticed on the way to the subject. */
 export interface AgentFacts {
-  /** Clauses. */
   readonly unreadableVariableFiles: readonly { readonly path: string; readonly why: string }[];
   /** The value of `--user`. */
   readonly askedUser: string | undefined;
-  /** The data folder is locked by a process that cannot be seen from here. */
-  readonly isHeldElsewhere: boolean;
+
   readonly isConfigNewer: boolean;
   /** The doctor's own command line, for a second run. */
   readonly words: readonly string[];
@@ -18,8 +16,12 @@ export interface AgentFacts {
 
 /** Does the agent run, and whose rights do the other checks go by? */
 export function judgeAgent(subject: Subject, facts: AgentFacts): readonly Finding[] {
+  if (subject.isUnseen) {
+    const advice = "Run the doctor as root, or in the agent's container.";
+    return [failed("a process that cannot be seen from here holds the data folder", { advice })];
+  }
   return [
-    ...stateOf(subject, facts),
+    ...stateOf(subject),
     rightsOf(subject, facts),
     ...facts.unreadableVariableFiles.map(({ path, why }) =>
       failed(`cannot read the agent's variables in ${path}: ${why}`, {
@@ -30,7 +32,7 @@ export function judgeAgent(subject: Subject, facts: AgentFacts): readonly Findin
   ];
 }
 
-function stateOf({ process, unit, configFile }: Subject, facts: AgentFacts): readonly Finding[] {
+function stateOf({ process, unit, configFile }: Subject): readonly Finding[] {
   if (process?.isStopped) {
     const commands = [command("kill", "-CONT", process.pid)];
     return [failed(`process ${process.pid} is stopped by a signal or a debugger`, { commands })];
@@ -40,10 +42,6 @@ function stateOf({ process, unit, configFile }: Subject, facts: AgentFacts): rea
     if (unit === undefined || unit.isEnabled) return [runs];
     const commands = [command("systemctl", "enable", unit.name)];
     return [runs, warning(`${unit.name} does not start at the next boot`, { commands })];
-  }
-  if (facts.isHeldElsewhere) {
-    const advice = "Run the doctor in the agent's container: its rights and limits cannot be seen from here.";
-    return [warning("a process in another container holds the data folder", { advice })];
   }
   if (unit === undefined) {
     const advice = "Start it as its user, when nothing else fails.";

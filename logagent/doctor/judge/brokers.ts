@@ -3,7 +3,7 @@ import { hostPortText } from "../../../base/host-port.ts";
 import type { AgentConfig } from "../../../conf/agent-config.ts";
 import { connectionMend } from "./connections.ts";
 import { type Finding, failed, type Mend, ok, type Trouble, warning } from "./finding.ts";
-import { editConfig, editOption, kafkaTool } from "./mends.ts";
+import { editConfig, editOption } from "./mends.ts";
 import type { Subject } from "./subject.ts";
 import { command } from "./words.ts";
 
@@ -55,9 +55,9 @@ export function judgeBrokers({ brokers, pin }: ClusterFacts, context: Context): 
 }
 
 function mendOf(
-  { address, isConfigured, nodeId }: BrokerFacts,
+  { address, isConfigured }: BrokerFacts,
   { code, message }: Trouble,
-  { sink, subject }: Context,
+  { subject }: Context,
 ): Mend {
   if (/sink\.sasl\.mechanism|another login/.test(message))
     return editConfig(subject, "Set sink.sasl.mechanism to one that the broker offers at this port.");
@@ -66,20 +66,10 @@ function mendOf(
       variable: "LOGAGENT_SINK_SASL_PASSWORD",
       advice: "Correct the login under sink.sasl.",
     });
-  if (!isConfigured && /ENOTFOUND|EAI_AGAIN|ECONNREFUSED|UNREACH|ETIMEDOUT/.test(code ?? "")) {
-    const settings = kafkaTool(
-      sink,
-      "configs",
-      "--describe",
-      "--all",
-      "--entity-type=brokers",
-      `--entity-name=${nodeId}`,
-    );
-    return {
-      advice:
-        "Open the way to that address, or set advertised.listeners of the broker to one that this machine reaches.",
-      commands: [`${settings} | grep advertised.listeners`],
-    };
-  }
-  return connectionMend(`${code} ${message}`, { section: "sink", address }, subject);
+  const mend = connectionMend(`${code} ${message}`, { section: "sink", address }, subject);
+  if (isConfigured || !/ENOTFOUND|EAI_AGAIN|ECONNREFUSED|UNREACH|ETIMEDOUT/.test(code ?? "")) return mend;
+  // Kafka's own tools would be sent to the same address.
+  const advice =
+    "Open the way to that address, or set advertised.listeners of the broker to one that this machine reaches.";
+  return { ...mend, advice };
 }

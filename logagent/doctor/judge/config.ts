@@ -45,7 +45,7 @@ function judgeFile({ path, message, obstacle, isMissing }: FileProblem, subject:
   const hidden = judgeHidden(path, subject);
   if (hidden !== undefined) return hidden;
   if (obstacle !== undefined) {
-    const text = `user ${subject.user} may not read ${path}: ${obstacleText(obstacle)}`;
+    const text = `user ${subject.user} may not read ${path}: ${obstacleText(obstacle, path)}`;
     return failed(text, letReadFile(subject, obstacle));
   }
   if (path !== subject.configFile)

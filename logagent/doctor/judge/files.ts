@@ -78,7 +78,8 @@ function judgeDenial(
     command("setfacl", "-m", `u:${user}:rx,d:u:${user}:rX`, folder),
     ...ofFiles,
   ]);
-  const text = `${facts.pattern}: user ${user} may not read ${someOf(paths)}: ${obstacleText(obstacle)}`;
+  const named = someOf(paths);
+  const text = `${facts.pattern}: user ${user} may not read ${named === facts.pattern ? "it" : named}: ${obstacleText(obstacle, named)}`;
   const advice =
     "New files get the right too, unless they are made with mode 0600. Only CAP_DAC_READ_SEARCH reads those.";
   return failed(text, { advice, ...mend });

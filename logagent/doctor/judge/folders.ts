@@ -92,7 +92,7 @@ export function judgeFolder({ path, state }: FolderFacts, subject: Subject): Fin
       const { obstacle } = state;
       const own = [command("chown", `${user}:${account.gid}`, path), command("chmod", "u+rwx", path)];
       const mend = obstacle.path === obstacle.wanted ? { commands: own } : letRead(subject, obstacle, [make]);
-      return failed(`user ${user} may not write ${path}: ${obstacleText(obstacle)}`, mend);
+      return failed(`user ${user} may not write ${path}: ${obstacleText(obstacle, path)}`, mend);
     }
     case "unusable":
       return failed(`cannot use ${path}: ${state.message}`, editConfig(subject, "Name a folder."));

@@ -2,7 +2,7 @@
 import type { AgentConfig } from "../../../conf/agent-config.ts";
 import type { AgentStatus } from "../../../conf/agent-status.ts";
 import { type Finding, failed, ok, skipped, warning } from "./finding.ts";
-import { edit, editConfig, editOption, logctl } from "./mends.ts";
+import { edit, editConfig, editOption, logctl, withPassword } from "./mends.ts";
 import type { Subject } from "./subject.ts";
 import { command, counted, durationText, sizeText, someOf } from "./words.ts";
 
@@ -17,7 +17,7 @@ export type ListState =
   | { readonly kind: "unread"; readonly why: string }
   | { readonly kind: "missing"; readonly key: string }
   /** `key` has the mistake. */
-  | { readonly kind: "refused"; readonly key: string; readonly reason: string }
+  | { readonly kind: "refused"; readonly key: string; readonly isStaged: boolean; readonly reason: string }
   | {
       readonly kind: "valid";
       readonly entries: number;
@@ -60,7 +60,8 @@ export function judgeList({ state, keptEntries }: ListFacts, { store }: Context)
     keptEntries === undefined
       ? ""
       : `; the checks below go by the last good list (${counted(keptEntries, "entry", "entries")})`;
-  const put = (key: string) => [edit("list.json"), `${logctl(store, "put", "--", key)} < list.json`];
+  const put = (key: string, ...before: readonly string[]) =>
+    withPassword(store, [...before, edit("list.json"), `${logctl(store, "put", "--", key)} < list.json`]);
   switch (state.kind) {
     case "unread":
       return [skipped(state.why + kept)];
@@ -77,9 +78,12 @@ export function judgeList({ state, keptEntries }: ListFacts, { store }: Context)
     case "refused": {
       const get = `${logctl(store, "get", "--print-value-only", "--", state.key)} > list.json`;
       return [
-        failed(`the agent refuses ${state.key}: ${state.reason}${kept}`, {
-          commands: [get, ...put(state.key)],
-        }),
+        failed(
+          `the agent refuses ${state.isStaged ? "what a rollout brings for " : ""}${state.key}: ${state.reason}${kept}`,
+          {
+            commands: state.isStaged ? [logctl(store, "rollout", "status")] : put(state.key, get),
+          },
+        ),
       ];
     }
     case "valid": {
@@ -117,6 +121,8 @@ export function judgeIdentity(facts: IdentityFacts, context: Context): readonly 
     warning(text, editConfig(subject, "Put a list under the machine's address, or set ip: to a name.")),
   );
   if (typeof claimants === "string") return [skipped(`${claimants}; the agent goes by ${ip}`), ...doubts];
+  if (subject.isUnseen && claimants.length === 1)
+    return [skipped(`the agent with the identity ${ip} may be the one that cannot be seen`), ...doubts];
   const own = claimants.find((claimant) => isOwn(claimant, facts, subject));
   const others = claimants.filter((claimant) => claimant !== own);
   if (others.length > 0) {

@@ -4,7 +4,8 @@ import type { Mend } from "./finding.ts";
 import type { Subject } from "./subject.ts";
 import { command } from "./words.ts";
 
-const EDITOR = `"\${EDITOR:-vi}"`;
+/** Without quotes: an editor may come with flags. */
+const EDITOR = `\${EDITOR:-vi}`;
 
 export function edit(file: string): string {
   return `${EDITOR} ${command(file)}`;
@@ -71,6 +72,16 @@ export function logctl(
     ...(username === "" ? [] : ["--user=root"]),
     ...words,
   );
+}
+
+/** For lines of `logctl` whose input or output is a file. Its own question for the password would go there. */
+export function withPassword(
+  { username }: AgentConfig["store"],
+  lines: readonly string[],
+): readonly string[] {
+  if (username === "") return lines;
+  const ask = "read -rsp 'Password of root in the store: ' ETCDCTL_PASSWORD && export ETCDCTL_PASSWORD";
+  return [ask, ...lines, "unset ETCDCTL_PASSWORD"];
 }
 
 /** One of Kafka's own tools. Where the brokers want TLS or a login, it takes them from an administrator's file. */

@@ -71,6 +71,8 @@ export interface Subject {
   readonly account: Account;
   readonly groupNames: readonly string[];
   readonly process: AgentProcess | undefined;
+  /** A process holds the data folder, and cannot be seen: it is in another container, or of another user. */
+  readonly isUnseen: boolean;
   /** Only if it is this agent's. */
   readonly unit: Unit | undefined;
   readonly descriptorsMax: number | undefined;

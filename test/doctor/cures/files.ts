@@ -32,7 +32,9 @@ export function fileCures(): void {
       await practice.sh(
         closed.has("data", "failed", /is not there, and user nobody may not make it/).commands,
       );
-      await practice.sh(closed.has("sources", "failed", /outer has owner root:root and mode 0700/).commands);
+      await practice.sh(
+        closed.has("sources", "failed", /outer: it has owner root:root and mode 0700/).commands,
+      );
       await practice.sh(closed.has("sources", "failed", /link.log: .*hidden has owner/).commands);
       // Nobody could see what lay behind the first folder.
       await practice.sh((await practice.doctor(...AS_NOBODY)).has("sources", "failed", /touch hit/).commands);
@@ -64,6 +66,35 @@ export function fileCures(): void {
       assert.match(await practice.sh(full.has("disk", "failed").commands), /1\.\dM/);
       await practice.sh(full.has("data", "warning", /last-good.json/).commands);
       (await practice.doctor(...AS_NOBODY)).all("ok", "data");
+    });
+
+    test("a file that hangs whoever opens it", async () => {
+      const practice = new Practice("http://127.0.0.1:1");
+      const ca = path.join(practice.folder, "ca.pem");
+      must("mkfifo", ca);
+      practice.configure({ store: { tls: { ca } } });
+      const report = await practice.doctor("--timeout", "2");
+      report.has("agent", "failed", /not finished: no answer within 20 s/);
+      report.all("skipped", "config", "store", "sources");
+    });
+
+    test("an agent in a container of its own", async () => {
+      await using store = await startLogstore();
+      const practice = new Practice(store.endpoint);
+      await practice.put([]);
+      const agent = await practice.startAgent(["unshare", "--pid", "--kill-child", "--mount-proc"]);
+      await using _end = { [Symbol.asyncDispose]: async () => void (await agent.kill()) };
+      const report = await practice.doctor();
+      report.has("agent", "failed", /cannot be seen from here/);
+      report.all("skipped", "data");
+      const inside = "nsenter --pid=/proc/%/ns/pid_for_children --mount=/proc/%/ns/mnt".replaceAll(
+        "%",
+        `${agent.pid}`,
+      );
+      assert.match(
+        await practice.sh([`${inside} logagent doctor --timeout 60 --config ${practice.configFile}`]),
+        /^ok +agent +runs as process 1$/m,
+      );
     });
 
     test("an agent that a signal has stopped, and a file that was edited since its start", async () => {

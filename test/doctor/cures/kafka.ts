@@ -7,6 +7,7 @@ import { Certificates } from "../../support/certificates.ts";
 import { startKafka } from "../../support/kafka.ts";
 import { startKafkaCluster } from "../../support/kafka-cluster.ts";
 import { QUICK_JVM, writeProperties } from "../../support/kafka-node.ts";
+import { startOldestKafka } from "../../support/oldest-kafka.ts";
 import { eventually, freePort } from "../../support/process.ts";
 import { startLogstore } from "../../support/scene.ts";
 import { Practice, RUN } from "../practice.ts";
@@ -74,6 +75,18 @@ export function kafkaCures(): void {
       writeFileSync(path.join(practice.dataDir, "kafka-cluster.json"), JSON.stringify(pin));
       await practice.sh((await withSink()).has("sink", "failed", /expected another/).commands);
       (await withSink()).all("ok", "sink");
+    });
+
+    test("Kafka 2.1, which tells no rights", async () => {
+      await using store = await startLogstore();
+      await using kafka = await startOldestKafka();
+      const practice = new Practice(store.endpoint);
+      await kafka.createTopic("app");
+      await practice.put([{ path: practice.log("app.log"), topic: "app" }]);
+      practice.configure({ sink: { brokers: kafka.brokers } });
+      const report = await practice.doctor();
+      report.has("topics", "ok", /app: 1 partition with a leader, 1 replica$/);
+      report.has("topics", "skipped", /the right to write app/);
     });
 
     test("three brokers, of which one dies", async () => {

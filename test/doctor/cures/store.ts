@@ -68,7 +68,8 @@ export function storeCures(): void {
 
     test("a member that is away, one without a leader, and one of another store", async () => {
       await using store = await startLogstore();
-      await using other = await startLogstore();
+      const other = `http://127.0.0.1:${await freePort()}`;
+      await using _other = await startStore(other, ["--initial-cluster-token=other"]);
       const [alone, away, peer, lost] = await Promise.all(
         [1, 2, 3, 4].map(async () => `http://127.0.0.1:${await freePort()}`),
       );
@@ -86,7 +87,7 @@ export function storeCures(): void {
       report.has("store", "warning", /ECONNREFUSED/);
       report.has("store", "warning", new RegExp(`^${alone}`));
       report.all("ok", "login", "list");
-      practice.configure({ store: { endpoints: [store.endpoint, other.endpoint] } });
+      practice.configure({ store: { endpoints: [store.endpoint, other] } });
       (await practice.doctor()).has("store", "failed", /different stores/);
     });
 
@@ -111,7 +112,7 @@ export function storeCures(): void {
     test("etcd: no login, a lost password, keys of another shape, and a refused group", async () => {
       await using etcd = await startEtcd();
       const practice = new Practice(etcd.endpoint);
-      const root = { ETCDCTL_PASSWORD: "of-root", EDITOR: "sed -i s/topik/topic/" };
+      const root = { types: "of-root", EDITOR: "sed -i s/topik/topic/" };
       await practice.logctl(
         "put",
         "--force",

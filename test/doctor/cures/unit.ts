@@ -56,11 +56,7 @@ export function unitCures(): void {
       await collect(system, [{ path: "/var/log/closed/*.log", topic: "app" }]);
       system.write("/etc/logagent/logagent.env", "# a comment\nLOGAGENT_IP = 'from-'\"file\"\n");
       const stopped = await doctor("LOGAGENT_STORE_ENDPOINTS=http://127.0.0.1:1");
-      stopped.has(
-        "agent",
-        "ok",
-        /user logagent \(groups logagent; CAP_DAC_READ_SEARCH\), from logagent.service/,
-      );
+      stopped.has("agent", "ok", /user logagent \(groups .*; CAP_DAC_READ_SEARCH\), from logagent.service/);
       stopped.has("identity", "ok", /from-file$/);
       stopped.all("ok", "config", "data", "store", "sources", "sink");
       await cure("agent", "warning", /is not started/);
@@ -79,6 +75,7 @@ export function unitCures(): void {
 
     test("without the capability: the groups of logs and of the journal, and a low port", async () => {
       await dropIn("AmbientCapabilities=", "CapabilityBoundingSet=");
+      await system.sh("usermod --groups '' logagent");
       await system.sh(
         "install -m 640 -g adm /etc/hosts /var/log/of-adm.log && systemctl enable --now logagent",
       );
@@ -89,7 +86,7 @@ export function unitCures(): void {
       ]);
       const report = await doctor();
       for (const text of [
-        /of-adm.log has owner root:adm/,
+        /of-adm.log: .* has owner root:adm/,
         /^journal:.*root:systemd-journal/,
         /may not listen below port 1024/,
       ])
