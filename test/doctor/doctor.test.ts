@@ -20,7 +20,7 @@ test("logagent doctor finds a missing list and topic, changes nothing, and passe
   const empty = await practice.doctor();
   empty.all("skipped", "sources", "topics", "open-files", "inotify");
   writeFileSync(
-    path.join(practice.folder, "list.json"),
+    path.join(practice.folder, "doctor-list.json"),
     JSON.stringify([{ path: practice.log("app.log"), topic }]),
   );
   await practice.sh(empty.has("list", "failed", /no list/).commands, { EDITOR: "true" });

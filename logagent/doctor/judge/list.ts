@@ -6,7 +6,8 @@ import { edit, editConfig, editOption, logctl, withPassword } from "./mends.ts";
 import type { Subject } from "./subject.ts";
 import { command, counted, durationText, sizeText, someOf } from "./words.ts";
 
-const WARNINGS_SHOWN_MAX = 5;
+/** The file in which a person edits a list. It is written over, so it has no common name. */
+const DRAFT = "doctor-list.json";
 /** A line that waits for so long is not just on its way. */
 const UNACKED_MS_MAX = 60_000;
 /** Other checks find the causes of these, or nobody has to act. */
@@ -61,7 +62,7 @@ export function judgeList({ state, keptEntries }: ListFacts, { store }: Context)
       ? ""
       : `; the checks below go by the last good list (${counted(keptEntries, "entry", "entries")})`;
   const put = (key: string, ...before: readonly string[]) =>
-    withPassword(store, [...before, edit("list.json"), `${logctl(store, "put", "--", key)} < list.json`]);
+    withPassword(store, [...before, edit(DRAFT), `${logctl(store, "put", "--", key)} < ${DRAFT}`]);
   switch (state.kind) {
     case "unread":
       return [skipped(state.why + kept)];
@@ -76,7 +77,7 @@ export function judgeList({ state, keptEntries }: ListFacts, { store }: Context)
       ];
     }
     case "refused": {
-      const get = `${logctl(store, "get", "--print-value-only", "--", state.key)} > list.json`;
+      const get = `${logctl(store, "get", "--print-value-only", "--", state.key)} > ${DRAFT}`;
       return [
         failed(
           `the agent refuses ${state.isStaged ? "what a rollout brings for " : ""}${state.key}: ${state.reason}${kept}`,
@@ -96,7 +97,7 @@ export function judgeList({ state, keptEntries }: ListFacts, { store }: Context)
             commands: put(key),
           }),
         ),
-        ...warnings.slice(0, WARNINGS_SHOWN_MAX).map((text) =>
+        ...warnings.map((text) =>
           warning(text, {
             advice: "Correct the entry and put the list again, or leave it if it is meant so.",
           }),

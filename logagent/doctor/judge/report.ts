@@ -2,8 +2,8 @@ import { CHECKS, type Check, type Finding, type Result, type Status } from "./fi
 import { counted, printable } from "./words.ts";
 
 const JSON_VERSION = 1;
-/** Of one check. More lines that are well would push those that are not off the screen. */
-const OK_LINES_MAX = 10;
+/** Of one check and one status. More would push the other checks off the screen. */
+const LINES_MAX = 10;
 const LABELS: Readonly<Record<Status, string>> = {
   ok: "ok",
   warning: "WARN",
@@ -60,8 +60,10 @@ function inOrder(results: readonly Result[]): readonly Result[] {
 }
 
 function shortened(findings: readonly Finding[]): readonly Finding[] {
-  const well = findings.filter(({ status }) => status === "ok");
-  if (well.length <= OK_LINES_MAX) return findings;
-  const others = findings.filter(({ status }) => status !== "ok");
-  return [{ status: "ok", text: `${well.length} are well; --json names them` }, ...others];
+  const seen = { ok: 0, warning: 0, failed: 0, skipped: 0 };
+  const shown = findings.filter(({ status }) => ++seen[status] <= LINES_MAX);
+  const rest = (Object.keys(seen) as Status[])
+    .filter((status) => seen[status] > LINES_MAX)
+    .map((status) => ({ status, text: `and ${seen[status] - LINES_MAX} more; --json names them` }));
+  return [...shown, ...rest];
 }

@@ -63,7 +63,9 @@ export function storeCures(): void {
       const well = await withTls({ ca, ...agent });
       well.all("ok", "store", "login", "certificates");
       well.has("clock", "ok", /clock of https:/);
-      await practice.sh([`echo [] > list.json`, ...well.has("list", "failed").commands], { EDITOR: "true" });
+      await practice.sh([`echo [] > doctor-list.json`, ...well.has("list", "failed").commands], {
+        EDITOR: "true",
+      });
     });
 
     test("a member that is away, one without a leader, and one of another store", async () => {

@@ -108,7 +108,7 @@ test("judgeSyslog() minds only the listeners whose addresses overlap", () => {
   );
 });
 
-test("reportText() orders the checks, folds many that are well, and lets no text steer the terminal", () => {
+test("reportText() orders the checks, folds many of a kind, and lets no text steer the terminal", () => {
   const many = Array.from({ length: 11 }, (_, number) => ok(`topic ${number}`));
   const results = [
     { check: "topics", findings: many },
@@ -118,7 +118,8 @@ test("reportText() orders the checks, folds many that are well, and lets no text
     String.raw`FAIL  sources       a\x0aok \x1b[2J`,
     String.raw`        # Look\x0arm x`,
     "        ls",
-    "ok    topics        11 are well; --json names them",
+    ...many.slice(0, 10).map(({ text }) => `ok    topics        ${text}`),
+    "ok    topics        and 1 more; --json names them",
     "",
   ]);
   assert.partialDeepStrictEqual(JSON.parse(reportJson(results)), {
