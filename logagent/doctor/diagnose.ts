@@ -31,7 +31,7 @@ export async function diagnose(
     }));
   }
   const { subject, facts } = found;
-  const inotify = readInotify({ uid: subject.account.uid, agentPid: subject.process?.pid });
+  const inotify = readInotify({ uid: subject.account.uid, agentPid: subject.running?.pid });
   const examined = await runExaminer(
     found,
     { timeoutMs, inotify, isSynchronized: await isClockSynchronized() },

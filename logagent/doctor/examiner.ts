@@ -85,9 +85,9 @@ function launcherOf({ subject, caller, namespaces }: Found): {
   words: readonly string[];
   changesUser: boolean;
 } {
-  const { account, hasRights, process: agent } = subject;
+  const { account, hasRights, running } = subject;
   const { uid, gid, groups, capabilities } = account;
-  const enter = namespaces.length === 0 ? [] : ["nsenter", `--target=${agent?.pid}`, ...namespaces, "--"];
+  const enter = namespaces.length === 0 ? [] : ["nsenter", `--target=${running?.pid}`, ...namespaces, "--"];
   if (!hasRights || isDeepStrictEqual(account, caller)) return { words: enter, changesUser: false };
   if (uid !== 0 && capabilities.length === 0) return { words: enter, changesUser: true };
   const signed = CAPABILITIES.map((name) => `${capabilities.includes(name) ? "+" : "-"}${name}`).join(",");

@@ -11,6 +11,11 @@ export async function nameOf(kind: "passwd" | "group", id: number, options: Abor
   return (await rowOf(kind, String(id), options))?.[0] ?? String(id);
 }
 
+export async function homeOf(user: string, options: Abortable): Promise<string | undefined> {
+  const home = (await rowOf("passwd", user, options))?.[5];
+  return home === "" || home === "/" ? undefined : home;
+}
+
 /** As a login has it. A number needs no entry, as in a container. Undefined: there is no such user. */
 export async function accountOfUser(user: string, options: Abortable): Promise<Account | undefined> {
   const [name, , uid = user, gid = user] = (await rowOf("passwd", user, options)) ?? [];

@@ -69,7 +69,7 @@ export async function findSubject(asked: Asked, options: Abortable): Promise<Fou
     user: await nameOf("passwd", account.uid, options),
     account,
     groupNames: await Promise.all(account.groups.map((gid) => nameOf("group", gid, options))),
-    process: running && { ...running, variables: running.variables && thatMatter(running.variables) },
+    running: running && { ...running, variables: running.variables && thatMatter(running.variables) },
     isUnseen,
     unit: ownUnit,
     descriptorsMax: (running ?? ownUnit ?? self).descriptorsMax,

@@ -1,6 +1,6 @@
 import type { Abortable } from "../../../base/until-aborted.ts";
 import type { Unit } from "../judge/subject.ts";
-import { CAPABILITIES } from "./accounts.ts";
+import { CAPABILITIES, homeOf } from "./accounts.ts";
 import { assignments } from "./processes.ts";
 import { outputOf } from "./programs.ts";
 
@@ -11,11 +11,15 @@ const ASSIGNMENT =
 
 /** systemd is asked, because only it knows all drop-ins and defaults. Undefined: it does not run, or has no such unit. */
 export async function readUnit(name: string, options: Abortable): Promise<Unit | undefined> {
-  return unitIn(await outputOf("systemctl", ["show", "--", name], options).catch(() => ""));
+  const shown = await outputOf("systemctl", ["show", "--", name], options).catch(() => "");
+  return unitIn(shown, { rootHome: await homeOf("0", options) });
 }
 
 /** From what `systemctl show` prints. */
-export function unitIn(shown: string): Unit | undefined {
+export function unitIn(
+  shown: string,
+  { rootHome }: { readonly rootHome?: string | undefined } = {},
+): Unit | undefined {
   const all = (name: string) =>
     shown.split("\n").flatMap((line) => (line.startsWith(`${name}=`) ? line.slice(name.length + 1) : []));
   const one = (name: string) => all(name)[0] ?? "";
@@ -45,6 +49,7 @@ export function unitIn(shown: string): Unit | undefined {
     sandbox: {
       privateTmp: !["", "no"].includes(one("PrivateTmp")),
       protectHome: one("ProtectHome") || "no",
+      homes: ["/home", "/run/user", rootHome ?? []].flat(),
       protectSystem: one("ProtectSystem") || "no",
       inaccessible: paths("InaccessiblePaths"),
       writable: [...paths("ReadWritePaths"), ...words("LogsDirectory").map((name) => `/var/log/${name}`)],

@@ -7,7 +7,7 @@ import { command } from "./words.ts";
 /** The groups that exist to read logs. Another one would give the agent more than it asks for. */
 const LOG_GROUPS = ["adm", "systemd-journal"];
 const GROUP_MAY_READ = 0o040;
-const HOMES = ["/home", "/root", "/run/user"];
+
 const TEMPORARY = ["/tmp", "/var/tmp"];
 
 /** The file or folder at which the kernel has said no. */
@@ -73,7 +73,7 @@ export function hiddenBy(
   if (isIn(sandbox.bound)) return undefined;
   if (sandbox.privateTmp && isIn(TEMPORARY)) return by("PrivateTmp=", "PrivateTmp=no");
   const hidesHomes = sandbox.protectHome === "yes" || sandbox.protectHome === "tmpfs";
-  return hidesHomes && isIn(HOMES) ? by("ProtectHome=", "ProtectHome=read-only") : undefined;
+  return hidesHomes && isIn(sandbox.homes) ? by("ProtectHome=", "ProtectHome=read-only") : undefined;
 }
 
 /** Does the agent's unit mount a path read-only? */
@@ -83,7 +83,7 @@ export function isReadOnlyByUnit({ unit }: Subject, path: string): boolean {
   const { protectSystem, protectHome, privateTmp, writable, stateFolders, bound } = unit.sandbox;
   if (isIn([...writable, ...stateFolders, ...bound, ...(privateTmp ? TEMPORARY : [])])) return false;
   const system = { strict: ["/"], full: ["/usr", "/boot", "/etc"], yes: ["/usr", "/boot"] }[protectSystem];
-  return isIn(system ?? []) || (protectHome !== "no" && isIn(HOMES));
+  return isIn(system ?? []) || (protectHome !== "no" && isIn(unit.sandbox.homes));
 }
 
 export function folderOf(path: string): string {

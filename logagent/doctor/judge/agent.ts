@@ -32,13 +32,13 @@ export function judgeAgent(subject: Subject, facts: AgentFacts): readonly Findin
   ];
 }
 
-function stateOf({ process, unit, configFile }: Subject): readonly Finding[] {
-  if (process?.isStopped) {
-    const commands = [command("kill", "-CONT", process.pid)];
-    return [failed(`process ${process.pid} is stopped by a signal or a debugger`, { commands })];
+function stateOf({ running, unit, configFile }: Subject): readonly Finding[] {
+  if (running?.isStopped) {
+    const commands = [command("kill", "-CONT", running.pid)];
+    return [failed(`process ${running.pid} is stopped by a signal or a debugger`, { commands })];
   }
-  if (process !== undefined) {
-    const runs = ok(`runs as process ${process.pid}${unit === undefined ? "" : ` of ${unit.name}`}`);
+  if (running !== undefined) {
+    const runs = ok(`runs as process ${running.pid}${unit === undefined ? "" : ` of ${unit.name}`}`);
     if (unit === undefined || unit.isEnabled) return [runs];
     const commands = [command("systemctl", "enable", unit.name)];
     return [runs, warning(`${unit.name} does not start at the next boot`, { commands })];
@@ -64,9 +64,9 @@ function stateOf({ process, unit, configFile }: Subject): readonly Finding[] {
 }
 
 function rightsOf(subject: Subject, { askedUser, words }: AgentFacts): Finding {
-  const { user, account, groupNames, origin, process, unit } = subject;
+  const { user, account, groupNames, origin, running, unit } = subject;
   const whose = {
-    process: `process ${process?.pid}`,
+    process: `process ${running?.pid}`,
     unit: unit?.name,
     option: "--user",
     package: "the package",
@@ -93,11 +93,11 @@ function rightsOf(subject: Subject, { askedUser, words }: AgentFacts): Finding {
 
 /** The checks go by what the next start would read. */
 function staleness(subject: Subject, { isConfigNewer }: AgentFacts): readonly Finding[] {
-  const { process, variables, configFile } = subject;
-  if (process === undefined) return [];
-  const running = process.variables ?? variables;
-  const names = Object.keys({ ...running, ...variables }).filter(
-    (name) => name.startsWith("LOGAGENT_") && running[name] !== variables[name],
+  const { running, variables, configFile } = subject;
+  if (running === undefined) return [];
+  const started = running.variables ?? variables;
+  const names = Object.keys({ ...started, ...variables }).filter(
+    (name) => name.startsWith("LOGAGENT_") && started[name] !== variables[name],
   );
   const changed = [...(isConfigNewer ? [configFile] : []), ...names];
   if (changed.length === 0) return [];

@@ -65,7 +65,7 @@ export function judgeData(facts: DataFacts, subject: Subject): readonly Finding[
 /** May the agent write into it? */
 export function judgeFolder({ path, state }: FolderFacts, subject: Subject): Finding {
   const { user, account, unit } = subject;
-  const isOfSystemd = subject.process === undefined && unit?.sandbox.stateFolders.includes(path) === true;
+  const isOfSystemd = subject.running === undefined && unit?.sandbox.stateFolders.includes(path) === true;
   if (isOfSystemd && (state.kind === "missing" || state.kind === "denied"))
     return ok(`systemd gives ${path} to user ${user} at the start`);
   const make = command("install", "-d", "-m", "0700", "-o", user, "-g", account.gid, path);

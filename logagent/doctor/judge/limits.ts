@@ -32,7 +32,7 @@ export interface InotifyFacts {
 }
 
 export function judgeDescriptors({ files, heldMax, wantedMax }: DescriptorFacts, subject: Subject): Finding {
-  const { descriptorsMax: limit, process, unit } = subject;
+  const { descriptorsMax: limit, running, unit } = subject;
   if (limit === undefined) return skipped(`the limit of ${holderOf(subject)} cannot be read`);
   const advised = Math.max(DESCRIPTORS_ADVISED, 2 * limit, 2 * files);
   const raise =
@@ -42,7 +42,7 @@ export function judgeDescriptors({ files, heldMax, wantedMax }: DescriptorFacts,
           commands: [command("ulimit", "-n", advised)],
         }
       : { commands: changeUnit(subject, [`LimitNOFILE=${advised}`]) };
-  const used = process?.descriptors;
+  const used = running?.descriptors;
   const allowed = `${holderOf(subject)} may open ${limit}${used === undefined ? "" : ` and has ${used} open`}`;
   if (used !== undefined && limit - used < DESCRIPTORS_LEFT_MIN) return failed(allowed, raise);
   if (files <= heldMax) return ok(`the list matches ${counted(files, "file")}; ${allowed}`);

@@ -136,7 +136,7 @@ export function judgeIdentity(facts: IdentityFacts, context: Context): readonly 
     });
     return [failed(`another agent has the identity ${ip}: ${someOf(names)}`, mend), ...doubts];
   }
-  if (subject.process === undefined) return [ok(`no other agent has the identity ${ip}`), ...doubts];
+  if (subject.running === undefined) return [ok(`no other agent has the identity ${ip}`), ...doubts];
   if (own?.status === undefined) {
     const advice = "It may have just started, or run with other values than were checked. Its log says more.";
     const commands =
@@ -160,11 +160,11 @@ export function judgeIdentity(facts: IdentityFacts, context: Context): readonly 
 function isOwn(
   { status, hasOurLease }: Claimant,
   { hostname }: IdentityFacts,
-  { process }: Subject,
+  { running }: Subject,
 ): boolean {
   const instance = status?.instance;
   if (instance === undefined) return hasOurLease;
-  return instance.host === hostname && (hasOurLease || instance.pid === process?.ownPid);
+  return instance.host === hostname && (hasOurLease || instance.pid === running?.ownPid);
 }
 
 /** What only the running agent knows. */

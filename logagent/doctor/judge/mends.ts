@@ -29,8 +29,8 @@ export function editOption(
 }
 
 /** Nothing for an agent that does not run, or that systemd has not started. */
-export function restart({ unit, process }: Pick<Subject, "unit" | "process">): readonly string[] {
-  return unit === undefined || process === undefined ? [] : [command("systemctl", "restart", unit.name)];
+export function restart({ unit, running }: Pick<Subject, "unit" | "running">): readonly string[] {
+  return unit === undefined || running === undefined ? [] : [command("systemctl", "restart", unit.name)];
 }
 
 /** Adds settings to the agent's unit, in a file that an update leaves alone. */

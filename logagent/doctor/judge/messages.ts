@@ -75,7 +75,7 @@ export function judgeSyslog(
   const { path, address, isOwnAddress, unprivilegedFrom } = facts;
   const { protocol, host, port } = address;
   const inTheWay = facts.listeners.filter((listener) => overlaps(listener.host, host));
-  if (inTheWay.some(({ inode }) => subject.process?.sockets.includes(inode)))
+  if (inTheWay.some(({ inode }) => subject.running?.sockets.includes(inode)))
     return [ok(`${path}: the agent listens`)];
   const problems: Finding[] = [];
   if (!isOwnAddress)
@@ -114,7 +114,7 @@ export function judgeSyslog(
         editConfig(subject, "Set syslog.tls.cert and syslog.tls.key."),
       ),
     );
-  if (problems.length > 0 || subject.process === undefined)
+  if (problems.length > 0 || subject.running === undefined)
     return orOk(problems, `${path}: the port is free, and user ${subject.user} may take it`);
   return [
     warning(`${path}: the agent runs, and does not listen`, {

@@ -53,6 +53,8 @@ export interface Unit {
 export interface Sandbox {
   readonly privateTmp: boolean;
   readonly protectHome: string;
+  /** The folders that ProtectHome= is about. */
+  readonly homes: readonly string[];
   readonly protectSystem: string;
   readonly inaccessible: readonly string[];
   readonly writable: readonly string[];
@@ -70,7 +72,7 @@ export interface Subject {
   readonly user: string;
   readonly account: Account;
   readonly groupNames: readonly string[];
-  readonly process: AgentProcess | undefined;
+  readonly running: AgentProcess | undefined;
   /** A process holds the data folder, and cannot be seen: it is in another container, or of another user. */
   readonly isUnseen: boolean;
   /** Only if it is this agent's. */
@@ -89,8 +91,8 @@ export interface Subject {
 }
 
 /** Whose limits these are, for a sentence. */
-export function holderOf({ process, unit }: Pick<Subject, "process" | "unit">): string {
-  if (process !== undefined) return `process ${process.pid}`;
+export function holderOf({ running, unit }: Pick<Subject, "running" | "unit">): string {
+  if (running !== undefined) return `process ${running.pid}`;
   return unit === undefined ? "this shell" : unit.name;
 }
 

@@ -1,5 +1,5 @@
 // npm run cures: breaks what an agent needs, runs the commands that `logagent doctor` prints, and sees it mended.
-//   npm run cures -- --only 'Kafka'          the suites and tests whose names match
+//   npm run cures -- --match 'Kafka'         the suites and tests whose names match
 import { spawnSync } from "node:child_process";
 import path from "node:path";
 import { parseArgs } from "node:util";
@@ -8,15 +8,15 @@ import { builtPackage } from "../../installed/built-package.ts";
 import { ensureDebianRoot } from "../../installs/debian-root.ts";
 import { PROGRAMS_VARIABLE } from "../../support/process.ts";
 
-const { values } = parseArgs({ options: { only: { type: "string" } } });
+const { values } = parseArgs({ options: { match: { type: "string" } } });
 const lack = await whatLacks();
 if (lack === undefined) {
   await ensureDebianRoot();
-  const only = values.only === undefined ? [] : [`--test-name-pattern=${values.only}`];
+  const matching = values.match === undefined ? [] : [`--test-name-pattern=${values.match}`];
   const node = [
     process.execPath,
     ...process.execArgv,
-    ...only,
+    ...matching,
     path.join(import.meta.dirname, "all-cures.ts"),
   ];
   const env = { ...process.env, [PROGRAMS_VARIABLE]: await builtPackage() };

@@ -18,12 +18,12 @@ export function unitCures(): void {
       system = await System.create();
       const packed = await run(
         process.execPath,
-        [PACKING, "--fast", "--format=deb", `--arch=${process.arch}`, `--out=${system.at("/root")}`],
+        [PACKING, "--fast", "--format=deb", `--arch=${process.arch}`, `--out=${system.at("/opt")}`],
         PATIENCE,
       );
       assert.equal(packed.code, 0, packed.stderr);
       await system.boot();
-      await system.sh("dpkg -i *.deb && systemctl start logstore");
+      await system.sh("dpkg -i /opt/*.deb && systemctl start logstore");
     });
     after(() => system.shutDown());
     beforeEach(async () => {

@@ -17,7 +17,7 @@ const SUBJECT: Subject = {
   user: "logagent",
   account: { uid: 999, gid: 999, groups: [999], capabilities: [] },
   groupNames: ["logagent"],
-  process: undefined,
+  running: undefined,
   isUnseen: false,
   unit: undefined,
   descriptorsMax: 1024,
