@@ -8,8 +8,8 @@ import type { InotifyFacts } from "./judge/limits.ts";
 import type { Subject } from "./judge/subject.ts";
 import type { ClockFacts } from "./judge/time.ts";
 
-/** The longest chain of steps that wait: endpoints, identity, list, files, topics. */
-const STEPS_MAX = 5;
+/** The longest chain of steps that wait: config, data folder, endpoints, identity, list, files, topics. */
+const STEPS_MAX = 7;
 /** For the start of the examiner, and for finding the agent. */
 const START_MS = 10_000;
 

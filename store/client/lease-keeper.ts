@@ -27,10 +27,12 @@ export interface LeaseKeeperOptions {
   readonly onTrouble?: (message: string) => void;
 }
 
-/** Renewals are spread over this part of their interval, so that a fleet that started as one does not renew as one. */
+/** Renewals are spread over this part of their interval, so that clients that started as one do not renew as one. */
 const JITTER = 0.2;
-/** Between tries while the store does not answer; a renewal also waits no longer than TTL/3. */
+/** Between tries while the store does not answer. */
 const RETRY = { baseMs: 200, maxMs: 10_000 };
+/** The waits of a renewal are so short that this many fit into a third of the TTL, which may be all that is left. */
+const RENEWAL_TRIES_MIN = 3;
 
 /**
  * Holds a lease for as long as it runs: grants one, renews it after one or two thirds of its TTL, and when the store says that it is
@@ -145,7 +147,7 @@ export class LeaseKeeper implements AsyncDisposable {
         const answer = await this.#persist(
           either,
           () => this.#options.client.leaseKeepAlive(lease.id, { signal: either, keepsStream }),
-          thirdMs,
+          thirdMs / RENEWAL_TRIES_MIN,
         );
         if (answer.ttlSeconds <= 0) return "the store has no such lease: it ran out or was revoked";
       }

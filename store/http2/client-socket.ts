@@ -96,6 +96,11 @@ export class ClientSocket implements ConnectionHost {
       if (this.#overMs > HTTP2_LIMITS.lingerMs) this.destroy();
       return false;
     }
+    // An answer that is about to leave has not waited for all the time of the rest.
+    if (this.#isResting && this.#isScheduled) {
+      this.#isResting = false;
+      return false;
+    }
     try {
       this.#isResting = this.#connection.tick(ms);
     } catch (error) {

@@ -1,5 +1,5 @@
 /** The TTL grows by a second for so many leases in the store. */
-const LEASES_PER_SECOND = 30;
+const LEASES_PER_TTL_SECOND = 30;
 /** A rollout bakes for two minutes by default, and must see a dead agent by then. */
 const FLEET_TTL_SECONDS_MAX = 90;
 
@@ -8,6 +8,6 @@ const FLEET_TTL_SECONDS_MAX = 90;
  * asks for, and a large one gets longer ones. A lease never changes after its grant.
  */
 export function fleetTtlSeconds(asked: { readonly ttlSeconds: number; readonly leases: number }): number {
-  const forSize = Math.min(Math.floor(asked.leases / LEASES_PER_SECOND), FLEET_TTL_SECONDS_MAX);
+  const forSize = Math.min(Math.floor(asked.leases / LEASES_PER_TTL_SECOND), FLEET_TTL_SECONDS_MAX);
   return Math.max(asked.ttlSeconds, forSize);
 }

@@ -1,3 +1,4 @@
+import { FLEET_LEASE_KEY } from "../proto/fleet-lease.ts";
 import type { CallContext, StreamHandler } from "../server/service.ts";
 import { requiresLeader, tokenOf } from "./login.ts";
 import { type MemberCall, tooLarge } from "./member-call.ts";
@@ -15,7 +16,7 @@ export interface PassOptions extends MessageLimits {
 }
 
 /** Beside the token and `hasleader`, only these reach a member. */
-const PASSED_HEADERS = ["grpc-timeout", "client-api-version"];
+const PASSED_HEADERS = ["grpc-timeout", "client-api-version", FLEET_LEASE_KEY];
 
 /**
  * Carries any call to the member in use, without knowing its types. Each side is read only as fast as the other one takes it.

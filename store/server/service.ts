@@ -34,8 +34,8 @@ export type StreamHandler = (
 ) => Promise<void>;
 
 export interface Requests extends AsyncIterable<Uint8Array> {
-  /** See {@link eachRequest}. Not every adapter has it. */
-  forEach?(handle: (request: Uint8Array) => Promise<void>): Promise<void>;
+  /** See {@link eachRequest}. `handle` never throws at once. Not every adapter has it. */
+  each?(handle: (request: Uint8Array) => Promise<void>): Promise<void>;
 }
 
 /**
@@ -46,7 +46,7 @@ export function eachRequest(
   requests: Requests,
   handle: (request: Uint8Array) => Promise<void>,
 ): Promise<void> {
-  return requests.forEach?.(handle) ?? iterate(requests, handle);
+  return requests.each?.(handle) ?? iterate(requests, handle);
 }
 
 async function iterate(requests: Requests, handle: (request: Uint8Array) => Promise<void>): Promise<void> {

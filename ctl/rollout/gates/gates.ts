@@ -27,7 +27,7 @@ const SILENT = "silent-since-change";
 const SINK_WAIT_MS_MIN = 5_000;
 /** What a task says that gets nothing from its port, or from the journal. */
 const SOURCE_CLOSED =
-  /^Cannot (?:listen on |speak TLS|use syslog\.tls|open the buffer |read the journal: |start the task)/;
+  /^Cannot (?:listen on |speak TLS|use syslog\.tls|open the buffer |read the journal: |start the task|ship any more)/;
 /** A port is taken for a moment while the entry that had it stops, and a status may be 10 s behind. */
 const SOURCE_WAIT_MS = 20_000;
 

@@ -23,7 +23,11 @@ export class Problems {
     if (this.#sentences.size >= KEPT_MAX && !this.#sentences.has(about)) return;
     this.#sentences.set(about, sentence);
     if (bug === undefined) this.#logger.warn({ about, problem: sentence }, `problem with ${this.#source}`);
-    else this.#logger.error({ about, problem: sentence, err: bug }, "internal error with a file");
+    else
+      this.#logger.error(
+        { about, problem: sentence, err: bug },
+        this.#source === "files" ? "internal error with a file" : `internal error with ${this.#source}`,
+      );
   }
 
   clear(about: string): void {

@@ -49,7 +49,7 @@ export class StreamExchange implements Exchange, Requests, AsyncIterableIterator
     return reader.promise;
   }
 
-  forEach(handle: (request: Uint8Array) => Promise<void>): Promise<void> {
+  each(handle: (request: Uint8Array) => Promise<void>): Promise<void> {
     return new Promise((resolve, reject) => {
       const read = () => this.#read(reader);
       const reader: Reader = {
