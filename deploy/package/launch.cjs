@@ -26,7 +26,9 @@ if (command === "logctl")
   /** @type {{ keepCompiledCode(): void }} */ (load("./compiled-code.cjs")).keepCompiledCode();
 const { main } = /** @type {{ main(argv: string[]): Promise<number> }} */ (load("./main.cjs"));
 // A program that has nothing left to wait for, and has not ended, has failed.
-process.exitCode = 1;
+process.once("beforeExit", () => {
+  process.exitCode ??= 1;
+});
 void main(args).then((code) => {
   process.exitCode = code;
 });
