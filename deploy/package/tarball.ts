@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { ensurePackers } from "./fetched.ts";
 import type { PackedFile } from "./packed-file.ts";
-import { folderNameOf, type Target } from "./target.ts";
+import { fileNameOf, folderNameOf, type Target } from "./target.ts";
 
 const BLOCK_BYTES = 512;
 const NAME_BYTES_MAX = 100;
@@ -23,6 +23,7 @@ export class TarballWriter {
     target: Target,
     { files, out }: { readonly files: readonly PackedFile[]; readonly out: string },
   ) {
+    console.error(`${fileNameOf(target)} …`);
     const compress = target.isFast ? gzipFast : xz;
     const streams: Buffer[] = [];
     let pending: Buffer[] = [];
