@@ -61,7 +61,8 @@ function withFolders(files: readonly PackedFile[], top: string): PackedFile[] {
   const all = new Map<string, PackedFile>();
   for (const file of files) {
     const name = path.join(top, file.path.replace(/^\/usr\//, ""));
-    all.set(name, { ...file, path: name });
+    // Here a config is a pattern without a secret, and has no group that could read it.
+    all.set(name, { ...file, path: name, ...(file.kind === "config" && { mode: 0o644 }) });
     for (let folder = path.dirname(name); folder !== "." && !all.has(folder); folder = path.dirname(folder))
       all.set(folder, { path: folder, mode: 0o755 });
   }

@@ -41,6 +41,7 @@ test("the files of a tarball have fixed rights, and the time of the commit", () 
   const modes = {
     install: 0o755,
     lib: 0o755,
+    "etc/logagent/agent.yaml": 0o644,
     "lib/logagent/node": 0o755,
     "lib/systemd/system/logagent.service": 0o644,
   };
