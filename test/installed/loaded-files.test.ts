@@ -23,7 +23,10 @@ test("logctl put loads its own bundle alone, and of that neither other verbs nor
     url?.replace(`${pathToFileURL(folder)}/`, ""),
   );
   assert.deepEqual(
-    files.filter((file) => !/^(ctl\/bin|base\/launch)\.js$|^dist\/ctl\/[a-z-]+\d*\.cjs$/.test(file ?? "")),
+    files.filter(
+      (file) =>
+        !/^(ctl\/bin|ctl\/compiled-code|base\/launch)\.js$|^dist\/ctl\/[a-z-]+\d*\.cjs$/.test(file ?? ""),
+    ),
     [],
   );
   assert.ok(files.includes("dist/ctl/client.cjs"), `${files}`);
