@@ -8,6 +8,7 @@ import { shownValue } from "../../conf/field-issues.ts";
 import { fileProblem } from "../../conf/file-problem.ts";
 import { mergeLists } from "../../conf/fleet/merge-lists.ts";
 import { type MergedConfig, parseCollectConfig, readEntries } from "../../conf/parse-collect-config.ts";
+import { messageSourceOf } from "../../conf/written-entry.ts";
 import { entryChecks } from "../config/entry-checks.ts";
 import { readTokenFile } from "../sink/kafka/connection/oauth-tokens.ts";
 import { literalNameProblem } from "../source/disk/literal-name.ts";
@@ -43,7 +44,7 @@ async function check(options: CheckOptions): Promise<void> {
 }
 
 /** Those that `run` would read. */
-async function readPemFiles({ store, sink }: AgentConfig, file: string): Promise<void> {
+async function readPemFiles({ store, sink, syslog }: AgentConfig, file: string): Promise<void> {
   const unreadable =
     (section: string) =>
     ({ name, path, cause }: TlsFileProblem) => {
@@ -53,6 +54,7 @@ async function readPemFiles({ store, sink }: AgentConfig, file: string): Promise
   const isKafka = sink.type === "kafka" || sink.type === "kafkajs";
   const sections = {
     "store.tls": store.tls,
+    "syslog.tls": syslog.tls,
     ...(isKafka && sink.tls.enabled && { "sink.tls": sink.tls }),
   };
   for (const [name, paths] of Object.entries(sections)) {
@@ -80,7 +82,8 @@ async function readCollect(path: string, config: AgentConfig): Promise<MergedCon
 function literalNames({ merged }: MergedConfig, { networkMounts }: AgentConfig): readonly string[] {
   const mounts = new MountTable({ allowsNetwork: networkMounts });
   const slips: string[] = [];
-  for (const { path = "", number } of merged.entries) {
+  for (const { path = "", number, written } of merged.entries) {
+    if (messageSourceOf(written) !== undefined) continue;
     const problem = literalNameProblem(path, mounts);
     if (problem !== undefined) slips.push(`entry ${number} (${shownValue(path)}): ${problem}`);
   }
