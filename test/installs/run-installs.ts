@@ -29,7 +29,9 @@ try {
     ...only,
     path.join(import.meta.dirname, "all-cases.ts"),
   ];
-  const env = { ...process.env, [PACKAGES_VARIABLE]: packages };
+  const env = { ...process.env, [PACKAGES_VARIABLE]: packages, TMPDIR: temporaryFolder("installs") };
+  // Ctrl-C ends the tests. This process stays to delete their systems.
+  for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => undefined);
   const { status, error } = spawnSync("unshare", ["--net", "--mount", ...node], { stdio: "inherit", env });
   if (error !== undefined) throw error;
   process.exitCode = status ?? 1;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, globSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, mkdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import {
   eventually,
@@ -12,7 +12,7 @@ import {
 import { ensureDebianRoot } from "./debian-root.ts";
 
 /** Of a command, a boot, or a wait for something to happen, on a busy machine. */
-export const PATIENCE = { timeoutMs: 300_000, intervalMs: 250 } as const;
+export const PATIENCE = { timeoutMs: 120_000, intervalMs: 250 } as const;
 /** The hierarchies that systemd keeps its units in: cgroup v2, or the two of a mixed machine. */
 const CGROUPS = ["", "unified", "systemd"]
   .map((name) => path.join("/sys/fs/cgroup", name))
@@ -77,8 +77,9 @@ export class System implements AsyncDisposable {
         await eventually(() => rmdirSync(group));
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.shutDown();
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.shutDown();
+    rmSync(this.root, { recursive: true, force: true });
   }
 
   /** Runs a script as root in /root. It ends at the first command that fails. */

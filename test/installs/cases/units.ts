@@ -26,7 +26,7 @@ export function units(kafka: KafkaServer): void {
       download(system, "new", "deb");
       await system.sh(DPKG.manual.install);
     });
-    after(() => system.shutDown());
+    after(() => system[Symbol.asyncDispose]());
 
     const configure = async (config: object = {}) => {
       system.write("/etc/logagent/agent.yaml", JSON.stringify({ ip: "web1", ...config }));

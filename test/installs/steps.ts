@@ -1,0 +1,14 @@
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+
+/** Defines tests that build on each other. After one has failed, the later ones fail at once, and wait for nothing. */
+export function steps(): (name: string, body: (context: TestContext) => Promise<void>) => void {
+  let unfinished: string | undefined;
+  return (name, body) =>
+    void test(name, async (context) => {
+      if (unfinished !== undefined) assert.fail(`An earlier step has failed: ${unfinished}`);
+      unfinished = name;
+      await body(context);
+      unfinished = undefined;
+    });
+}
