@@ -18,5 +18,5 @@ export function startTask(
 
 /** Needs `journalctl` only when it runs. */
 async function loadJournal(): Promise<StartTask<JournalEntry>> {
-  throw new Error("this build does not read the journal");
+  return (await import("./journal/journal-task.ts")).startJournalTask;
 }
