@@ -2,7 +2,7 @@ import type { System } from "./system.ts";
 
 /** What a system and its package managers write by themselves. */
 const SYSTEMS_OWN =
-  /^\/(?:root|tmp|var\/(?:tmp|log|cache|backups)|var\/lib\/(?:dpkg|apt|rpm|dbus|systemd\/(?:timers|catalog|random-seed)))(?:\/|$)|^\/etc\/(?:\.pwd\.lock|(?:passwd|group|g?shadow|sub[ug]id)-)$/;
+  /^\/(?:home\/admin|tmp|var\/(?:tmp|log|cache|backups)|var\/lib\/(?:dpkg|apt|rpm|dbus|systemd\/(?:timers|catalog|random-seed)))(?:\/|$)|^\/etc\/(?:\.pwd\.lock|(?:passwd|group|g?shadow|sub[ug]id)-)$/;
 
 /** The files that change when a user is made. */
 export const USERS = ["/etc/group", "/etc/gshadow", "/etc/passwd", "/etc/shadow"];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { copyFileSync, globSync, rmSync } from "node:fs";
 import path from "node:path";
-import type { System } from "./system.ts";
+import { HOME, type System } from "./system.ts";
 
 /** Names the folder that has `old/`, `new/` and `npm/`. It is set by run-installs.ts. */
 export const PACKAGES_VARIABLE = "INSTALLS_PACKAGES";
@@ -14,10 +14,10 @@ export function packagesFolder(name: "old" | "new" | "npm"): string {
   return path.join(folder, name);
 }
 
-/** Puts the packages of one version into /root, as a person who has downloaded them. Those of another version go. */
+/** Puts the packages of one version into HOME, as a person who has downloaded them. Those of another version go. */
 export function download(system: System, version: "old" | "new", ending: string): void {
-  for (const file of globSync(system.at(`/root/*.${ending}`))) rmSync(file);
+  for (const file of globSync(system.at(`${HOME}/*.${ending}`))) rmSync(file);
   const files = globSync(path.join(packagesFolder(version), `*.${ending}`));
   assert.equal(files.length, 2, `${files}`);
-  for (const file of files) copyFileSync(file, system.at(`/root/${path.basename(file)}`));
+  for (const file of files) copyFileSync(file, system.at(`${HOME}/${path.basename(file)}`));
 }

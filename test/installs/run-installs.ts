@@ -1,5 +1,5 @@
 // npm run installs: the packages on booted systems, by the commands of docs/install.md.
-//   npm run installs -- --only 'rpm'          the suites and tests whose names match
+//   npm run installs -- --match 'rpm'         the suites and tests whose names match
 //   npm run installs -- --packages FOLDER     keeps the packages there, and makes only those of old/, new/ and npm/ that are missing
 import { spawnSync } from "node:child_process";
 import path from "node:path";
@@ -12,7 +12,7 @@ import { ensureDebianRoot } from "./debian-root.ts";
 import { makePackages } from "./make-packages.ts";
 import { PACKAGES_VARIABLE } from "./packages.ts";
 
-const { values } = parseArgs({ options: { only: { type: "string" }, packages: { type: "string" } } });
+const { values } = parseArgs({ options: { match: { type: "string" }, packages: { type: "string" } } });
 try {
   if (process.getuid?.() !== 0)
     throw new PartError("npm run installs boots systems, and only root may do that.");
@@ -22,11 +22,11 @@ try {
   const packages = path.resolve(values.packages ?? temporaryFolder("packages"));
   await makePackages(packages);
   // In a network of their own the programs have their default ports, and reach nothing else. No mount outlives the run.
-  const only = values.only === undefined ? [] : [`--test-name-pattern=${values.only}`];
+  const filter = values.match === undefined ? [] : [`--test-name-pattern=${values.match}`];
   const node = [
     process.execPath,
     ...process.execArgv,
-    ...only,
+    ...filter,
     path.join(import.meta.dirname, "all-cases.ts"),
   ];
   const env = { ...process.env, [PACKAGES_VARIABLE]: packages, TMPDIR: temporaryFolder("installs") };

@@ -4,7 +4,7 @@ import { type KafkaServer, uniqueTopic, withAdmin } from "../support/kafka.ts";
 import { eventually } from "../support/process.ts";
 import { INSTALL, namedBlocks } from "./manual.ts";
 import { NumberedLog } from "./numbered-log.ts";
-import { PATIENCE, type System } from "./system.ts";
+import { HOME, PATIENCE, type System } from "./system.ts";
 
 const START = namedBlocks(INSTALL, "Start it", ["store", "agent", "list"]);
 export const BOTH = ["logagent", "logstore"] as const;
@@ -30,7 +30,7 @@ export async function startAsManualSays(system: System, kafka: KafkaServer): Pro
 
 /** Gives every agent this list. */
 export async function collect(system: System, entries: readonly object[]): Promise<void> {
-  system.write("/root/list.json", JSON.stringify(entries));
+  system.write(`${HOME}/list.json`, JSON.stringify(entries));
   await eventually(
     () => system.sh("logctl put --force /logagent/groups/all/collect_config < list.json"),
     PATIENCE,
@@ -51,6 +51,22 @@ export async function startLoad(system: System, kafka: KafkaServer): Promise<Num
 /** Of the agent and the store. It is 0 for one that does not run. */
 export function processIds(system: System): Promise<string[]> {
   return Promise.all(BOTH.map((unit) => system.show(unit, "MainPID")));
+}
+
+/** Asserts that each of the units has a new process after `update`. */
+export async function restarts(
+  system: System,
+  units: readonly string[],
+  update: () => Promise<string>,
+): Promise<void> {
+  const ran = await Promise.all(units.map((unit) => system.show(unit, "MainPID")));
+  const said = await update();
+  for (const [index, unit] of units.entries()) {
+    if (![ran[index], "0"].includes(await system.show(unit, "MainPID"))) continue;
+    assert.fail(
+      `${unit} has no new process.\n${said}\n${await system.sh(`journalctl --lines 25 --unit ${unit}`)}`,
+    );
+  }
 }
 
 export async function untilShown(

@@ -17,11 +17,13 @@ export const PATIENCE = { timeoutMs: 120_000, intervalMs: 250 } as const;
 const CGROUPS = ["", "unified", "systemd"]
   .map((name) => path.join("/sys/fs/cgroup", name))
   .filter((folder) => existsSync(path.join(folder, "cgroup.procs")));
+/** Where commands are typed, and where downloads lie. */
+export const HOME = "/home/admin";
 /** Nothing of this machine's environment goes in, least of all its Node. */
 const CLEAN = [
   "/usr/bin/env",
   "-i",
-  "HOME=/root",
+  `HOME=${HOME}`,
   "PATH=/usr/local/bin:/usr/sbin:/usr/bin",
   "DEBIAN_FRONTEND=noninteractive",
 ];
@@ -42,6 +44,7 @@ export class System implements AsyncDisposable {
     const system = new System(root);
     system.write("/etc/hosts", "127.0.0.1 localhost store1 kafka1\n::1 localhost\n");
     system.write("/etc/resolv.conf", "");
+    mkdirSync(system.at(HOME));
     return system;
   }
 
@@ -82,7 +85,7 @@ export class System implements AsyncDisposable {
     rmSync(this.root, { recursive: true, force: true });
   }
 
-  /** Runs a script as root in /root. It ends at the first command that fails. */
+  /** Runs a script as root in HOME. It ends at the first command that fails. */
   try(script: string): Promise<RunResult> {
     const bash = [...CLEAN, "bash", "-e", "-o", "pipefail", "-c", `cd\n${script}`];
     if (this.#booted !== undefined)

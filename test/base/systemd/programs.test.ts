@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { freePort, spawnBin, startProcess, temporaryFolder } from "../../support/process.ts";
+import { freePort, run, spawnBin, startProcess, temporaryFolder } from "../../support/process.ts";
 
 /** Receives as systemd does, with the sender's process id. Node has no Unix datagrams. */
 const RECEIVER = `
@@ -66,4 +66,30 @@ test("logagent is ready and alive without a store and without Kafka, and its sta
   await systemd.waitForLine(`${agent.pid} says WATCHDOG=1`);
   assert.equal((await agent.stop()).code, 0);
   await systemd.waitForLine(`${agent.pid} says STOPPING=1`);
+});
+
+/** Its only thread for files waits at a FIFO for as long as ten signs of life take, while its timers run. */
+const STUCK = `
+const fs = await import("node:fs");
+const { setTimeout } = await import("node:timers/promises");
+const { openNotifier } = await import("./base/systemd/open-notifier.ts");
+const notifier = await openNotifier(process.env, console);
+fs.open(process.argv[1], "r", () => undefined);
+notifier.ready(() => "stuck");
+await setTimeout(1000);
+notifier.ready(() => "free");
+fs.openSync(process.argv[1], "w");
+`;
+
+test("a process whose threads for files are all stuck gives no sign of life until one is free", async () => {
+  await using systemd = await startSystemd();
+  const fifo = join(temporaryFolder("fifo"), "fifo");
+  assert.equal((await run("mkfifo", [fifo])).code, 0);
+  await using _stuck = await startProcess(process.execPath, ["--input-type=module", "--eval", STUCK, fifo], {
+    cwd: join(import.meta.dirname, "../../.."),
+    env: { ...systemd.env, UV_THREADPOOL_SIZE: "1" },
+  });
+  await systemd.waitForLine("WATCHDOG=1");
+  const said = systemd.output().match(/(?<=says ).*/g);
+  assert.deepEqual(said?.slice(0, 4), ["READY=1", "STATUS=stuck", "STATUS=free", "WATCHDOG=1"]);
 });

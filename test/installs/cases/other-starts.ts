@@ -6,7 +6,7 @@ import { run } from "../../support/process.ts";
 import { RELEASED } from "../../support/release.ts";
 import type { PackageManager } from "../package-managers.ts";
 import { download } from "../packages.ts";
-import { BOTH, processIds, untilShown } from "../shipping.ts";
+import { BOTH, processIds, restarts, untilShown } from "../shipping.ts";
 
 /** Systems that are not fresh, or not booted. */
 export function otherStarts({ ending, manual, drop, createSystem }: PackageManager): void {
@@ -49,10 +49,8 @@ export function otherStarts({ ending, manual, drop, createSystem }: PackageManag
       );
       await system.boot();
       await untilShown(system, "logagent", "ActiveState", /^active$/);
-      const ran = await system.show("logagent", "MainPID");
       download(system, "new", ending);
-      await system.sh(manual.update);
-      assert.ok(![ran, "0"].includes(await system.show("logagent", "MainPID")));
+      await restarts(system, ["logagent"], () => system.sh(manual.update));
       assert.equal(await system.sh("id -u logagent"), "777");
       assert.equal(system.read("/etc/logagent/agent.yaml"), config);
       await system.sh(

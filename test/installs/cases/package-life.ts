@@ -7,9 +7,9 @@ import { eventually } from "../../support/process.ts";
 import { differences, type FileTree, fileTree, USERS } from "../file-tree.ts";
 import type { PackageManager } from "../package-managers.ts";
 import { download, OLD } from "../packages.ts";
-import { BOTH, processIds, startAsManualSays, startLoad, untilShown } from "../shipping.ts";
+import { BOTH, processIds, restarts, startAsManualSays, startLoad, untilShown } from "../shipping.ts";
 import { steps } from "../steps.ts";
-import { PATIENCE, type System } from "../system.ts";
+import { HOME, PATIENCE, type System } from "../system.ts";
 
 /** One booted system from the first installation to the purge. Each test goes on where the one before it has ended. */
 export function packageLife(
@@ -65,14 +65,13 @@ export function packageLife(
     step(
       "under load, back to the old version and up again, twice: nothing is lost, nothing comes twice",
       async (context) => {
+        // The old unit does not start without this group.
+        await system.sh("groupadd --force --system adm");
         using log = await startLoad(system, kafka);
         const config = system.read("/etc/logagent/agent.yaml");
         for (const [round, version] of (["old", "new", "old", "new"] as const).entries()) {
           await system.sh(`logctl put /round/${round} ${version}`);
-          const ran = await processIds(system);
-          await change(version);
-          for (const [index, id] of (await processIds(system)).entries())
-            assert.ok(![ran[index], "0"].includes(id));
+          await restarts(system, BOTH, () => change(version));
           assert.equal(await system.show("logagent", "Type"), version === "old" ? "simple" : "notify");
           assert.equal(
             await system.sh("logagent --version"),
@@ -112,7 +111,7 @@ export function packageLife(
     step("a damaged package changes nothing, and both programs run on", async () => {
       const ran = await processIds(system);
       download(system, "old", ending);
-      for (const file of globSync(system.at(`/root/*.${ending}`)))
+      for (const file of globSync(system.at(`${HOME}/*.${ending}`)))
         truncateSync(file, statSync(file).size >> 1);
       // apt would refuse them before any script has run.
       const { code } = await system.try(ending === "deb" ? "dpkg --install ./*.deb" : manual.back);

@@ -71,8 +71,8 @@ export function units(kafka: KafkaServer): void {
       assert.match(await system.show("logstore", "StatusText"), /leads$/);
     });
 
-    test("it ships files of any owner from /home, /root, /tmp, /var/tmp, /dev/shm and a disk that is mounted later", async () => {
-      const folders = ["/home/ann", "/root/app", "/tmp/app", "/var/tmp/app", "/dev/shm/app", "/mnt/app"];
+    test("it ships files of any owner from /home, /tmp, /var/tmp, /dev/shm and a disk that is mounted later", async () => {
+      const folders = ["/home/ann", "/tmp/app", "/var/tmp/app", "/dev/shm/app", "/mnt/app"];
       await configure({ allow: folders.map((folder) => `${folder}/**`) });
       await system.sh(`mount -t tmpfs none /mnt; umask 077
         for folder in ${folders.join(" ")}; do mkdir $folder; echo "in $folder" > $folder/a.log; chown -R 4711 $folder; done`);
@@ -82,7 +82,7 @@ export function units(kafka: KafkaServer): void {
         system,
         "logagent",
         "StatusText",
-        /^web1: revision \d+, entries 6, files 6, bytes behind 0$/,
+        /^web1: revision \d+, entries 5, files 5, bytes behind 0$/,
       );
     });
 

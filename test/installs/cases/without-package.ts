@@ -7,8 +7,8 @@ import type { KafkaServer } from "../../support/kafka.ts";
 import { differences, fileTree, USERS } from "../file-tree.ts";
 import { INSTALL, namedBlocks } from "../manual.ts";
 import { download, packagesFolder } from "../packages.ts";
-import { startAsManualSays, startLoad } from "../shipping.ts";
-import { System } from "../system.ts";
+import { restarts, startAsManualSays, startLoad } from "../shipping.ts";
+import { HOME, System } from "../system.ts";
 
 const WAYS = [
   {
@@ -34,10 +34,8 @@ export function withoutPackage(kafka: KafkaServer): void {
         await system.sh(manual.install);
         await startAsManualSays(system, kafka);
         using log = await startLoad(system, kafka);
-        const ran = await system.show("logagent", "MainPID");
         next(system);
-        await system.sh(manual.update);
-        assert.ok(![ran, "0"].includes(await system.show("logagent", "MainPID")));
+        await restarts(system, ["logagent"], () => system.sh(manual.update));
         assert.equal(await system.show("logagent", "Type"), "notify");
         await log.flows();
 
@@ -63,10 +61,10 @@ async function installNode(system: System): Promise<void> {
   const folder = packagesFolder("npm");
   cpSync(process.execPath, system.at("/usr/local/bin/node"));
   cpSync(path.join(folder, "npm"), system.at("/usr/local/lib/node_modules/npm"), { recursive: true });
-  cpSync(path.join(folder, "cache"), system.at("/root/.npm"), { recursive: true });
+  cpSync(path.join(folder, "cache"), system.at(`${HOME}/.npm`), { recursive: true });
   for (const file of globSync("*.tgz", { cwd: folder }))
-    cpSync(path.join(folder, file), system.at(`/root/${file}`));
+    cpSync(path.join(folder, file), system.at(`${HOME}/${file}`));
   const registry = execFileSync("npm", ["config", "get", "registry"], { encoding: "utf8" });
-  system.write("/root/.npmrc", `offline=true\nregistry=${registry}`);
+  system.write(`${HOME}/.npmrc`, `offline=true\nregistry=${registry}`);
   await system.sh("ln -s ../lib/node_modules/npm/bin/npm-cli.js /usr/local/bin/npm");
 }

@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { parseAgentConfig } from "../../conf/load.ts";
+import { loadStoreConfig } from "../../conf/load-store-config.ts";
+import { read, variablesOf } from "./deployed-files.ts";
+
+test("the package's agent.yaml has only the defaults, and is valid with its examples too", () => {
+  const path = "/etc/logagent/agent.yaml";
+  const parsed = (text: string) => parseAgentConfig({ path, text }, {});
+  const text = read("deploy/package/config/agent.yaml");
+  assert.deepEqual(parsed(text), parsed("ip: auto"));
+  const { config, warnings } = parsed(text.replaceAll(/^ {2}# (?=[a-z]+: )/gm, "  "));
+  assert.deepEqual([config.store.username, config.sink.sasl.mechanism], ["web1", "scram-sha-512"]);
+  assert.deepEqual(warnings, []);
+});
+
+test("the package's logstore.env sets nothing, and its examples make a member of a cluster", () => {
+  const text = read("deploy/package/config/logstore.env");
+  assert.deepEqual(variablesOf(text), {});
+  const command = loadStoreConfig(
+    ["--data-dir=/var/lib/logstore"],
+    variablesOf(text.replaceAll(/^#(?=ETCD_)/gm, "")),
+  );
+  assert.ok(command.kind === "run");
+  assert.deepEqual([command.settings.name, command.warnings], ["store1", []]);
+});
