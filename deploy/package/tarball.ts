@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { ensurePackers } from "./fetched.ts";
 import type { PackedFile } from "./packed-file.ts";
-import { folderNameOf, type Target } from "./target.ts";
+import { fileNameOf, folderNameOf, type Target } from "./target.ts";
 
 const BLOCK_BYTES = 512;
 const NAME_BYTES_MAX = 100;
@@ -23,6 +23,7 @@ export class TarballWriter {
     target: Target,
     { files, out }: { readonly files: readonly PackedFile[]; readonly out: string },
   ) {
+    console.error(`${fileNameOf(target)} …`);
     const compress = target.isFast ? gzipFast : xz;
     const streams: Buffer[] = [];
     let pending: Buffer[] = [];
@@ -60,7 +61,8 @@ function withFolders(files: readonly PackedFile[], top: string): PackedFile[] {
   const all = new Map<string, PackedFile>();
   for (const file of files) {
     const name = path.join(top, file.path.replace(/^\/usr\//, ""));
-    all.set(name, { ...file, path: name });
+    // Here a config is a pattern without a secret, and has no group that could read it.
+    all.set(name, { ...file, path: name, ...(file.kind === "config" && { mode: 0o644 }) });
     for (let folder = path.dirname(name); folder !== "." && !all.has(folder); folder = path.dirname(folder))
       all.set(folder, { path: folder, mode: 0o755 });
   }
