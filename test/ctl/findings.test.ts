@@ -64,6 +64,10 @@ suite("adviceFor()", () => {
 
   test("knows what a task complains of by its reason, not by how the sentence begins", () => {
     const cases = {
+      "Cannot use syslog.tls.cert /etc/a.pem: EACCES: permission denied": /under syslog\.tls/,
+      "Cannot speak TLS without a certificate: set syslog.tls.cert": /under syslog\.tls/,
+      "Cannot open the buffer /var/lib/logagent/syslog/a: EACCES: permission denied": /dataDir/,
+      "Cannot read the journal: EACCES: permission denied": /logagent doctor/,
       "Cannot open /a.log: permission denied; the agent's user must be able to read it":
         /by a group or an ACL/,
       "Cannot open /a.log: too many open files; raise the limit of the agent": /LimitNOFILE/,
@@ -87,6 +91,19 @@ suite("adviceFor()", () => {
 });
 
 suite("statusFindings()", () => {
+  test("names no byte of a loss of messages", () => {
+    const lost = loss({
+      path: "journal:all",
+      from: 0,
+      to: "unknown",
+      reason: "up to 7 entries were vacuumed",
+    });
+    assert.match(
+      said({ losses: [lost] }).join(),
+      /^error lost from journal:all: up to 7 entries were vacuumed, noticed /,
+    );
+  });
+
   test("names a task once whose topics all have the same problem", () => {
     const worst = [task({ problems: ["Cannot log in", "Cannot log in"] })];
     assert.deepEqual(said({ worst }), ["error /a.log: Cannot log in"]);
