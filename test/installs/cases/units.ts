@@ -162,11 +162,11 @@ export function units(kafka: KafkaServer): void {
     });
 
     test("without its capability it reads what group adm may read, and names what it can't", async () => {
-      await system.sh(`${DROP_INS.noCapability}cd /var/log; echo 'for adm' > adm.log; echo 'for root' > root.log
-        chgrp adm adm.log; chmod 640 adm.log root.log`);
-      const arrives = await ship([{ path: "/var/log/adm.log" }, { path: "/var/log/root.log" }]);
+      await system.sh(`${DROP_INS.noCapability}cd /var/log; echo 'for adm' > adm.log; echo 'for root' > owner.log
+        chgrp adm adm.log; chmod 640 adm.log owner.log`);
+      const arrives = await ship([{ path: "/var/log/adm.log" }, { path: "/var/log/owner.log" }]);
       await arrives("for adm");
-      await untilShown(system, "logagent", "StatusText", /Cannot open \/var\/log\/root\.log/);
+      await untilShown(system, "logagent", "StatusText", /Cannot open \/var\/log\/owner\.log/);
     });
 
     test("ip: auto finds the address, and both speak TLS with files that only their own group may read", async () => {
