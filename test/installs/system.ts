@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, globSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, mkdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import {
   eventually,
@@ -12,16 +12,18 @@ import {
 import { ensureDebianRoot } from "./debian-root.ts";
 
 /** Of a command, a boot, or a wait for something to happen, on a busy machine. */
-export const PATIENCE = { timeoutMs: 300_000, intervalMs: 250 } as const;
+export const PATIENCE = { timeoutMs: 120_000, intervalMs: 250 } as const;
 /** The hierarchies that systemd keeps its units in: cgroup v2, or the two of a mixed machine. */
 const CGROUPS = ["", "unified", "systemd"]
   .map((name) => path.join("/sys/fs/cgroup", name))
   .filter((folder) => existsSync(path.join(folder, "cgroup.procs")));
+/** Where commands are typed, and where downloads lie. */
+export const HOME = "/home/admin";
 /** Nothing of this machine's environment goes in, least of all its Node. */
 const CLEAN = [
   "/usr/bin/env",
   "-i",
-  "HOME=/root",
+  `HOME=${HOME}`,
   "PATH=/usr/local/bin:/usr/sbin:/usr/bin",
   "DEBIAN_FRONTEND=noninteractive",
 ];
@@ -42,6 +44,7 @@ export class System implements AsyncDisposable {
     const system = new System(root);
     system.write("/etc/hosts", "127.0.0.1 localhost store1 kafka1\n::1 localhost\n");
     system.write("/etc/resolv.conf", "");
+    mkdirSync(system.at(HOME));
     return system;
   }
 
@@ -77,11 +80,12 @@ export class System implements AsyncDisposable {
         await eventually(() => rmdirSync(group));
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.shutDown();
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.shutDown();
+    rmSync(this.root, { recursive: true, force: true });
   }
 
-  /** Runs a script as root in /root. It ends at the first command that fails. */
+  /** Runs a script as root in HOME. It ends at the first command that fails. */
   try(script: string): Promise<RunResult> {
     const bash = [...CLEAN, "bash", "-e", "-o", "pipefail", "-c", `cd\n${script}`];
     if (this.#booted !== undefined)

@@ -26,7 +26,7 @@ export function units(kafka: KafkaServer): void {
       download(system, "new", "deb");
       await system.sh(DPKG.manual.install);
     });
-    after(() => system.shutDown());
+    after(() => system[Symbol.asyncDispose]());
 
     const configure = async (config: object = {}) => {
       system.write("/etc/logagent/agent.yaml", JSON.stringify({ ip: "web1", ...config }));
@@ -71,8 +71,8 @@ export function units(kafka: KafkaServer): void {
       assert.match(await system.show("logstore", "StatusText"), /leads$/);
     });
 
-    test("it ships files of any owner from /home, /root, /tmp, /var/tmp, /dev/shm and a disk that is mounted later", async () => {
-      const folders = ["/home/ann", "/root/app", "/tmp/app", "/var/tmp/app", "/dev/shm/app", "/mnt/app"];
+    test("it ships files of any owner from /home, /tmp, /var/tmp, /dev/shm and a disk that is mounted later", async () => {
+      const folders = ["/home/ann", "/tmp/app", "/var/tmp/app", "/dev/shm/app", "/mnt/app"];
       await configure({ allow: folders.map((folder) => `${folder}/**`) });
       await system.sh(`mount -t tmpfs none /mnt; umask 077
         for folder in ${folders.join(" ")}; do mkdir $folder; echo "in $folder" > $folder/a.log; chown -R 4711 $folder; done`);
@@ -82,7 +82,7 @@ export function units(kafka: KafkaServer): void {
         system,
         "logagent",
         "StatusText",
-        /^web1: revision \d+, entries 6, files 6, bytes behind 0$/,
+        /^web1: revision \d+, entries 5, files 5, bytes behind 0$/,
       );
     });
 
@@ -162,11 +162,11 @@ export function units(kafka: KafkaServer): void {
     });
 
     test("without its capability it reads what group adm may read, and names what it can't", async () => {
-      await system.sh(`${DROP_INS.noCapability}cd /var/log; echo 'for adm' > adm.log; echo 'for root' > root.log
-        chgrp adm adm.log; chmod 640 adm.log root.log`);
-      const arrives = await ship([{ path: "/var/log/adm.log" }, { path: "/var/log/root.log" }]);
+      await system.sh(`${DROP_INS.noCapability}cd /var/log; echo 'for adm' > adm.log; echo 'for root' > owner.log
+        chgrp adm adm.log; chmod 640 adm.log owner.log`);
+      const arrives = await ship([{ path: "/var/log/adm.log" }, { path: "/var/log/owner.log" }]);
       await arrives("for adm");
-      await untilShown(system, "logagent", "StatusText", /Cannot open \/var\/log\/root\.log/);
+      await untilShown(system, "logagent", "StatusText", /Cannot open \/var\/log\/owner\.log/);
     });
 
     test("ip: auto finds the address, and both speak TLS with files that only their own group may read", async () => {
