@@ -35,6 +35,10 @@ export class SyslogOnDemand implements Remains {
     if (this.#loading !== undefined || existsSync(this.#deps.folder)) void this.#review();
   }
 
+  renewIds(): void {
+    this.#sources?.renewIds();
+  }
+
   async close({ signal }: { readonly signal: AbortSignal }): Promise<void> {
     this.#paths = new Set();
     this.#otherwise = { kind: "close", signal };

@@ -115,6 +115,7 @@ export class FleetMember {
       this.#kept.content = { ...kept, machine: updatedMarks(kept.machine, marks) };
       return;
     }
+    supervisor.renewIds();
     await this.#endSession(signal);
     supervisor.stopAll();
     await untilAborted(supervisor.settled(), { signal });

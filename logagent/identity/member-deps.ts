@@ -22,7 +22,7 @@ export interface MemberDeps {
     "get" | "range" | "txn" | "watch" | "leaseGrant" | "leaseKeepAlive" | "leaseRevoke"
   >;
   readonly machine: Machine;
-  readonly supervisor: Pick<Supervisor, "apply" | "stopAll" | "settled">;
+  readonly supervisor: Pick<Supervisor, "apply" | "stopAll" | "renewIds" | "settled">;
   readonly checkpoints: Pick<CheckpointStore, "renewIds" | "persisted" | "failure">;
   /** The agent's status as of now. */
   readonly buildStatus: () => AgentStatus;

@@ -4,6 +4,9 @@ import { AckedRanges } from "../source/context/acked-ranges.ts";
 import type { RefusedRange } from "../source/context/refused-lines.ts";
 import type { TailTotals } from "../source/context/totals.ts";
 
+/** Settled deliveries are joined when there are so many, and again at twice what is left. */
+const JOIN_AT_MIN = 1_024;
+
 /** The messages that end within a delivery, or that the rules left out behind it. */
 export interface Passed<Mark> {
   /** Of the last of them. */
@@ -31,8 +34,9 @@ interface LedgerParts<Mark> {
 /** Deliveries are acknowledged in any order and in parts. The ledger tells up to which message all of them are. */
 export class MessageLedger<Mark> {
   readonly #parts: LedgerParts<Mark>;
-  /** The oldest first. The sink's limit of bytes in flight bounds it. */
+  /** The oldest first. The sink's limit of bytes in flight bounds those that are not settled, and the others are joined. */
   readonly #pending = new Set<Pending<Mark>>();
+  #joinAt = JOIN_AT_MIN;
   #newest: Pending<Mark> | undefined;
   #settled: PromiseWithResolvers<void> | undefined;
 
@@ -68,16 +72,17 @@ export class MessageLedger<Mark> {
       },
     };
     const pending: Pending<Mark> = { file, readAtMs, isSettled: false, passed: undefined };
+    if (this.#pending.size >= this.#joinAt) this.#joinSettled();
     this.#pending.add(pending);
     this.#newest = pending;
     return file;
   }
 
   /** These messages are done when all deliveries so far are. */
-  pass({ mark, bytes }: Passed<Mark>): void {
+  pass(passed: Passed<Mark>): void {
     const newest = this.#newest;
-    if (newest === undefined) this.#done({ mark, bytes });
-    else newest.passed = { mark, bytes: bytes + (newest.passed?.bytes ?? 0) };
+    if (newest === undefined) this.#done(passed);
+    else newest.passed = joined(newest.passed, passed);
   }
 
   /** Takes back the delivery entered last, which the sink did not take. Nothing may be entered or passed after it. */
@@ -101,6 +106,19 @@ export class MessageLedger<Mark> {
     return files;
   }
 
+  /** One partition may take nothing for hours, while the others go on. */
+  #joinSettled(): void {
+    let before: Pending<Mark> | undefined;
+    for (const pending of this.#pending) {
+      if (before?.isSettled && pending.isSettled) {
+        pending.passed = joined(before.passed, pending.passed);
+        this.#pending.delete(before);
+      }
+      before = pending;
+    }
+    this.#joinAt = Math.max(JOIN_AT_MIN, 2 * this.#pending.size);
+  }
+
   #advance(): void {
     for (const pending of this.#pending) {
       if (!pending.isSettled) return;
@@ -116,4 +134,11 @@ export class MessageLedger<Mark> {
     this.#parts.totals.bytesAcked += bytes;
     this.#parts.onAcked(mark);
   }
+}
+
+function joined<Mark>(
+  first: Passed<Mark> | undefined,
+  next: Passed<Mark> | undefined,
+): Passed<Mark> | undefined {
+  return first && next ? { mark: next.mark, bytes: first.bytes + next.bytes } : (next ?? first);
 }

@@ -2,7 +2,7 @@ import { errorMessage } from "../../base/errors.ts";
 import type { SyslogEntry } from "../../conf/collect-config.ts";
 import { idleStatus } from "../task/loaded-task.ts";
 import type { Sender, TailTask, TaskStatus } from "../task/types.ts";
-import type { LeftBuffer } from "./buffer-folders.ts";
+import { type LeftBuffer, mayHaveFiles } from "./buffer-folders.ts";
 import { BufferShipper } from "./buffer-shipper.ts";
 import { SyslogPort } from "./syslog-port.ts";
 import type { StopOptions, SyslogDeps } from "./types.ts";
@@ -90,6 +90,10 @@ export class AddressSlot {
     });
   }
 
+  renewId(): void {
+    this.#port?.buffer?.renewId();
+  }
+
   /** The wish may have changed. */
   review(): Promise<void> {
     return this.#step(() => this.#followWish());
@@ -123,7 +127,7 @@ export class AddressSlot {
   async #shipRest(port: SyslogPort, sender: Sender): Promise<void> {
     await port.run(port.entry, { listens: false });
     // Without a folder nothing was taken, and nothing is left.
-    if (port.buffer === undefined && !(await this.#hasFiles(port)))
+    if (port.buffer === undefined && !(await mayHaveFiles({ disk: this.#deps.disk, folder: port.folder })))
       return this.#closePort({ isEmpty: false });
     const rest = new BufferShipper(port.entry, { ...this.#deps, ...sender });
     this.#rest = rest;
@@ -138,10 +142,6 @@ export class AddressSlot {
         await this.#closePort({ isEmpty });
       }),
     );
-  }
-
-  async #hasFiles({ folder }: SyslogPort): Promise<boolean> {
-    return (await this.#deps.disk.list(folder).catch(() => [])).length > 0;
   }
 
   async #stopRest(options: StopOptions): Promise<void> {

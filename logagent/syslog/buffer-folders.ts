@@ -34,10 +34,17 @@ export async function leftBuffers({ disk, folder }: BufferPlace): Promise<LeftBu
     const listen = `${protocol}://${host.includes(":") ? `[${host}]` : host}:${port}`;
     const bare = asEntry({ syslog: { listen }, topic: "unknown" });
     const place = { disk, folder: join(folder, name) };
-    if (bare !== undefined && (await namesIn(disk, place.folder)).length > 0)
-      buffers.push(await leftBuffer(place, bare));
+    if (bare !== undefined && (await mayHaveFiles(place))) buffers.push(await leftBuffer(place, bare));
   }
   return buffers;
+}
+
+/** A folder that can't be listed may have some. */
+export function mayHaveFiles({ disk, folder }: BufferPlace): Promise<boolean> {
+  return namesIn(disk, folder).then(
+    (names) => names.length > 0,
+    () => true,
+  );
 }
 
 /** Call it when the buffer is closed, and all of it is acknowledged. The state goes last, so a crash in between misleads nobody. */
@@ -56,7 +63,7 @@ async function leftBuffer(place: BufferPlace, bare: SyslogEntry): Promise<LeftBu
   } catch (error) {
     reason = errorMessage(error);
   }
-  const advice = `Add an entry that listens on ${bare.syslog.listen} to ship it, or remove the folder`;
+  const advice = `Add an entry that listens on ${bare.syslog.listen} to ship it, or stop the agent and remove the folder`;
   return {
     kind: "unknown",
     entry: bare,

@@ -33,6 +33,10 @@ export class SyslogSources {
     return this.#slotOf(entry.path).startTask(entry, { ip, partitionBy });
   }
 
+  renewIds(): void {
+    for (const slot of this.#slots.values()) slot.renewId();
+  }
+
   /** The wishes have changed. Resolves when each address without a task follows its own. Never rejects. */
   async review(): Promise<void> {
     this.#adopted ??= this.#adoptLeft();

@@ -29,6 +29,8 @@ export interface Remains {
   readonly endedCounts: TaskCounts;
   /** Called with the whole list before anything of it starts or stops. */
   follow(entries: readonly Entry[], sender: Sender): void;
+  /** See {@link Supervisor.renewIds}. */
+  renewIds(): void;
   /** Called before all tasks are stopped for good. Never rejects. */
   close(options: { readonly signal: AbortSignal }): Promise<void>;
 }
@@ -101,6 +103,11 @@ export class Supervisor {
   /** Begins to stop every task. The next `apply()` starts them again. */
   stopAll(): void {
     for (const path of [...this.#slots.keys()]) this.#want(path, undefined);
+  }
+
+  /** The machine has been cloned while it ran. What outlasts the tasks must not go on with the ids that the other machine has. */
+  renewIds(): void {
+    this.#deps.remains?.renewIds();
   }
 
   /** Resolves when no task is on its way out. */

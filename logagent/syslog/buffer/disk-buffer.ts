@@ -48,7 +48,6 @@ export class DiskBuffer {
   #tidying: Promise<void> | undefined;
   #closed: Promise<number> | undefined;
   #saving = Promise.resolve();
-  #isSegmentSuspect = false;
   #writeFailure: string | undefined;
   #saveFailure: string | undefined;
 
@@ -127,6 +126,11 @@ export class DiskBuffer {
     this.#writing ??= this.#writeWhileBusy();
   }
 
+  /** Messages that are not on disk yet get another id in their `pos`. */
+  renewId(): void {
+    this.#writer.changeId(mintFileId(this.#options.random));
+  }
+
   /** `from` is the position of a frame, below `state.synced`. */
   async read(from: number): Promise<Reading> {
     const segment = this.#segments.find(({ end }) => end > from);
@@ -134,7 +138,7 @@ export class DiskBuffer {
       return { kind: "damaged", id: "", to: segment?.base ?? this.#state.synced };
     const reading = await readSegment(this.#options, segment, from);
     // Perhaps the file was removed. Then all that is added to it would be lost too.
-    if (reading.kind === "damaged" && segment === this.#writer.segment) this.#isSegmentSuspect = true;
+    if (reading.kind === "damaged" && segment === this.#writer.segment) this.#writer.endSegment();
     return reading;
   }
 
@@ -180,8 +184,7 @@ export class DiskBuffer {
   async #write(): Promise<void> {
     if (this.#inWrite === undefined) [this.#inWrite, this.#batch] = [this.#batch, new FrameBatch()];
     const batch = this.#inWrite;
-    const segmentBytes = this.#isSegmentSuspect ? 0 : Math.min(SEGMENT_BYTES_MAX, this.#limitBytes / 8);
-    this.#isSegmentSuspect = false;
+    const segmentBytes = Math.min(SEGMENT_BYTES_MAX, this.#limitBytes / 8);
     try {
       const segment = await this.#writer.write(batch, { at: this.#state.synced, segmentBytes });
       segment.end += batch.length;

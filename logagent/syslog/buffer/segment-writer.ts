@@ -6,7 +6,8 @@ import { type BufferPlace, newSegment, type Segment } from "./segments.ts";
 /** Appends to the newest segment, one write at a time. It never writes to a segment of an earlier run. */
 export class SegmentWriter {
   readonly #place: BufferPlace;
-  readonly #id: string;
+  #id: string;
+  #isSegmentOver = false;
   #open: { readonly segment: Segment; readonly file: DiskFile } | undefined;
 
   constructor(place: BufferPlace, id: string) {
@@ -19,6 +20,17 @@ export class SegmentWriter {
     return this.#open?.segment;
   }
 
+  /** The next write begins a segment. */
+  endSegment(): void {
+    this.#isSegmentOver = true;
+  }
+
+  /** The next write begins a segment with this id. */
+  changeId(id: string): void {
+    this.#id = id;
+    this.endSegment();
+  }
+
   /**
    * Writes and syncs the batch at the position `at`, and returns its segment. After a failure nobody knows what the file holds behind
    * `at`. So no sync is repeated: the next call writes all of the batch again, into a new segment.
@@ -27,7 +39,9 @@ export class SegmentWriter {
     batch: FrameBatch,
     { at, segmentBytes }: { readonly at: number; readonly segmentBytes: number },
   ): Promise<Segment> {
-    if (at - (this.segment?.base ?? at) >= segmentBytes) await this.close();
+    const isOver = this.#isSegmentOver || at - (this.segment?.base ?? at) >= segmentBytes;
+    this.#isSegmentOver = false;
+    if (isOver) await this.close();
     this.#open ??= await this.#create(at);
     const { segment, file } = this.#open;
     const offset = at - segment.base;

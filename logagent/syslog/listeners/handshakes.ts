@@ -39,7 +39,7 @@ export class Handshakes {
   async readFiles(): Promise<void> {
     const { problems, logger } = this.#intake;
     const stamp = stampOf(this.#files);
-    if (stamp === this.#serving?.stamp) return;
+    if (stamp === this.#serving?.stamp) return problems.clear("tls");
     try {
       const server = await this.#newServer();
       if (this.#serving !== undefined)

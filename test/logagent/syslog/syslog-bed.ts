@@ -38,6 +38,8 @@ export class SyslogBed implements AsyncDisposable {
   readonly port: number;
   /** Writes to the buffers fail with ENOSPC. */
   isDiskFull = false;
+  /** The folder of each buffer can't be listed. */
+  areFoldersLocked = false;
   readonly #options: Options;
   readonly #sockets: Socket[] = [];
   #running: { readonly supervisor: Supervisor; readonly checkpoints: CheckpointStore } | undefined;
@@ -106,6 +108,10 @@ export class SyslogBed implements AsyncDisposable {
     await this.#running?.checkpoints.close();
   }
 
+  renewIds(): void {
+    this.#running?.supervisor.renewIds();
+  }
+
   entry(protocol: string, { bufferBytes, ...more }: Record<string, unknown> = {}): object {
     return {
       topic: "t",
@@ -155,6 +161,10 @@ export class SyslogBed implements AsyncDisposable {
       Promise.reject(Object.assign(new Error("ENOSPC: no space left on device"), { code: "ENOSPC" }));
     return {
       ...nodeDisk,
+      list: (folder) =>
+        this.areFoldersLocked && folder !== this.buffers
+          ? Promise.reject(Object.assign(new Error("EACCES: permission denied"), { code: "EACCES" }))
+          : nodeDisk.list(folder),
       open: async (path, options) => {
         const file = await nodeDisk.open(path, options);
         return {

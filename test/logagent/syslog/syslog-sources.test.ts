@@ -263,3 +263,28 @@ test("a port that is in use is a problem, and is tried again", async () => {
   (await bed.connect()).end("<13>a");
   await bed.arrived(["<13>a"]);
 });
+
+test("a machine that is cloned while it runs gives its next messages another id", async () => {
+  await using bed = await SyslogBed.open();
+  await bed.apply(bed.entry("tcp"));
+  const socket = await bed.connect();
+  socket.write("<13>a\n");
+  await bed.arrived(["<13>a"]);
+  bed.renewIds();
+  socket.write("<13>b\n");
+  await bed.arrived(["<13>a", "<13>b"]);
+  assert.notEqual(bed.sink.arrived[0]?.fileId, bed.sink.arrived[1]?.fileId);
+});
+
+test("a buffer of a removed entry that can't be listed is a problem, and is shipped when it can", async () => {
+  await using bed = await SyslogBed.open();
+  await buffered(bed, ["<13>a"]);
+  await bed.stop();
+  bed.areFoldersLocked = true;
+  bed.sink.openTopic("t");
+  await bed.start();
+  await bed.apply();
+  await bed.problem(/Cannot open the buffer .*EACCES/);
+  bed.areFoldersLocked = false;
+  await bed.arrived(["<13>a"]);
+});
