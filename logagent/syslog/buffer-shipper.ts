@@ -12,6 +12,7 @@ import type { DiskBuffer, Progress } from "./buffer/disk-buffer.ts";
 import type { StoredMessage } from "./buffer/frame.ts";
 import type { SyslogPort } from "./syslog-port.ts";
 import type { StopOptions, SyslogDeps } from "./types.ts";
+import { fromLatin1, isLatin1, toLatin1 } from "./wire/latin1.ts";
 import { MessageParts } from "./wire/message-parts.ts";
 
 const RETRY_MS = 1_000;
@@ -25,6 +26,7 @@ export class BufferShipper {
   readonly #texts: TextRules;
   readonly #parts: MessageParts;
   readonly #isJson: boolean;
+  readonly #guessesLatin1: boolean;
   #port: SyslogPort | undefined;
   #pumped: Promise<void> | undefined;
   #emptied: PromiseWithResolvers<void> | undefined;
@@ -35,6 +37,7 @@ export class BufferShipper {
     this.#texts = new TextRules(entry);
     this.#parts = new MessageParts(entry);
     this.#isJson = isJson(entry);
+    this.#guessesLatin1 = entry.invalidUtf8 !== "replace";
     this.#shipper = new MessageShipper({ ...entry, include: [], exclude: [], redact: [] }, deps, {
       source: "a syslog port",
       onAcked: (progress) => {
@@ -121,7 +124,7 @@ export class BufferShipper {
   }
 
   #isWanted({ bytes }: StoredMessage): boolean {
-    if (!this.#texts.filters || this.#texts.isShipped(this.#texts.decoded(bytes))) return true;
+    if (!this.#texts.filters || this.#texts.isShipped(this.#textOf(bytes))) return true;
     const { totals } = this.#shipper;
     totals.linesDropped += 1;
     totals.bytesRead += bytes.length;
@@ -129,9 +132,19 @@ export class BufferShipper {
     return false;
   }
 
+  /** Patterns are in UTF-8. They see the characters that a JSON record would show. */
+  #textOf(bytes: Buffer): Uint8Array {
+    return this.#guessesLatin1 && isLatin1(bytes) ? fromLatin1(bytes) : this.#texts.decoded(bytes);
+  }
+
+  /** A raw record keeps the encoding of its sender. */
+  #redacted(bytes: Buffer): Buffer {
+    const redacted = asBuffer(this.#texts.redacted(this.#textOf(bytes)));
+    return !this.#isJson && this.#guessesLatin1 && isLatin1(bytes) ? toLatin1(redacted) : redacted;
+  }
+
   #messageOf(stored: StoredMessage, source: string): Message<Progress> {
-    const { changes } = this.#texts;
-    const bytes = changes ? asBuffer(this.#texts.redacted(this.#texts.decoded(stored.bytes))) : stored.bytes;
+    const bytes = this.#texts.changes ? this.#redacted(stored.bytes) : stored.bytes;
     const parts = this.#shipper.usesAttributes ? this.#parts.of({ ...stored, bytes }) : undefined;
     return {
       source,

@@ -1,9 +1,9 @@
-import { isUtf8 } from "node:buffer";
 import type { Entry } from "../../../conf/collect-config.ts";
 import type { Message } from "../../messages/types.ts";
 import type { Instant } from "../../rules/time/instant.ts";
 import { LineTimes } from "../../rules/time/line-times.ts";
 import type { Arrival } from "../buffer/frame.ts";
+import { isLatin1 } from "./latin1.ts";
 import { parseHeader } from "./parse-header.ts";
 
 /** Takes the messages of one entry apart. The answer depends on the message and its arrival alone, so a repeat is the same. */
@@ -22,7 +22,7 @@ export class MessageParts {
   of(message: Arrival & { readonly bytes: Buffer }): Pick<Message, "bytes" | "time" | "attributes"> {
     const { bytes, peer, atMs, isRest } = message;
     const utf8 = bytes.toString();
-    const text = this.#guessesLatin1 && isLatin1(bytes, utf8) ? bytes.toString("latin1") : utf8;
+    const text = this.#guessesLatin1 && isLatin1(bytes) ? bytes.toString("latin1") : utf8;
     const header = isRest ? undefined : parseHeader(text);
     const time = this.#timeOf(header?.time, atMs);
     // A time that can't be believed stays in the text, where a person can still see it.
@@ -41,11 +41,6 @@ export class MessageParts {
       this.#last = { text, atMs, time: this.#times.of(text, undefined, atMs) };
     return this.#last.time;
   }
-}
-
-/** One good character beyond ASCII shows UTF-8: senders cut long messages anywhere. */
-function isLatin1(bytes: Buffer, asUtf8: string): boolean {
-  return !isUtf8(bytes) && !/[\u0080-\uFFFC]/.test(asUtf8);
 }
 
 function instantAt(ms: number): Instant {
