@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import { invariant } from "../../../base/invariant.ts";
+import { LogLimits } from "../../../base/log-limits.ts";
 import { StreamFramer } from "../wire/stream-framer.ts";
 import { type Intake, peerOf } from "./intake.ts";
 
@@ -9,6 +10,8 @@ export const UNFINISHED_BYTES_MAX = 32 * 1024 * 1024;
 export const UNFINISHED_MS_MAX = 30_000;
 /** Most senders never read, so they do not see that we have closed our side. This much silence counts as their end. */
 const LEAVING_MS = 500;
+/** Senders that speak TLS to a plain port are logged once in this time. */
+const TLS_LOG_MS = 60_000;
 
 interface Connection {
   readonly socket: Socket;
@@ -16,11 +19,13 @@ interface Connection {
   /** Time in which it was read, and sent nothing. */
   silentMs: number;
   isLeaving: boolean;
+  hasSpoken: boolean;
 }
 
 /** The open connections of one port. It reads them only while the intake has room, and the one that has waited longest first. */
 export class Connections {
   readonly #intake: Intake;
+  readonly #logLimits: LogLimits;
   /** The one that has been silent for longest comes first. */
   readonly #all = new Set<Connection>();
   /** In the order in which they go on. */
@@ -30,6 +35,7 @@ export class Connections {
 
   constructor(intake: Intake) {
     this.#intake = intake;
+    this.#logLimits = new LogLimits({ clock: intake.clock, intervalMs: TLS_LOG_MS });
   }
 
   add(socket: Socket): void {
@@ -37,7 +43,7 @@ export class Connections {
     const framer = new StreamFramer((bytes, isRest) =>
       this.#intake.add(bytes, { peer, atMs: this.#readAtMs, isRest }),
     );
-    const connection: Connection = { socket, framer, silentMs: 0, isLeaving: false };
+    const connection: Connection = { socket, framer, silentMs: 0, isLeaving: false, hasSpoken: false };
     this.#all.add(connection);
     socket.on("data", (chunk: Buffer) => this.#read(connection, chunk));
     // A reset is how many senders and health checks say goodbye.
@@ -87,6 +93,11 @@ export class Connections {
   }
 
   #read(connection: Connection, chunk: Buffer): void {
+    if (!connection.hasSpoken && isClientHello(chunk)) {
+      this.#refuseTls(connection.socket);
+      return;
+    }
+    connection.hasSpoken = true;
     if (!this.#all.delete(connection)) return;
     this.#all.add(connection);
     connection.silentMs = 0;
@@ -96,6 +107,17 @@ export class Connections {
     if (room === "plenty") return;
     if (room !== "little" && this.#waiting.size < this.#all.size) this.#holdAll();
     this.#hold(connection);
+  }
+
+  /** Its handshake would become records, and it would wait for an answer for ever. */
+  #refuseTls(socket: Socket): void {
+    const suppressed = this.#logLimits.admit("tls");
+    if (suppressed !== undefined)
+      this.#intake.logger.warn(
+        { peer: socket.remoteAddress, suppressed },
+        "a sender speaks TLS to a plain port and is refused; listen on tls://, or turn its TLS off",
+      );
+    socket.destroy();
   }
 
   /** Those that have had no turn go on before those that have. */
@@ -132,6 +154,11 @@ export class Connections {
     this.#all.delete(connection);
     this.#waiting.delete(connection);
   }
+}
+
+/** A handshake record of TLS 1.x whose first message is a ClientHello (RFC 8446, 5.1 and 4). */
+function isClientHello(bytes: Buffer): boolean {
+  return bytes[0] === 0x16 && bytes[1] === 0x03 && bytes[5] === 0x01;
 }
 
 interface StreamHandle {

@@ -85,3 +85,16 @@ test("a TLS port without a certificate says where one belongs", async () => {
   await bed.apply(bed.entry("tls"));
   await bed.problem(/set syslog.tls.cert and syslog.tls.key/);
 });
+
+test("a plain port refuses a sender that speaks TLS, and makes no record of its handshake", async () => {
+  await using bed = await SyslogBed.open();
+  await bed.apply(bed.entry("tcp"));
+  const refused = assert.rejects(dial(bed));
+  await eventually(
+    () => assert.ok(bed.logged.lines.some(({ msg }) => /TLS to a plain port/.test(msg))),
+    SLOW,
+  );
+  await refused;
+  (await bed.connect()).end("<13>a");
+  await bed.arrived(["<13>a"]);
+});
