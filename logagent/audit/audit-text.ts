@@ -1,5 +1,7 @@
+import { lostBytes } from "../checkpoint/loss.ts";
 import { lossText } from "../checkpoint/lost-entries.ts";
 import type { Audit, AuditRow } from "./audit.ts";
+import type { PortAccount } from "./port-accounts.ts";
 import type { JournalAccount } from "./read-cursors.ts";
 
 const COLUMNS = [
@@ -16,9 +18,23 @@ const COLUMNS = [
   "TRUNCATED",
   "REFUSED",
 ] as const;
+/** Of each port. The JSON has all. */
+const PORT_LOSSES_SHOWN_MAX = 20;
 
 export function auditText(audit: Audit): string {
-  return filesText(audit) + audit.journals.map(journalText).join("");
+  return filesText(audit) + audit.journals.map(journalText).join("") + audit.ports.map(portText).join("");
+}
+
+/** A line for the port, and one for each of its newest losses. */
+function portText({ entry, held, lost, lossesUnknown, losses }: PortAccount): string {
+  const where = losses.length > 0 ? ' (in the row "long gone")' : "";
+  const lines = losses.slice(0, PORT_LOSSES_SHOWN_MAX).map((loss) => {
+    const extent = loss.to === "unknown" ? "unknown extent" : `${lostBytes(loss)} bytes`;
+    return `  ${new Date(loss.noticedAtMs).toISOString()}  ${extent}: ${loss.reason}\n`;
+  });
+  if (losses.length > lines.length)
+    lines.push(`  and ${losses.length - lines.length} more: -o json has all\n`);
+  return `${entry}: ${held} bytes wait in its buffer, ${lost} bytes lost, ${lossesUnknown} losses of unknown extent${where}\n${lines.join("")}`;
 }
 
 /** A line for the entry, and one for each of its losses, the newest first. */

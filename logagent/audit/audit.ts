@@ -4,6 +4,7 @@ import { weightOf } from "../checkpoint/loss-line.ts";
 import { type CheckpointRecord, lastingKeyOf } from "../checkpoint/record.ts";
 import type { FilePlace } from "./file-places.ts";
 import { accountedLosses, lossProblems } from "./loss-problems.ts";
+import { type PortAccount, portAccounts } from "./port-accounts.ts";
 import type { WrittenAccounts } from "./read-accounts.ts";
 import type { JournalAccount } from "./read-cursors.ts";
 
@@ -39,6 +40,8 @@ export interface Audit {
   readonly unaccounted: { readonly records: number; readonly bytes: number; readonly unknown: number };
   /** The entries for the systemd journal. They have no bytes, so they are in no sum. */
   readonly journals: readonly JournalAccount[];
+  /** The syslog ports. What they hold is in no sum; their losses are among those of `removed`. */
+  readonly ports: readonly PortAccount[];
   /** Sentences: why it does not add up. */
   readonly problems: readonly string[];
 }
@@ -70,7 +73,15 @@ export function audit(written: WrittenAccounts, { places, hasAgent }: Surroundin
     ...lossProblems(written, totals),
   ];
   const { journals = [] } = written;
-  return { rows, removed, totals, unaccounted: unaccounted(written), journals, problems };
+  return {
+    rows,
+    removed,
+    totals,
+    unaccounted: unaccounted(written),
+    journals,
+    ports: portAccounts(written),
+    problems,
+  };
 }
 
 function rowOf(

@@ -1,12 +1,14 @@
 import { readFile, stat } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
+import { newRemovedSums } from "../checkpoint/account.ts";
 import { cannotRead } from "../checkpoint/cannot-read.ts";
 import { type CheckpointContent, decodeCheckpoints } from "../checkpoint/checkpoint-codec.ts";
 import { decodeJournal, type JournalFile } from "../checkpoint/decode-journal.ts";
 import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../checkpoint/loss-journal.ts";
 import type { JournaledLoss } from "../checkpoint/loss-line.ts";
 import { CURRENT_FILE, PREVIOUS_FILE } from "../checkpoint/read-newest.ts";
+import { type BufferAccount, readBuffers } from "./read-buffers.ts";
 import { type JournalAccount, readCursors } from "./read-cursors.ts";
 
 /** What an agent has written of what became of its files. */
@@ -18,6 +20,8 @@ export interface WrittenAccounts {
   readonly losses: ReadonlyMap<number, JournaledLoss>;
   /** Absent: none. */
   readonly journals?: readonly JournalAccount[];
+  /** Absent: none. */
+  readonly buffers?: readonly BufferAccount[];
   /** Sentences about what cannot be read. */
   readonly damaged: readonly string[];
 }
@@ -29,17 +33,21 @@ export interface WrittenAccounts {
  */
 export async function readAccounts(folder: string): Promise<WrittenAccounts> {
   const damaged: string[] = [];
-  const newest = await readCheckpoints(folder, damaged);
+  const ofFiles = await readCheckpoints(folder, damaged);
+  const newest = ofFiles ?? (await noCheckpointsYet(folder));
+  const journals = await readCursors(folder, damaged);
+  const buffers = await readBuffers(dirname(folder), damaged);
+  if (ofFiles === undefined && journals.length + buffers.length === 0) throw noAccounts(folder);
   const losses = new Map<number, JournaledLoss>();
   // The newer file first: it may become the older one in between.
   const current = await readIfThere(join(folder, LOSSES_FILE));
   const previous = await readIfThere(join(folder, LOSSES_PREVIOUS_FILE));
   const journal = decodeJournal({ previous, current }, newest.checkpoints.losses);
   for (const one of journal.losses) losses.set(one.number, one);
-  const journals = await readCursors(folder, damaged);
-  return { ...newest, losses, journals, damaged: [...damaged, ...journal.damaged] };
+  return { ...newest, losses, journals, buffers, damaged: [...damaged, ...journal.damaged] };
 }
 
+/** Undefined: there are none. */
 async function readCheckpoints(folder: string, damaged: string[]) {
   // Between two renames there is no newest file, and the previous one is the newest.
   for (const name of [CURRENT_FILE, PREVIOUS_FILE, CURRENT_FILE]) {
@@ -54,8 +62,28 @@ async function readCheckpoints(folder: string, damaged: string[]) {
       if (!damaged.includes(errorMessage(error))) damaged.push(errorMessage(error));
     }
   }
-  const why = damaged.length > 0 ? damaged.join("; ") : `there are no checkpoints in ${folder}`;
-  throw new CodedError("ENOACCOUNTS", `Cannot audit: ${why}`);
+  if (damaged.length > 0) throw new CodedError("ENOACCOUNTS", `Cannot audit: ${damaged.join("; ")}`);
+  return undefined;
+}
+
+/** An agent that ships no file writes its first checkpoints when it ends, or loses something. */
+async function noCheckpointsYet(
+  folder: string,
+): Promise<Pick<WrittenAccounts, "checkpoints" | "writtenAtMs">> {
+  const stats = await stat(folder).catch(() => undefined);
+  if (stats === undefined) throw noAccounts(folder);
+  const checkpoints = {
+    records: [],
+    entries: new Map(),
+    removed: newRemovedSums(),
+    losses: 0,
+    isClosed: false,
+  };
+  return { checkpoints, writtenAtMs: stats.mtimeMs };
+}
+
+function noAccounts(folder: string): CodedError {
+  return new CodedError("ENOACCOUNTS", `Cannot audit: there are no checkpoints in ${folder}`);
 }
 
 async function readIfThere(path: string): Promise<JournalFile> {
