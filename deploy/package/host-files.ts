@@ -9,12 +9,12 @@ const CONFIGS = { logagent: "agent.yaml", logstore: "logstore.env" } as const;
 const HOOKS = ["preinstall", "postinstall", "preremove", "postremove", "posttrans"] as const;
 export type Hook = (typeof HOOKS)[number];
 
-/** What makes a program a service of the machine: its unit and its config. */
-export function hostFiles(name: ProgramName): PackedFile[] {
+/** What makes a program a service of the machine: its config, and the unit of the checkout that the program comes from. */
+export function hostFiles(name: ProgramName, { source }: { readonly source: string }): PackedFile[] {
   return [
     {
       path: `/usr/lib/systemd/system/${name}.service`,
-      content: read(`../systemd/${name}.service`),
+      content: readFileSync(path.join(source, `deploy/systemd/${name}.service`), "utf8"),
       mode: 0o644,
     },
     { path: "/etc/logagent", mode: 0o755 },

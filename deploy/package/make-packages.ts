@@ -59,7 +59,7 @@ async function planJobs({ names, arches, formats, version, source, isFast }: Pac
         const target = { name, arch, format, version, timeSeconds, isFast };
         const files = [
           ...programFiles(name, bundles, { ...code, isMovable: format === "tar" }),
-          ...hostFiles(name),
+          ...hostFiles(name, { source }),
           ...(await documentFiles(target, libraries)),
         ];
         jobs.push({ target, files, needs });

@@ -75,7 +75,7 @@ function configOf(
     maintainer: MAINTAINER,
     license: "Apache-2.0",
     description: (format === "deb" ? [summary, ...description] : description).join("\n"),
-    depends: format === "deb" ? debDepends(needs) : rpmRequires(needs),
+    depends: format === "deb" ? debDepends(needs) : [...rpmRequires(needs), "/usr/sbin/useradd"],
     disable_globbing: true,
     contents: files.map((file) => ({
       dst: file.path,

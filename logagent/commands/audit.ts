@@ -108,6 +108,7 @@ function json({ checkpoints, writtenAtMs, losses }: WrittenAccounts, result: Aud
     losses: said,
     unaccounted,
     ...(result.journals.length > 0 && { journals: result.journals }),
+    ...(result.ports.length > 0 && { ports: result.ports }),
     addsUp: problems.length === 0,
     problems,
   };

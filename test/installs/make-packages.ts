@@ -30,16 +30,14 @@ export async function makePackages(folder: string): Promise<void> {
 }
 
 function makeNew(out: string): Promise<void> {
-  return runWithProgress("Packing this tree", process.execPath, packing(root, out));
+  return runWithProgress("Packing this tree", process.execPath, packing(out));
 }
 
 /** Today's packing, around the old programs and their own units. */
 async function makeOld(out: string): Promise<void> {
   const source = await checkOut(OLD.commit);
-  const tree = copyOfTree();
-  cpSync(path.join(source, "deploy/systemd"), path.join(tree, "deploy/systemd"), { recursive: true });
   const SOURCE_DATE_EPOCH = git("show", "--no-patch", "--format=%ct", OLD.commit).trim();
-  const args = [...packing(tree, out), "--source", source, "--version", OLD.version];
+  const args = [...packing(out), "--source", source, "--version", OLD.version];
   await runWithProgress(`Packing ${OLD.commit}`, process.execPath, args, {
     env: { ...process.env, SOURCE_DATE_EPOCH },
   });
@@ -54,8 +52,8 @@ async function makeNpm(out: string): Promise<void> {
   cpSync(path.resolve(npm, "../.."), path.join(out, "npm"), { recursive: true, dereference: true });
 }
 
-function packing(tree: string, out: string): string[] {
-  return [path.join(tree, "deploy/package/main.ts"), "--fast", "--arch", process.arch, "--out", out];
+function packing(out: string): string[] {
+  return [path.join(root, "deploy/package/main.ts"), "--fast", "--arch", process.arch, "--out", out];
 }
 
 /** With what is not committed yet. */
