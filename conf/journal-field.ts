@@ -16,17 +16,19 @@ const nameField = z
   .max(NAME_CHARACTERS_MAX)
   .regex(/^\P{Cc}*$/u, "a name without control characters");
 
+const unitField = nameField.refine(hasAscendingRanges, "a pattern whose ranges ascend, as [a-z] does");
+
 /** An empty list is refused: it reads as "none", and would ship all. */
-const filterField = z.array(nameField).min(1).max(FILTERS_MAX).optional();
+const filterField = (field: typeof nameField) => z.array(field).min(1).max(FILTERS_MAX).optional();
 
 /** Which messages of the systemd journal an entry ships. A message has to pass each filter that is given; `{}` is the whole journal. */
 export const journalField = z.strictObject({
   /** As for `journalctl --unit`. */
-  units: filterField,
+  units: filterField(unitField),
   /** This priority and the graver ones. */
   priority: z.enum(PRIORITIES).optional(),
   /** As for `journalctl --identifier`. */
-  identifiers: filterField,
+  identifiers: filterField(nameField),
   /** The folder with the journal's files. Absent: the journal of this machine. */
   directory: z
     .string()
@@ -49,4 +51,9 @@ export function journalPath({ name, units = [], identifiers = [], priority, dire
     ...(directory === undefined ? [] : [`directory=${directory}`]),
   ];
   return `journal:${name ?? (filters.join(",") || "all")}`;
+}
+
+function hasAscendingRanges(unit: string): boolean {
+  const ranges = [...unit.matchAll(/\[[!^]?([^\]]+)\]/g)].flatMap(([, set = ""]) => set.match(/.-./g) ?? []);
+  return ranges.every((range) => range.charCodeAt(0) <= range.charCodeAt(2));
 }

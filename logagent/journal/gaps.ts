@@ -45,7 +45,7 @@ export function kindOfGap(
   if (missing === 1 && isFirstOfFile && holders.some(({ tail }) => tail.seqnum === first)) return "harmless";
   const isHeld = holders.some(({ series, isOfUser }) => !isOfUser && series === cursor.series);
   if (isHeld && isMoved(place, cursor, files)) return "harmless";
-  return holders.some(({ isOfUser }) => !isOfUser) ? "not shown" : "removed";
+  return holders.some((file) => !file.isOfUser && !hasOrphanedHoles(file, filled)) ? "not shown" : "removed";
 }
 
 /** Did the files of the last entry go with their boot, as those in /run do? Nobody knows what they held behind it. */
@@ -56,6 +56,18 @@ export function isCutOff({ last }: Place, next: Cursor, files: readonly JournalF
 /** journald gives new numbers to the entries that it moves from /run to /var. They were read under their old ones. */
 function isMoved({ last }: Place, next: Cursor, files: readonly JournalFile[]): boolean {
   return last?.boot === next.boot && !files.some(({ series }) => series === last.series);
+}
+
+/** Has the file more holes than the files of users beside it can fill? Then one of those is gone. A full file has one hole at its end. */
+function hasOrphanedHoles(
+  { head, tail, entries, isClosed }: JournalFile,
+  files: readonly JournalFile[],
+): boolean {
+  const beside = files.filter(
+    (file) => file.isOfUser && file.head.seqnum < tail.seqnum && file.tail.seqnum > head.seqnum,
+  );
+  const holes = tail.seqnum - head.seqnum + 1 - entries - (isClosed ? 1 : 0);
+  return holes > beside.reduce((sum, file) => sum + file.entries, 0);
 }
 
 /** A file has the number at its head, and all others only if it has no holes. */

@@ -9,6 +9,8 @@ import { HEADER_BYTES, type JournalFile, parseHeader } from "./file-header.ts";
 /** Where journald keeps what ends with the boot. */
 const VOLATILE_DIRECTORY = "/run/log/journal";
 const MACHINE_ID = /^[0-9a-f]{32}$/;
+/** journalctl enters a folder with an id in any spelling. */
+const MACHINE_FOLDER = /^(?:[0-9a-f]{32}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$/i;
 const JOURNAL_NAME = /\.journal~?$/;
 /** A file that is rotated during a look may be found under neither name. So many looks are tried. */
 const LOOKS_MAX = 3;
@@ -106,7 +108,7 @@ async function pathsBelow(root: string, failures: unknown[]): Promise<readonly s
     });
   const top = await list(root);
   const inner = await Promise.all(
-    top.filter(({ name }) => MACHINE_ID.test(name)).map(({ name }) => list(join(root, name))),
+    top.filter(({ name }) => MACHINE_FOLDER.test(name)).map(({ name }) => list(join(root, name))),
   );
   return [...top, ...inner.flat()]
     .filter((found) => JOURNAL_NAME.test(found.name) && (found.isFile() || found.isSymbolicLink()))

@@ -15,8 +15,13 @@ export function timeOf(record: JournalRecord, cursor: Cursor): Instant | undefin
 }
 
 /** Each field stands once: as a known attribute, or under `journal`. Those with two underscores only tell the place. */
-export function attributesOf(record: JournalRecord): Attributes {
+export function attributesOf(
+  record: JournalRecord,
+  { isRedacted }: { readonly isRedacted: boolean },
+): Attributes {
   const taken = new Set(["_SOURCE_REALTIME_TIMESTAMP"]);
+  // It is the message once more, between a header and a newline, where a pattern with `^` or `$` would miss its secret.
+  if (isRedacted) taken.add("SYSLOG_RAW");
   const text = (name: string): string | undefined => {
     const values = record.fields.get(name);
     if (values?.length === 1) taken.add(name);

@@ -2,15 +2,17 @@ import type { Clock } from "../../base/clock.ts";
 import { invariant } from "../../base/invariant.ts";
 import type { MessageShipper } from "../messages/message-shipper.ts";
 import type { Message } from "../messages/types.ts";
-import { type Cursor, parseCursor, withoutSeqnum } from "./cursor.ts";
-import { ExportParser, fieldOf, type JournalRecord } from "./export-parser.ts";
+import type { Cursor } from "./cursor.ts";
+import { ExportParser, type JournalRecord } from "./export-parser.ts";
 import type { JournalFile } from "./file-header.ts";
 import { kindOfGap, missingBefore } from "./gaps.ts";
 import { FILTER_FIELDS } from "./journal-filter.ts";
 import type { JournalWalk } from "./journal-walk.ts";
 import { followJournal } from "./journalctl.ts";
-import { filesToFollow, isBehind, isBeyond, isTakenBack, type Place, startOf, unreadFiles } from "./place.ts";
+import { MovedEntries } from "./moved-entries.ts";
+import { endOf, filesToFollow, isBehind, isBeyond, type Place, unreadFiles } from "./place.ts";
 import type { Progress } from "./progress-file.ts";
+import { type Start, Starts } from "./starts.ts";
 
 /** A journalctl that shows nothing for so long, though the files have more, is replaced. The time doubles while that does not help. */
 const SILENCE_MS = 10_000;
@@ -40,8 +42,12 @@ interface Run {
   readonly place: Place;
   readonly files: readonly JournalFile[];
   readonly directory: string;
-  readonly start: Cursor | undefined;
-  readonly isByTime: boolean;
+  readonly start: Start;
+  /** It ends at the end of the journal, so it shows whether journalctl hangs or cannot read the files. */
+  readonly isOnce: boolean;
+  readonly moved: MovedEntries;
+  /** Those whose files are known to be inside `allow`. */
+  readonly series: Set<string>;
   hasShown: boolean;
   hasShownNew: boolean;
   chunks: number;
@@ -61,13 +67,16 @@ interface Debt {
 /** Runs journalctl and ships what it shows. It trusts the sequence numbers and the headers of the files more than journalctl. */
 export class JournalReader {
   readonly #parts: ReaderParts;
+  readonly #starts = new Starts();
   #run: Run | undefined;
   #silenceMs = SILENCE_MS;
   /** The last gap, and how often it was met. */
   #doubted: { readonly behind: Cursor | undefined; readonly tries: number } | undefined;
   #believedUntilMs = 0;
-  /** The cursor whose number has turned out to be that of a later entry. */
-  #renumbered: Cursor | undefined;
+  /** The last journalctl has shown nothing at all. */
+  #wasSilent = false;
+  /** The ends of the files that the last journalctl did not reach. */
+  #unreached: readonly string[] = [];
 
   constructor(parts: ReaderParts) {
     this.#parts = parts;
@@ -77,19 +86,22 @@ export class JournalReader {
   async follow(files: readonly JournalFile[]): Promise<void> {
     const { shipper } = this.#parts;
     const run = this.#newRun(files);
-    const { directory, start, isByTime } = run;
-    const cursor = start && (isByTime ? withoutSeqnum(start) : start.text);
+    const { directory, start, isOnce } = run;
     const fields = shipper.usesAttributes ? undefined : RAW_FIELDS;
     const signal = AbortSignal.any([shipper.signal, run.abort.signal]);
     const parser = new ExportParser();
     this.#run = run;
     try {
-      for await (const chunk of followJournal({ directory, cursor, fields }, { signal })) {
+      for await (const chunk of followJournal(
+        { directory, cursor: start.text, fields, isOnce },
+        { signal },
+      )) {
         run.chunks += 1;
         run.isBusy = true;
         if (!(await this.#ship(parser.push(chunk), run))) return;
         run.isBusy = false;
       }
+      this.#ended(run);
     } catch (error) {
       if (error !== BEGIN_AGAIN) throw error;
     } finally {
@@ -123,18 +135,15 @@ export class JournalReader {
 
   /** journalctl has had its time to show what the files had. */
   #collect(debt: Debt, run: Run): void {
-    const { walk, shipper } = this.#parts;
+    const { walk } = this.#parts;
     const { place } = walk.progress;
     const missed = unreadFiles(place, debt.files).filter(({ directory }) => directory === run.directory);
     const hasPassedOver = run.hasShownNew && isBeyond(place, debt.files);
     if (missed.length === 0 || (!hasPassedOver && run.chunks > debt.chunks)) return;
-    // A journalctl that works, and had a closed file from its start, has shown all of it that any will.
     const isWorking = hasPassedOver || (run.hasShown && !run.hasShownNew);
-    if (isWorking && missed.every(({ id }) => run.files.some((file) => file.id === id && file.isClosed))) {
-      walk.giveUp(missed);
-      shipper.pass(walk.progress);
-      return;
-    }
+    if (isWorking && this.#givesUp(missed, run)) return;
+    this.#unreached = missed.map(endOf);
+    this.#wasSilent = !run.hasShown;
     this.fail(
       hasPassedOver
         ? BEGIN_AGAIN
@@ -143,18 +152,42 @@ export class JournalReader {
     if (!run.hasShownNew) this.#silenceMs = Math.min(SILENCE_MS_MAX, this.#silenceMs * 2);
   }
 
+  /** journalctl has come to the end of what it can read. */
+  #ended(run: Run): void {
+    if (run.hasShownNew || (!run.hasShown && !this.#starts.confirm(run.start, undefined))) return;
+    const unread = unreadFiles(this.#parts.walk.progress.place, run.files);
+    const missed = unread.filter(({ directory }) => directory === run.directory);
+    if (missed.length > 0) this.#givesUp(missed, run);
+  }
+
+  /**
+   * A journalctl that works, and had a closed file from its start, has shown all of it that any will. A file that a crash has damaged
+   * may keep its name for ever, so an open one is given up when two of them have not reached the same end.
+   */
+  #givesUp(missed: readonly JournalFile[], run: Run): boolean {
+    const { walk, shipper } = this.#parts;
+    const wasClosed = ({ id }: JournalFile) => run.files.some((file) => file.id === id && file.isClosed);
+    if (!missed.every((file) => wasClosed(file) || this.#unreached.includes(endOf(file)))) return false;
+    walk.giveUp(missed);
+    shipper.pass(walk.progress);
+    return true;
+  }
+
   #newRun(files: readonly JournalFile[]): Run {
     const { place } = this.#parts.walk.progress;
     const followed = filesToFollow(place, files);
-    const start = startOf(place, followed);
+    const isOnce = this.#wasSilent;
+    this.#wasSilent = false;
     invariant(followed[0] !== undefined, "a journal that is followed has a file");
     return {
       abort: new AbortController(),
       place,
       files,
       directory: followed[0].directory,
-      start,
-      isByTime: start !== undefined && (start === this.#renumbered || isTakenBack(start, files)),
+      start: this.#starts.next(place, { files, followed }),
+      isOnce,
+      moved: new MovedEntries(place.last),
+      series: new Set(files.map(({ series }) => series)),
       hasShown: false,
       hasShownNew: false,
       chunks: 0,
@@ -184,13 +217,14 @@ export class JournalReader {
   ): Promise<boolean> {
     const { walk, look } = this.#parts;
     let files: readonly JournalFile[] | undefined;
-    for (const record of records) {
-      const cursor = parseCursor(fieldOf(record, "__CURSOR") ?? "");
-      if (!run.hasShown && !run.isByTime && isRenumbered(run.start, cursor)) {
-        this.#renumbered = run.start;
-        return false;
-      }
+    for (const { record, cursor } of run.moved.unread(records)) {
+      if (!run.hasShown && !this.#starts.confirm(run.start, cursor)) return false;
       run.hasShown = true;
+      if (!run.series.has(cursor.series)) {
+        // journalctl opens a new link at once. The look throws if it leads out of `allow`.
+        files ??= await look();
+        run.series.add(cursor.series);
+      }
       if (isBehind(run.place, cursor)) continue;
       const missing = missingBefore(walk.progress.place, cursor);
       if (missing > 0) {
@@ -232,9 +266,4 @@ export class JournalReader {
     this.#silenceMs = SILENCE_MS;
     onProgress();
   }
-}
-
-function isRenumbered(start: Cursor | undefined, first: Cursor): boolean {
-  if (start?.series !== first.series || start.seqnum !== first.seqnum) return false;
-  return start.boot !== first.boot && start.timeUs < first.timeUs;
 }

@@ -8,7 +8,7 @@ import type { JournalFile } from "./file-header.ts";
 import { type GapKind, isCutOff } from "./gaps.ts";
 import { JournalFilter } from "./journal-filter.ts";
 import { attributesOf, timeOf } from "./journal-message.ts";
-import { backlogOf, movedTo, type Place, pruned } from "./place.ts";
+import { backlogOf, endOf, movedTo, type Place, pruned } from "./place.ts";
 import type { Progress } from "./progress-file.ts";
 
 const NO_ATTRIBUTES = {};
@@ -63,7 +63,7 @@ export class JournalWalk {
   giveUp(files: readonly JournalFile[]): void {
     const { place } = this.#progress;
     this.#lose(backlogOf(place, files).entries, LOSS_REASONS.notShown);
-    const givenUp = [...place.givenUp, ...files.map(({ id }) => id)];
+    const givenUp = [...place.givenUp, ...files.map(endOf)];
     this.#progress = { ...this.#progress, place: { ...place, givenUp } };
   }
 
@@ -75,14 +75,16 @@ export class JournalWalk {
     const { place, notBeforeUs, losses } = this.#progress;
     this.#progress = { place: movedTo(place, cursor), notBeforeUs, losses };
     if (!isWanted || !this.#filter.takes(record) || this.#isOwn(record, cursor)) return undefined;
-    const { usesAttributes } = this.#parts;
+    const { usesAttributes, entry } = this.#parts;
     return {
       source: this.#sourceOf(cursor),
       offset: cursor.seqnum,
       bytes: record.message,
       skippedBytes: record.skippedBytes,
       time: usesAttributes ? timeOf(record, cursor) : undefined,
-      attributes: usesAttributes ? attributesOf(record) : NO_ATTRIBUTES,
+      attributes: usesAttributes
+        ? attributesOf(record, { isRedacted: entry.redact.length > 0 })
+        : NO_ATTRIBUTES,
       mark: this.#progress,
     };
   }

@@ -18,23 +18,29 @@ export interface Following {
   readonly cursor: string | undefined;
   /** Undefined: all. */
   readonly fields: readonly string[] | undefined;
+  /** It ends at the last entry that is there. */
+  readonly isOnce: boolean;
 }
 
 /**
  * All entries from the cursor on, in the export format, and then those that are written. journalctl is read only as fast as the chunks
- * are taken, and is killed when they no longer are. It never ends but by throwing: why journalctl ended, or the signal's reason.
+ * are taken, and is killed when they no longer are. Without `isOnce` it ends only by throwing: why journalctl ended, or the signal's reason.
  */
 export async function* followJournal(following: Following, options: Abortable): AsyncGenerator<Buffer> {
   let printed = "";
   for await (const chunk of outputOf(["--version"], options)) printed ||= chunk.toString();
   yield* outputOf(followArguments(following, Number(/^systemd (\d+)/.exec(printed)?.[1])), options);
-  throw new Error("journalctl has ended by itself");
+  if (!following.isOnce) throw new Error("journalctl has ended by itself");
 }
 
 /** Not `--after-cursor`: in older releases it skips the first entry that it finds, even if the cursor's own entry is gone. */
-function followArguments({ directory, cursor, fields }: Following, version: number): readonly string[] {
+function followArguments(
+  { directory, cursor, fields, isOnce }: Following,
+  version: number,
+): readonly string[] {
   return [
-    ...["--follow", "--no-tail", "--merge", "--all", "--quiet", "--no-pager", "--output=export"],
+    ...(isOnce ? [] : ["--follow", "--no-tail"]),
+    ...["--merge", "--all", "--quiet", "--no-pager", "--output=export"],
     ...(version < ALL_BOOTS_VERSION_MIN ? [] : ["--boot=all"]),
     `--directory=${directory}`,
     ...(cursor === undefined ? [] : [`--cursor=${cursor}`]),

@@ -9,7 +9,7 @@ export interface Place {
   readonly earlier: ReadonlyMap<string, Cursor>;
   /** By series, the last sequence number that was there at the first start. Holes below it are older than the entry. */
   readonly history: ReadonlyMap<string, number>;
-  /** Ids of closed files of which journalctl does not show the rest. Their loss is recorded. */
+  /** The ends of files that journalctl does not reach, as `endOf()` names them. Their loss is recorded. */
   readonly givenUp: readonly string[];
 }
 
@@ -62,21 +62,28 @@ export function isBeyond({ last }: Place, files: readonly JournalFile[]): boolea
 
 /** Forgets what no file has any more, so that a place does not grow for ever. */
 export function pruned(place: Place, files: readonly JournalFile[]): Place {
-  const present = new Set(files.flatMap(({ id, series }) => [id, series]));
+  const present = new Set(files.flatMap((file) => [endOf(file), file.series]));
   return {
     last: place.last,
     earlier: new Map([...place.earlier].filter(([series]) => present.has(series))),
     history: new Map([...place.history].filter(([series]) => present.has(series))),
-    givenUp: place.givenUp.filter((id) => present.has(id)),
+    givenUp: place.givenUp.filter((end) => present.has(end)),
   };
 }
 
 /** The files that have entries behind the place. */
 export function unreadFiles(place: Place, files: readonly JournalFile[]): readonly JournalFile[] {
   return files.filter(
-    ({ id, series, entries, tail }) =>
-      entries > 0 && tail.seqnum > (lastOf(place, series)?.seqnum ?? 0) && !place.givenUp.includes(id),
+    (file) =>
+      file.entries > 0 &&
+      file.tail.seqnum > (lastOf(place, file.series)?.seqnum ?? 0) &&
+      !place.givenUp.includes(endOf(file)),
   );
+}
+
+/** Names a file with its last entry. So a file that was given up counts again when it grows. */
+export function endOf({ id, tail }: JournalFile): string {
+  return `${id}:${tail.seqnum}`;
 }
 
 /** What is still to be read. Within a file it is an estimate. */

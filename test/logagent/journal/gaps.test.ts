@@ -82,3 +82,11 @@ test("the number that an entry used up in a full file is no loss", () => {
 test("a new series that was vacuumed before it was read is a loss", () => {
   assert.deepEqual(gapsOf([], [file(SYSTEM, [41, 42])], [[SYSTEM, 41]]), ["40 removed"]);
 });
+
+test("a vacuumed file of a user is not taken for damage, though the file of the system spans its numbers", () => {
+  const [before, system] = [[file(SYSTEM, [1])], file(SYSTEM, [1, 4])];
+  assert.deepEqual(gapsOf(before, [system], [[SYSTEM, 4]]), ["2 removed"]);
+  assert.deepEqual(gapsOf(before, [system, file(USER, [2, 3])], [[SYSTEM, 4]]), ["2 not shown"]);
+  const full = { ...file(SYSTEM, [1, 2, 3, 4, 5]), entries: 4, isClosed: true };
+  assert.deepEqual(gapsOf(before, [full], [[SYSTEM, 4]]), ["2 not shown"]);
+});

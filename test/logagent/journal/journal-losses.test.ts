@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import path from "node:path";
 import { test } from "node:test";
 import { numbered, REAL_JOURNALCTL, setJournalctl, type TestJournal } from "../../support/journal.ts";
 import { journalBed } from "./journal-bed.ts";
@@ -151,6 +152,32 @@ for (const kind of ["quiet", "busy"])
       [[], 1],
     );
   });
+
+test("the damaged end of a file that keeps its name is one loss, and no lasting problem", async (t) => {
+  const { journal, start, later } = journalBed(t);
+  const ofUser = path.join(journal.folder, "user-1000.journal");
+  journal.write(numbered("m", 1, 11), ofUser);
+  damage(ofUser, (seqnum) => seqnum > 7);
+  journal.reboot();
+  journal.write(["next boot"]);
+  const { ships, task, problems } = start();
+  await ships([...numbered("m", 1, 8), "next boot"]);
+  await later(() => {
+    const { entriesLost, entriesBehind } = task.status.journal;
+    assert.deepEqual([entriesLost, entriesBehind, problems()], [3, 0, ""]);
+  });
+});
+
+test("a file of which journalctl shows nothing at all is one loss, so that another folder gets its turn", async (t) => {
+  const { journal, start, later } = journalBed(t);
+  journal.write(numbered("m", 0, 5));
+  truncateSync(journal.active, 4096);
+  const { task, problems } = start();
+  await later(() => {
+    const { entriesLost, entriesBehind } = task.status.journal;
+    assert.deepEqual([entriesLost, entriesBehind, problems()], [5, 0, ""]);
+  });
+});
 
 test("messages that journald has suppressed are a loss of their unit", async (t) => {
   const { journal, start } = journalBed(t);
