@@ -34,9 +34,3 @@ export function cursorAt(
 export function withoutSeqnum({ text }: Cursor): string {
   return text.replace(/^s=\w+;i=\w+;/, "");
 }
-
-/** Are they one entry under two numbers, as journald leaves it when it moves the journal from /run to /var? */
-export function isCopyOf(original: Cursor | undefined, cursor: Cursor): boolean {
-  if (original?.timeUs !== cursor.timeUs || original.series === cursor.series) return false;
-  return withoutSeqnum(original) === withoutSeqnum(cursor);
-}

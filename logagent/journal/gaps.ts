@@ -35,7 +35,8 @@ export function kindOfGap(
   const first = cursor.seqnum - missing;
   const filled = files.filter(({ entries }) => entries > 0);
   const ofSeries = filled.filter(({ series }) => series === cursor.series);
-  if (ofSeries.every(({ head }) => first < head.seqnum)) return "removed";
+  if (ofSeries.every(({ head }) => first < head.seqnum))
+    return beginsLate(place, cursor, filled) ? "harmless" : "removed";
   if (ofSeries.some((file) => surelyHas(file, first)) && !isMoved(place, cursor, files)) return "not shown";
   const isHistory = cursor.seqnum <= (place.history.get(cursor.series) ?? 0);
   if (isHistory || lastOf(place, cursor.series) === undefined) return "harmless";
@@ -56,6 +57,18 @@ export function isCutOff({ last }: Place, next: Cursor, files: readonly JournalF
 /** journald gives new numbers to the entries that it moves from /run to /var. They were read under their old ones. */
 function isMoved({ last }: Place, next: Cursor, files: readonly JournalFile[]): boolean {
   return last?.boot === next.boot && !files.some(({ series }) => series === last.series);
+}
+
+/**
+ * In systemd 254 each boot has a new series, whose numbers do not begin with 1. A vacuum takes the oldest file first, so it has taken
+ * none of a new series while a closed file is there that was begun before the last entry.
+ */
+function beginsLate(place: Place, next: Cursor, files: readonly JournalFile[]): boolean {
+  const { last } = place;
+  if (last === undefined || lastOf(place, next.series) !== undefined) return false;
+  return files.some(
+    ({ series, isClosed, head }) => series === last.series && isClosed && head.seqnum <= last.seqnum,
+  );
 }
 
 /** Has the file more holes than the files of users beside it can fill? Then one of those is gone. A full file has one hole at its end. */

@@ -176,6 +176,7 @@ export class JournalReader {
   #newRun(files: readonly JournalFile[]): Run {
     const { place } = this.#parts.walk.progress;
     const followed = filesToFollow(place, files);
+    const start = this.#starts.next(place, { files, followed });
     const isOnce = this.#wasSilent;
     this.#wasSilent = false;
     invariant(followed[0] !== undefined, "a journal that is followed has a file");
@@ -184,9 +185,9 @@ export class JournalReader {
       place,
       files,
       directory: followed[0].directory,
-      start: this.#starts.next(place, { files, followed }),
+      start,
       isOnce,
-      moved: new MovedEntries(place.last),
+      moved: new MovedEntries(start.needsCopy ? place.last : undefined),
       series: new Set(files.map(({ series }) => series)),
       hasShown: false,
       hasShownNew: false,
@@ -217,7 +218,8 @@ export class JournalReader {
   ): Promise<boolean> {
     const { walk, look } = this.#parts;
     let files: readonly JournalFile[] | undefined;
-    for (const { record, cursor } of run.moved.unread(records)) {
+    for (const entry of run.moved.unread(records)) {
+      const { cursor, isCopy } = entry;
       if (!run.hasShown && !this.#starts.confirm(run.start, cursor)) return false;
       run.hasShown = true;
       if (!run.series.has(cursor.series)) {
@@ -226,13 +228,13 @@ export class JournalReader {
         run.series.add(cursor.series);
       }
       if (isBehind(run.place, cursor)) continue;
-      const missing = missingBefore(walk.progress.place, cursor);
+      const missing = isCopy ? 0 : missingBefore(walk.progress.place, cursor);
       if (missing > 0) {
         files ??= await look();
         if (!this.#crosses({ cursor, missing }, files)) return false;
       }
       if (!run.hasShownNew) this.#began(run, cursor);
-      const message = walk.step(record, cursor);
+      const message = walk.step(entry);
       if (message !== undefined) messages.push(message);
     }
     return true;

@@ -2,12 +2,13 @@ import { createHash } from "node:crypto";
 import type { JournalEntry } from "../../conf/collect-config.ts";
 import { type JournalLoss, LOSS_REASONS, withLoss } from "../checkpoint/lost-entries.ts";
 import type { Message } from "../messages/types.ts";
-import { type Cursor, isCopyOf } from "./cursor.ts";
+import type { Cursor } from "./cursor.ts";
 import { fieldOf, type JournalRecord } from "./export-parser.ts";
 import type { JournalFile } from "./file-header.ts";
 import { type GapKind, isCutOff } from "./gaps.ts";
 import { JournalFilter } from "./journal-filter.ts";
 import { attributesOf, timeOf } from "./journal-message.ts";
+import type { ShownEntry } from "./moved-entries.ts";
 import { backlogOf, endOf, movedTo, type Place, pruned } from "./place.ts";
 import type { Progress } from "./progress-file.ts";
 
@@ -68,8 +69,8 @@ export class JournalWalk {
   }
 
   /** Moves behind an entry. Undefined: it is not to be shipped. */
-  step(record: JournalRecord, cursor: Cursor): Message<Progress> | undefined {
-    const isWanted = !this.#isBeforeStart(cursor) && !isCopyOf(this.#progress.place.last, cursor);
+  step({ record, cursor, isCopy }: ShownEntry): Message<Progress> | undefined {
+    const isWanted = !this.#isBeforeStart(cursor) && !isCopy;
     const suppressed = isWanted ? this.#filter.suppressedBy(record) : undefined;
     if (suppressed !== undefined) this.#lose(suppressed, LOSS_REASONS.suppressed);
     const { place, notBeforeUs, losses } = this.#progress;

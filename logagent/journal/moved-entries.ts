@@ -1,4 +1,4 @@
-import { type Cursor, isCopyOf, parseCursor } from "./cursor.ts";
+import { type Cursor, parseCursor, withoutSeqnum } from "./cursor.ts";
 import { fieldOf, type JournalRecord } from "./export-parser.ts";
 import type { JournalFile } from "./file-header.ts";
 
@@ -6,9 +6,11 @@ import type { JournalFile } from "./file-header.ts";
 const HELD_ENTRIES_MAX = 32_768;
 
 /** An entry, and where it stands. */
-interface ShownEntry {
+export interface ShownEntry {
   readonly record: JournalRecord;
   readonly cursor: Cursor;
+  /** It is the entry that was read last, under its new number. */
+  readonly isCopy: boolean;
 }
 
 /**
@@ -20,6 +22,7 @@ export class MovedEntries {
   #last: Cursor | undefined;
   readonly #held: ShownEntry[] = [];
 
+  /** `last`: the entry whose copy is looked for, if any. */
   constructor(last: Cursor | undefined) {
     this.#last = last;
   }
@@ -27,9 +30,10 @@ export class MovedEntries {
   /** Takes what one journalctl shows, and gives it on. What was held back for a copy that does not come is given on too. */
   *unread(records: readonly JournalRecord[]): Generator<ShownEntry> {
     for (const record of records) {
-      const entry = { record, cursor: parseCursor(fieldOf(record, "__CURSOR") ?? "") };
-      if (isCopyOf(this.#last, entry.cursor)) this.#held.length = 0;
-      else if (isAtSameTime(this.#last, entry.cursor) && this.#held.length < HELD_ENTRIES_MAX) {
+      const cursor = parseCursor(fieldOf(record, "__CURSOR") ?? "");
+      const entry = { record, cursor, isCopy: this.#last !== undefined && isCopyOf(this.#last, cursor) };
+      if (entry.isCopy) this.#held.length = 0;
+      else if (isAtSameTime(this.#last, cursor) && this.#held.length < HELD_ENTRIES_MAX) {
         this.#held.push(entry);
         continue;
       }
@@ -40,15 +44,22 @@ export class MovedEntries {
   }
 }
 
-/** Is the series of this entry gone, and may one of the files have its copy? */
+/** Is this entry gone from its place, and may one of the files have its copy? systemd 254 keeps the series, and others change it. */
 export function mayBeMoved(last: Cursor, files: readonly JournalFile[]): boolean {
-  if (files.some(({ series }) => series === last.series)) return false;
-  return files.some(
-    ({ entries, head, tail }) => entries > 0 && head.timeUs <= last.timeUs && last.timeUs <= tail.timeUs,
+  const filled = files.filter(({ entries }) => entries > 0);
+  if (filled.some(({ series, head }) => series === last.series && head.seqnum <= last.seqnum)) return false;
+  return filled.some(
+    ({ series, head, tail }) =>
+      last.timeUs <= tail.timeUs &&
+      (series === last.series ? head.timeUs < last.timeUs : head.timeUs <= last.timeUs),
   );
 }
 
-/** Is the entry of the same moment as `last`, in another series? */
-export function isAtSameTime(last: Cursor | undefined, { series, boot, timeUs }: Cursor): boolean {
-  return last?.timeUs === timeUs && last.boot === boot && last.series !== series;
+export function isAtSameTime(last: Cursor | undefined, { boot, timeUs }: Cursor): boolean {
+  return last?.timeUs === timeUs && last.boot === boot;
+}
+
+/** A cursor ends with a hash of its entry, unless it is made from the header of a file. */
+function isCopyOf(original: Cursor, cursor: Cursor): boolean {
+  return `${withoutSeqnum(cursor)};`.startsWith(`${withoutSeqnum(original)};`);
 }

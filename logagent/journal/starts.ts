@@ -10,7 +10,7 @@ export interface Start {
   /** For `--cursor`. */
   readonly text: string | undefined;
   readonly isByTime: boolean;
-  /** It is where the copy of the last entry would be. Without that copy the start is an earlier one. */
+  /** It is where the copy of the last entry would be. Without that copy the start is another one. */
   readonly needsCopy: boolean;
 }
 
@@ -27,11 +27,10 @@ export class Starts {
     { files, followed }: Readonly<Record<"files" | "followed", readonly JournalFile[]>>,
   ): Start {
     const { last } = place;
-    const earliest = startOf(place, followed);
-    const needsCopy =
-      last !== undefined && last !== earliest && last !== this.#notMoved && mayBeMoved(last, files);
-    const cursor = needsCopy ? last : earliest;
-    const isByTime = cursor !== undefined && (cursor === this.#renumbered || isTakenBack(cursor, files));
+    const needsCopy = last !== undefined && last !== this.#notMoved && mayBeMoved(last, followed);
+    const cursor = needsCopy ? last : startOf(place, followed);
+    const isByTime =
+      cursor !== undefined && (needsCopy || cursor === this.#renumbered || isTakenBack(cursor, files));
     return { cursor, text: isByTime ? withoutSeqnum(cursor) : cursor?.text, isByTime, needsCopy };
   }
 

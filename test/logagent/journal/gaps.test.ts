@@ -90,3 +90,11 @@ test("a vacuumed file of a user is not taken for damage, though the file of the 
   const full = { ...file(SYSTEM, [1, 2, 3, 4, 5]), entries: 4, isClosed: true };
   assert.deepEqual(gapsOf(before, [full], [[SYSTEM, 4]]), ["2 not shown"]);
 });
+
+test("a new series that begins with a high number is no loss while the older file is there", () => {
+  const next = "d".repeat(32);
+  const old = file(SYSTEM, [1, 2]);
+  const files = [{ ...old, isClosed: true }, file(next, [41, 42])];
+  assert.deepEqual(gapsOf([old], files, [[next, 41]]), []);
+  assert.deepEqual(gapsOf([old], files.slice(1), [[next, 41]]), ["38 removed"]);
+});

@@ -5,15 +5,16 @@ import { test } from "node:test";
 import { JOURNAL_ENV, JOURNAL_TOOLS, type TestJournal } from "../../support/journal.ts";
 import { journalBed } from "./journal-bed.ts";
 
-/** Makes the journal anew, with another series. Each group of messages has one time, as lines that journald has read at once. */
-function rewrite(journal: TestJournal, groups: readonly (readonly string[])[]): void {
+const TIME_US = 1_600_000_000_000_000;
+
+/** Each group of messages has one time, as lines that journald has read at once. */
+function write(journal: TestJournal, groups: readonly (readonly string[])[]): void {
   const input = groups.flatMap((group, i) =>
     group.map(
       (message) =>
-        `__REALTIME_TIMESTAMP=${journal.timeUs - 100 + i}\n__MONOTONIC_TIMESTAMP=${i + 1}\n_BOOT_ID=${"a".repeat(32)}\nMESSAGE=${message}\n\n`,
+        `__REALTIME_TIMESTAMP=${TIME_US + i}\n__MONOTONIC_TIMESTAMP=${i + 1}\n_BOOT_ID=${"a".repeat(32)}\nMESSAGE=${message}\n\n`,
     ),
   );
-  rmSync(journal.active, { force: true });
   const args = [`--output=${journal.active}`, "-"];
   assert.equal(spawnSync(JOURNAL_TOOLS.remote, args, { input: input.join(""), env: JOURNAL_ENV }).status, 0);
 }
@@ -24,11 +25,12 @@ for (const [when, later] of [
 ] as const)
   test(`entries that journald has moved ${when} do not come twice`, async (t) => {
     const { journal, start } = journalBed(t);
-    rewrite(journal, [["a"], ["b", "c", "d"]]);
+    write(journal, [["a"], ["b", "c", "d"]]);
     const first = start();
     await first.ships(["a", "b", "c", "d"]);
     await first.stop();
-    rewrite(journal, [["a"], ["b", "c", "d", "e"], ["f"]]);
+    rmSync(journal.active);
+    write(journal, [["a"], ["b", "c", "d", "e"], ["f"]]);
     if (later.length > 0) journal.write(later);
     const second = start();
     await second.ships(["e", "f", ...later]);
@@ -37,10 +39,25 @@ for (const [when, later] of [
 
 test("entries around the time of the last one are shipped if they are no copies", async (t) => {
   const { journal, start } = journalBed(t);
-  rewrite(journal, [["a"]]);
+  write(journal, [["a"]]);
   const first = start();
   await first.ships(["a"]);
   await first.stop();
-  rewrite(journal, [["b", "c"], ["d"]]);
+  rmSync(journal.active);
+  write(journal, [["b", "c"], ["d"]]);
   await start().ships(["b", "c", "d"]);
+});
+
+test("entries that journald has moved within their series do not come twice, and equal lines behind them all come", async (t) => {
+  const { journal, start } = journalBed(t);
+  write(journal, [["a"], ["b", "c"]]);
+  const first = start();
+  await first.ships(["a", "b", "c"]);
+  await first.stop();
+  journal.writeLastOfFile("ends the file");
+  write(journal, [["a"], ["b", "c"], ["d", "d"]]);
+  for (const file of journal.archived) rmSync(file);
+  const second = start();
+  await second.ships(["d", "d"]);
+  assert.deepEqual(second.losses(), []);
 });
