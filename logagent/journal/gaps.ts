@@ -35,7 +35,8 @@ export function kindOfGap(
   const first = cursor.seqnum - missing;
   const filled = files.filter(({ entries }) => entries > 0);
   const ofSeries = filled.filter(({ series }) => series === cursor.series);
-  if (ofSeries.every(({ head }) => first < head.seqnum)) return "removed";
+  if (ofSeries.every(({ head }) => first < head.seqnum))
+    return beginsLate(place, cursor, filled) ? "harmless" : "removed";
   if (ofSeries.some((file) => surelyHas(file, first)) && !isMoved(place, cursor, files)) return "not shown";
   const isHistory = cursor.seqnum <= (place.history.get(cursor.series) ?? 0);
   if (isHistory || lastOf(place, cursor.series) === undefined) return "harmless";
@@ -45,7 +46,7 @@ export function kindOfGap(
   if (missing === 1 && isFirstOfFile && holders.some(({ tail }) => tail.seqnum === first)) return "harmless";
   const isHeld = holders.some(({ series, isOfUser }) => !isOfUser && series === cursor.series);
   if (isHeld && isMoved(place, cursor, files)) return "harmless";
-  return holders.some(({ isOfUser }) => !isOfUser) ? "not shown" : "removed";
+  return holders.some((file) => !file.isOfUser && !hasOrphanedHoles(file, filled)) ? "not shown" : "removed";
 }
 
 /** Did the files of the last entry go with their boot, as those in /run do? Nobody knows what they held behind it. */
@@ -56,6 +57,30 @@ export function isCutOff({ last }: Place, next: Cursor, files: readonly JournalF
 /** journald gives new numbers to the entries that it moves from /run to /var. They were read under their old ones. */
 function isMoved({ last }: Place, next: Cursor, files: readonly JournalFile[]): boolean {
   return last?.boot === next.boot && !files.some(({ series }) => series === last.series);
+}
+
+/**
+ * In systemd 254 each boot has a new series, whose numbers do not begin with 1. A vacuum takes the oldest file first, so it has taken
+ * none of a new series while a closed file is there that was begun before the last entry.
+ */
+function beginsLate(place: Place, next: Cursor, files: readonly JournalFile[]): boolean {
+  const { last } = place;
+  if (last === undefined || lastOf(place, next.series) !== undefined) return false;
+  return files.some(
+    ({ series, isClosed, head }) => series === last.series && isClosed && head.seqnum <= last.seqnum,
+  );
+}
+
+/** Has the file more holes than the files of users beside it can fill? Then one of those is gone. A full file has one hole at its end. */
+function hasOrphanedHoles(
+  { head, tail, entries, isClosed }: JournalFile,
+  files: readonly JournalFile[],
+): boolean {
+  const beside = files.filter(
+    (file) => file.isOfUser && file.head.seqnum < tail.seqnum && file.tail.seqnum > head.seqnum,
+  );
+  const holes = tail.seqnum - head.seqnum + 1 - entries - (isClosed ? 1 : 0);
+  return holes > beside.reduce((sum, file) => sum + file.entries, 0);
 }
 
 /** A file has the number at its head, and all others only if it has no holes. */

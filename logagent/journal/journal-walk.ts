@@ -2,13 +2,14 @@ import { createHash } from "node:crypto";
 import type { JournalEntry } from "../../conf/collect-config.ts";
 import { type JournalLoss, LOSS_REASONS, withLoss } from "../checkpoint/lost-entries.ts";
 import type { Message } from "../messages/types.ts";
-import { type Cursor, isCopyOf } from "./cursor.ts";
+import type { Cursor } from "./cursor.ts";
 import { fieldOf, type JournalRecord } from "./export-parser.ts";
 import type { JournalFile } from "./file-header.ts";
 import { type GapKind, isCutOff } from "./gaps.ts";
 import { JournalFilter } from "./journal-filter.ts";
 import { attributesOf, timeOf } from "./journal-message.ts";
-import { backlogOf, movedTo, type Place, pruned } from "./place.ts";
+import type { ShownEntry } from "./moved-entries.ts";
+import { backlogOf, endOf, movedTo, type Place, pruned } from "./place.ts";
 import type { Progress } from "./progress-file.ts";
 
 const NO_ATTRIBUTES = {};
@@ -63,26 +64,28 @@ export class JournalWalk {
   giveUp(files: readonly JournalFile[]): void {
     const { place } = this.#progress;
     this.#lose(backlogOf(place, files).entries, LOSS_REASONS.notShown);
-    const givenUp = [...place.givenUp, ...files.map(({ id }) => id)];
+    const givenUp = [...place.givenUp, ...files.map(endOf)];
     this.#progress = { ...this.#progress, place: { ...place, givenUp } };
   }
 
   /** Moves behind an entry. Undefined: it is not to be shipped. */
-  step(record: JournalRecord, cursor: Cursor): Message<Progress> | undefined {
-    const isWanted = !this.#isBeforeStart(cursor) && !isCopyOf(this.#progress.place.last, cursor);
+  step({ record, cursor, isCopy }: ShownEntry): Message<Progress> | undefined {
+    const isWanted = !this.#isBeforeStart(cursor) && !isCopy;
     const suppressed = isWanted ? this.#filter.suppressedBy(record) : undefined;
     if (suppressed !== undefined) this.#lose(suppressed, LOSS_REASONS.suppressed);
     const { place, notBeforeUs, losses } = this.#progress;
     this.#progress = { place: movedTo(place, cursor), notBeforeUs, losses };
     if (!isWanted || !this.#filter.takes(record) || this.#isOwn(record, cursor)) return undefined;
-    const { usesAttributes } = this.#parts;
+    const { usesAttributes, entry } = this.#parts;
     return {
       source: this.#sourceOf(cursor),
       offset: cursor.seqnum,
       bytes: record.message,
       skippedBytes: record.skippedBytes,
       time: usesAttributes ? timeOf(record, cursor) : undefined,
-      attributes: usesAttributes ? attributesOf(record) : NO_ATTRIBUTES,
+      attributes: usesAttributes
+        ? attributesOf(record, { isRedacted: entry.redact.length > 0 })
+        : NO_ATTRIBUTES,
       mark: this.#progress,
     };
   }
