@@ -7,6 +7,7 @@ import { ExportParser, type JournalRecord } from "./export-parser.ts";
 import type { JournalFile } from "./file-header.ts";
 import { kindOfGap, missingBefore } from "./gaps.ts";
 import { FILTER_FIELDS } from "./journal-filter.ts";
+import type { JournalLook } from "./journal-folders.ts";
 import type { JournalWalk } from "./journal-walk.ts";
 import { followJournal } from "./journalctl.ts";
 import { MovedEntries } from "./moved-entries.ts";
@@ -41,6 +42,8 @@ interface Run {
   /** As they were when it started. */
   readonly place: Place;
   readonly files: readonly JournalFile[];
+  /** False: some could not be read, so a series that no file has may still be there. */
+  readonly hasAllFiles: boolean;
   readonly directory: string;
   readonly start: Start;
   /** It ends at the end of the journal, so it shows whether journalctl hangs or cannot read the files. */
@@ -83,9 +86,9 @@ export class JournalReader {
   }
 
   /** Resolves when a new journalctl should take over at once. Rejects with why this one failed, or because the shipper stops. */
-  async follow(files: readonly JournalFile[]): Promise<void> {
+  async follow(look: JournalLook): Promise<void> {
     const { shipper } = this.#parts;
-    const run = this.#newRun(files);
+    const run = this.#newRun(look);
     const { directory, start, isOnce } = run;
     const fields = shipper.usesAttributes ? undefined : RAW_FIELDS;
     const signal = AbortSignal.any([shipper.signal, run.abort.signal]);
@@ -173,7 +176,7 @@ export class JournalReader {
     return true;
   }
 
-  #newRun(files: readonly JournalFile[]): Run {
+  #newRun({ files, unreadable }: JournalLook): Run {
     const { place } = this.#parts.walk.progress;
     const followed = filesToFollow(place, files);
     const start = this.#starts.next(place, { files, followed });
@@ -184,6 +187,7 @@ export class JournalReader {
       abort: new AbortController(),
       place,
       files,
+      hasAllFiles: unreadable === undefined,
       directory: followed[0].directory,
       start,
       isOnce,
@@ -263,7 +267,7 @@ export class JournalReader {
   #began(run: Run, cursor: Cursor): void {
     const { walk, onProgress } = this.#parts;
     walk.resumeAt(cursor, run.files);
-    walk.prune(run.files);
+    if (run.hasAllFiles) walk.prune(run.files);
     run.hasShownNew = true;
     this.#silenceMs = SILENCE_MS;
     onProgress();

@@ -102,9 +102,9 @@ class RunningJournalTask implements JournalTask {
         // `"from": "end"` means the end at the first start, also after a crash.
         if (this.#isStarting && !(await this.#keeper.write()))
           throw new Error("its first cursor is not on disk");
-        const files = await this.#look();
+        const look = await this.#look();
         this.#isStarting = false;
-        await reader.follow(files);
+        await reader.follow(look);
       } catch (error) {
         if (signal.aborted) return;
         this.#shipper.problems.set("reading", `Cannot read the journal: ${errorMessage(error)}`);
@@ -129,7 +129,7 @@ class RunningJournalTask implements JournalTask {
     const reader = new JournalReader({
       walk,
       shipper,
-      look: () => this.#look(),
+      look: async () => (await this.#look()).files,
       onProgress: () => this.#recovered(),
       clock,
     });
@@ -159,14 +159,14 @@ class RunningJournalTask implements JournalTask {
   }
 
   /** Throws if no file can be read. */
-  async #look(): Promise<readonly JournalFile[]> {
+  async #look(): Promise<JournalLook> {
     const { problems } = this.#shipper;
     const look = await this.#folders.look();
     this.#files = look.files;
     if (look.unreadable === undefined || look.files.length === 0) problems.clear("files");
     else problems.set("files", `Cannot read all of the journal: ${withAdvice(look.unreadable)}`);
     if (look.files.length === 0) throw this.#noFiles(look);
-    return look.files;
+    return look;
   }
 
   #noFiles({ unreadable }: JournalLook): Error {
@@ -182,7 +182,7 @@ class RunningJournalTask implements JournalTask {
       if (signal.aborted) return;
       const reader = this.#reading?.reader;
       try {
-        if (reader?.check(await this.#look())) this.#recovered();
+        if (reader?.check((await this.#look()).files)) this.#recovered();
       } catch (error) {
         reader?.fail(error);
       }

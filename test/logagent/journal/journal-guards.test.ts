@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { symlinkSync } from "node:fs";
+import { renameSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { parseEntry } from "../../../conf/parse-entry.ts";
@@ -47,4 +47,29 @@ test("a pattern of units with a range that descends is refused", () => {
   const parsed = (unit: string) => parseEntry({ journal: { units: [unit] }, topic: "t" });
   assert.match(JSON.stringify(parsed("tty[9-1]*")), /ranges ascend/);
   for (const unit of ["tty[1-9]*", "[!a-z0-9-]", "web-a[xy]"]) assert.equal(parsed(unit).kind, "valid");
+});
+
+test("a file that can't be read for a while is not shipped again afterwards", async (t) => {
+  const { journal, dataDir, start } = journalBed(t);
+  const old = path.join(journal.folder, "remote-a.journal");
+  const aside = path.join(dataDir, "aside");
+  journal.write(["old"], old);
+  journal.reboot();
+  journal.write(["a"]);
+  const first = start();
+  await first.ships(["old", "a"]);
+  await first.stop();
+
+  renameSync(old, aside);
+  symlinkSync(old, old);
+  journal.write(["b"]);
+  const second = start();
+  await second.ships(["b"]);
+  await second.stop();
+
+  renameSync(aside, old);
+  journal.write(["c"]);
+  const third = start();
+  await third.hasReadAll();
+  await third.ships(["c"]);
 });
