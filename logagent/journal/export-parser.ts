@@ -1,7 +1,7 @@
 /** Of one MESSAGE. journald takes 768 MiB; the rest is skipped, and the record says "[truncated]". */
 export const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
 /** Of all other fields of an entry. They stand in each record beside the text, which may be long too. */
-export const FIELDS_BYTES_MAX = 64 * 1024;
+const FIELDS_BYTES_MAX = 64 * 1024;
 /** Of one of them. A longer one is left out whole: a redaction would not find half a secret. */
 export const FIELD_BYTES_MAX = 16 * 1024;
 /** Fields that say who wrote an entry are kept beyond the limit of all, if they are no longer than this. */

@@ -12,7 +12,7 @@ import { type Owner, type Progress, progressFile, progressPath } from "./progres
 /** What was acknowledged since the last write comes twice after a crash. */
 export const WRITE_EVERY_MS = 1_000;
 /** While only entries pass that are not shipped, a write saves no more than reading them again. */
-export const QUIET_WRITE_EVERY_MS = 30_000;
+const QUIET_WRITE_EVERY_MS = 30_000;
 
 interface KeeperParts {
   readonly dataDir: string;

@@ -1,5 +1,6 @@
 import { errorMessage } from "../../base/errors.ts";
 import type { Entry } from "../../conf/collect-config.ts";
+import { newTotals } from "../source/context/totals.ts";
 import type { StartTask, TailDeps, TailTask, TaskStatus } from "./types.ts";
 
 /** A task whose code has yet to be loaded. It is "starting" until then. If it is stopped before, it never starts. */
@@ -43,18 +44,9 @@ export function idleStatus({ path, topic }: Entry): TaskStatus {
     openFiles: 0,
     closedFiles: 0,
     waitingFiles: 0,
-    bytesRead: 0,
-    bytesAcked: 0,
-    linesAcked: 0,
-    bytesLost: 0,
-    lossesUnknown: 0,
+    ...newTotals(),
     bytesBehind: 0,
     oldestUnackedAgeMs: 0,
     heldDeletedBytes: 0,
-    linesRejected: 0,
-    linesCut: 0,
-    linesTruncated: 0,
-    bytesTruncated: 0,
-    linesDropped: 0,
   };
 }

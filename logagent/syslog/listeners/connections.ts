@@ -5,9 +5,9 @@ import { StreamFramer } from "../wire/stream-framer.ts";
 import { type Intake, peerOf } from "./intake.ts";
 
 /** The unfinished messages of a port may take this much memory. Beyond it the largest are passed on as they are. */
-export const UNFINISHED_BYTES_MAX = 32 * 1024 * 1024;
+const UNFINISHED_BYTES_MAX = 32 * 1024 * 1024;
 /** An unfinished message is passed on after so much silence. */
-export const UNFINISHED_MS_MAX = 30_000;
+const UNFINISHED_MS_MAX = 30_000;
 /** Most senders never read, so they do not see that we have closed our side. This much silence counts as their end. */
 const LEAVING_MS = 500;
 /** Senders that speak TLS to a plain port are logged once in this time. */

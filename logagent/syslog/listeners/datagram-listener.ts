@@ -12,7 +12,7 @@ import { kernelDrops } from "./kernel-drops.ts";
 /** What is asked of the kernel for bursts. It gives at most net.core.rmem_max. */
 const RECEIVE_BUFFER_BYTES = 16 * 1024 * 1024;
 /** Drops go into one loss record in this time. */
-export const REPORT_EVERY_MS = 10_000;
+const REPORT_EVERY_MS = 10_000;
 /** They stay a problem for so long. */
 const SHOWN_MS = 5 * 60_000;
 /** A close reads on until the socket is empty for one look, and for at most so many. */
