@@ -8,7 +8,7 @@ import { type Visit, WITHOUT_RIGHTS, within } from "./examination.ts";
 import { type FileLook, lookAtFiles } from "./facts/files.ts";
 import { buffersGrowth, lookAtJournal, lookAtSyslog } from "./facts/messages.ts";
 import { judgeFiles } from "./judge/files.ts";
-import { type Finding, failed, orOk, skipped } from "./judge/finding.ts";
+import { type Finding, failed, skipped, warning } from "./judge/finding.ts";
 import { judgeJournal, judgeSyslog } from "./judge/messages.ts";
 import type { TopicNeeds } from "./judge/topics.ts";
 import { counted } from "./judge/words.ts";
@@ -55,7 +55,10 @@ export async function examineSources(
     advice: "Run the doctor with a longer --timeout.",
   });
   const rest = left === 0 ? [] : [subject.hasRights ? late : skipped(WITHOUT_RIGHTS)];
-  tell("sources", orOk([...looked.flatMap(({ findings }) => findings), ...rest], "the list is empty"));
+  const empty = warning("the list has no entry that is on, so nothing is shipped", {
+    advice: "Put an entry into the list, or leave it if it is meant so.",
+  });
+  tell("sources", entries.length === 0 ? [empty] : [...looked.flatMap(({ findings }) => findings), ...rest]);
   const folders = new Set(looked.flatMap((one) => one.folders ?? []));
   return {
     ...topicsOf(entries, looked),

@@ -4,6 +4,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import path from "node:path";
 import { test } from "node:test";
+import { gzipSync } from "node:zlib";
 import { CHECKS } from "../../logagent/doctor/judge/finding.ts";
 import { sharedKafka, uniqueTopic, withAdmin } from "../support/kafka.ts";
 import { eventually, runBin } from "../support/process.ts";
@@ -40,6 +41,8 @@ test("logagent doctor finds a missing list and topic, changes nothing, and passe
   await kafka.createTopic(topic);
   await using agent = await practice.startAgent();
   await eventually(async () => assert.match(await state(), /"count":3/), RUN);
+  // Its first status may say that it still waits for the topic.
+  await eventually(async () => (await practice.doctor()).all("ok", "identity"), RUN);
   const well = await practice.doctor();
   well.has("agent", "ok", new RegExp(`runs as process ${agent.pid}$`));
   well.all("ok", ...CHECKS.filter((check) => !["agent", "clock", "disk"].includes(check)));
@@ -57,6 +60,35 @@ test("logagent doctor finds a missing list and topic, changes nothing, and passe
     /refuses \/logagent\/web1\/collect_config: .*allow.*last good list \(1 entry\)/,
   );
   refused.all("ok", "sources", "topics");
+
+  // The file allows the path now, and the agent has not read the file again.
+  assert.match(refused.has("list", "failed").advice ?? "", /add it to allow:/);
+  await eventually(
+    async () => assert.match(await practice.logctl("get", "/logagent/web1/status"), /"failed"/),
+    RUN,
+  );
+  practice.configure({ sink: { brokers: kafka.brokers }, allow: ["/etc/passwd"] });
+  const stale = await practice.doctor();
+  stale.all("ok", "list");
+  stale.has("identity", "failed", /the running agent has refused .*allow/);
+});
+
+test("logagent doctor does not pass an empty list, compressed files, or a config that rpm has put aside", async () => {
+  await using store = await startLogstore();
+  const practice = new Practice(store.endpoint);
+  await practice.put([]);
+  writeFileSync(`${practice.configFile}.rpmsave`, "ip: web2\n");
+  const empty = await practice.doctor();
+  empty.has("sources", "warning", /nothing is shipped/);
+  empty.has("config", "warning", /agent\.yaml\.rpmsave/);
+
+  writeFileSync(practice.log("app.log.1.gz"), gzipSync("a line\n"));
+  writeFileSync(practice.log("web.log"), "");
+  writeFileSync(practice.log("web.log.1.gz"), gzipSync("a line\n"));
+  await practice.put(["app", "web"].map((topic) => ({ path: `${practice.logs}/${topic}*`, topic })));
+  const packed = await practice.doctor();
+  packed.has("sources", "warning", /app\*: only compressed files/);
+  packed.has("sources", "ok", /web\*: 2 files/);
 });
 
 test("logagent doctor mends a login by the commands that it prints, and prints no password", async () => {

@@ -1,4 +1,5 @@
 import { X509Certificate } from "node:crypto";
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { readNamedTlsFiles } from "../../../base/tls-files.ts";
@@ -39,7 +40,8 @@ export async function readConfig(
   try {
     const { config, warnings } = await loadAgentConfig(configFile, variables, allowIssues);
     const { problems, namedFiles, ...rest } = await readNamedFiles(config, options);
-    return { ...rest, config, facts: { kind: "valid", warnings, namedFiles, problems } };
+    const savedFile = [`${configFile}.rpmsave`].find(existsSync);
+    return { ...rest, config, facts: { kind: "valid", warnings, namedFiles, problems, savedFile } };
   } catch (error) {
     if (errorCode(error) !== "EBADCONFIG") throw error;
     const facts = { kind: "refused", problem: await problemOf(configFile, error, options) } as const;

@@ -1,6 +1,7 @@
 import { closeSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { systemClock } from "../../../base/clock.ts";
+import { unlessSystemError } from "../../../base/errors.ts";
 import { compileGlob, type Glob } from "../../../base/glob.ts";
 import { Slice } from "../../../base/slice.ts";
 import type { Abortable } from "../../../base/until-aborted.ts";
@@ -8,6 +9,7 @@ import type { FileEntry } from "../../../conf/collect-config.ts";
 import { excludedPaths } from "../../../conf/excluded-paths.ts";
 import { variablesIn } from "../../../conf/variables-in-text.ts";
 import { textsOfFile } from "../../rules/file-texts.ts";
+import { isCompressed } from "../../source/compressed/unpack.ts";
 import { fileAt } from "../../source/disk/file-at.ts";
 import { findFiles } from "../../source/disk/find-files.ts";
 import { WATCHED_FOLDERS_MAX } from "../../source/disk/folder-hints.ts";
@@ -27,7 +29,7 @@ export interface FileLook extends Abortable {
 
 type Pattern = Pick<FileEntry, "path" | "topic" | "fields" | "excludePaths"> & Partial<FileEntry>;
 
-/** Finds and opens the files of an entry with the agent's own code, and reads none. Rejects with the signal's reason. */
+/** Finds and opens the files of an entry with the agent's own code, and reads no line. Rejects with the signal's reason. */
 export async function lookAtFiles(entry: Pattern, look: FileLook): Promise<FileFacts> {
   const { limits, seen, signal } = look;
   const globs = compileGlob(entry.path);
@@ -37,6 +39,7 @@ export async function lookAtFiles(entry: Pattern, look: FileLook): Promise<FileF
   const topics = new Set(variablesIn(entry.topic).length === 0 ? [entry.topic] : []);
   const slice = new Slice(systemClock);
   let readable = 0;
+  let compressed = 0;
   for (const path of found.paths) {
     if (slice.isOver) await slice.giveTurn(look);
     const tried = tryFile(path, globs, limits);
@@ -47,6 +50,7 @@ export async function lookAtFiles(entry: Pattern, look: FileLook): Promise<FileF
       continue;
     }
     readable += 1;
+    if (tried.isCompressed) compressed += 1;
     seen.add(tried.key);
     const texts = textsOfFile(entry, path);
     if ("texts" in texts) topics.add(texts.texts.topic);
@@ -60,6 +64,7 @@ export async function lookAtFiles(entry: Pattern, look: FileLook): Promise<FileF
     root: globs[0]?.literalPrefix ?? entry.path,
     namePattern: /[{}]/.test(name) ? undefined : name,
     readable,
+    compressed,
     denials: [
       ...(await denialsOf(deniedFolders, "folder", look)),
       ...(await denialsOf(denied, "files", look)),
@@ -75,13 +80,19 @@ function tryFile(
   path: string,
   globs: readonly Glob[],
   limits: OpenLimits,
-): { key: string } | { problem: string } | undefined {
+): { key: string; isCompressed: boolean } | { problem: string } | undefined {
   const there = fileAt(path, globs);
   if (there.kind !== "file") return there.kind === "none" ? undefined : there;
   const opened = openLogFile(path, limits);
   if (opened.kind !== "open") return opened.kind === "gone" ? undefined : opened;
-  closeSync(opened.fd);
-  return { key: fileKeyOf(there.stats) };
+  try {
+    return {
+      key: fileKeyOf(there.stats),
+      isCompressed: unlessSystemError(() => isCompressed(opened.fd)) ?? false,
+    };
+  } finally {
+    closeSync(opened.fd);
+  }
 }
 
 /** Files of one folder and one group have one mend. */

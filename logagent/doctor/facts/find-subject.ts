@@ -1,6 +1,7 @@
 import { globSync, readFileSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import { systemClock } from "../../../base/clock.ts";
 import { CodedError, errorCode, unlessSystemError } from "../../../base/errors.ts";
 import { folderOwner, isFolderLocked } from "../../../base/folder-lock.ts";
 import { invariant } from "../../../base/invariant.ts";
@@ -12,7 +13,7 @@ import type { Account, AgentProcess, Subject, Unit } from "../judge/subject.ts";
 import { accountOfUnit, accountOfUser, nameOf } from "./accounts.ts";
 import { readProcess, wayInto } from "./processes.ts";
 import { installedPrograms } from "./programs.ts";
-import { readUnit, variablesInFile } from "./unit.ts";
+import { ignoredInFile, readUnit, variablesInFile } from "./unit.ts";
 
 /** As the packages have them. */
 export const PACKAGED = {
@@ -41,21 +42,22 @@ export interface Found {
   readonly namespaces: readonly string[];
 }
 
-type Variables = Pick<Subject, "variables" | "variablesFrom"> & Pick<AgentFacts, "unreadableVariableFiles">;
+type Variables = Pick<Subject, "variables" | "variablesFrom"> &
+  Pick<AgentFacts, "unreadableVariableFiles" | "ignoredVariables">;
 
 /** The running process counts, else the unit, else `--user`. Throws CodedError "ENOUSER". */
 export async function findSubject(asked: Asked, options: Abortable): Promise<Found> {
   const self = readProcess(process.pid);
   invariant(self !== undefined, "/proc is mounted");
-  const { configFile, unit } = await findUnit(asked, options);
+  const { configFile, unit, maskedUnit } = await findUnit(asked, options);
   const expected = nextVariables({ configFile, unit });
-  const { running, isUnseen, isConfigNewer } = await findProcess({
+  const { running, isUnseen, isConfigNewer, isConfigUsable } = await findProcess({
     configFile,
     unit,
     variables: expected.variables,
   });
   const ownUnit = running === undefined || unit?.mainPid !== undefined ? unit : undefined;
-  const { unreadableVariableFiles, ...variables } =
+  const { unreadableVariableFiles, ignoredVariables, ...variables } =
     ownUnit === undefined && running?.variables !== undefined ? variablesOfProcess(running) : expected;
   const { origin, account } = await whose(
     { running, unit: ownUnit, asked, configFile, caller: self.account },
@@ -78,18 +80,34 @@ export async function findSubject(asked: Asked, options: Abortable): Promise<Fou
     hasMounts: way !== undefined,
     programs: installedPrograms(),
   };
-  const facts = { unreadableVariableFiles, askedUser: asked.user, isConfigNewer };
+  const facts = {
+    unreadableVariableFiles,
+    ignoredVariables,
+    askedUser: asked.user,
+    isConfigNewer,
+    isConfigUsable,
+    maskedUnit,
+  };
   return { subject, facts, caller: self.account, namespaces: way ?? [] };
 }
 
 /** A unit that runs another file is another agent's. */
-async function findUnit(asked: Asked, options: Abortable): Promise<Pick<Subject, "configFile" | "unit">> {
-  const unit = await readUnit(asked.unit, options);
-  if (unit === undefined && asked.unit !== PACKAGED.unit)
+async function findUnit(
+  asked: Asked,
+  options: Abortable,
+): Promise<Pick<Subject, "configFile" | "unit"> & Pick<AgentFacts, "maskedUnit">> {
+  const shown = await readUnit(asked.unit, options);
+  const unit = shown === "masked" ? undefined : shown;
+  if (shown === undefined && asked.unit !== PACKAGED.unit)
     throw new CodedError("ENOUNIT", `systemd does not run, or has no unit ${asked.unit}`);
   const ofUnit = unit?.configFile ?? unit?.variables.LOGAGENT_CONFIG ?? PACKAGED.configFile;
   const configFile = resolve(asked.config ?? ofUnit);
-  return { configFile, unit: configFile === ofUnit || asked.unit !== PACKAGED.unit ? unit : undefined };
+  const isOurs = configFile === ofUnit || asked.unit !== PACKAGED.unit;
+  return {
+    configFile,
+    unit: isOurs ? unit : undefined,
+    maskedUnit: isOurs && shown === "masked" ? asked.unit : undefined,
+  };
 }
 
 /** Never by its command line: any user can start a process that looks like the agent, with endpoints of their own. */
@@ -103,12 +121,21 @@ async function findProcess({
   const pid = owner?.pid ?? unit?.mainPid;
   const running = pid === undefined ? undefined : readProcess(pid);
   const changedAtMs = unlessSystemError(() => statSync(configFile).mtimeMs) ?? 0;
+  // No owner is found if the file names another data folder now, or if a container shows the unit another boot id.
+  const startedAtMs = owner?.sinceMs ?? startOf(unit);
   return {
     running,
     isUnseen:
       running === undefined && dataDir !== undefined && (await isFolderLocked(dataDir).catch(() => false)),
-    isConfigNewer: owner !== undefined && changedAtMs > owner.sinceMs,
+    isConfigNewer: startedAtMs !== undefined && changedAtMs > startedAtMs,
+    isConfigUsable: dataDir !== undefined,
   };
+}
+
+/** By the wall clock. `process.hrtime` counts from the same moment as systemd does. */
+function startOf(unit: Unit | undefined): number | undefined {
+  if (unit?.startedMonotonicMs === undefined) return undefined;
+  return systemClock.wallMs() - Number(process.hrtime.bigint()) / 1e6 + unit.startedMonotonicMs;
 }
 
 async function whose(
@@ -141,11 +168,15 @@ function nextVariables({ configFile, unit }: Pick<Subject, "configFile" | "unit"
     configFile === PACKAGED.configFile ? [{ path: PACKAGED.variableFile, isOptional: true }] : [];
   const variables = thatMatter(unit?.variables ?? process.env);
   const unreadableVariableFiles: { path: string; why: string }[] = [];
+  const ignoredVariables: { path: string; names: readonly string[] }[] = [];
   let variablesFrom = unit?.name ?? "this shell";
   for (const { path: pattern, isOptional } of unit?.variableFiles ?? packaged) {
     for (const path of /[*?[]/.test(pattern) ? globSync(pattern).sort() : [pattern]) {
       try {
-        const found = thatMatter(variablesInFile(readFileSync(path, "utf8")));
+        const text = readFileSync(path, "utf8");
+        const names = ignoredInFile(text);
+        if (names.length > 0) ignoredVariables.push({ path, names });
+        const found = thatMatter(variablesInFile(text));
         Object.assign(variables, found);
         if (Object.keys(found).length > 0) variablesFrom = path;
       } catch (error) {
@@ -154,11 +185,16 @@ function nextVariables({ configFile, unit }: Pick<Subject, "configFile" | "unit"
       }
     }
   }
-  return { variables, variablesFrom, unreadableVariableFiles };
+  return { variables, variablesFrom, unreadableVariableFiles, ignoredVariables };
 }
 
 function variablesOfProcess({ pid, variables = {} }: AgentProcess): Variables {
-  return { variables: thatMatter(variables), variablesFrom: `process ${pid}`, unreadableVariableFiles: [] };
+  return {
+    variables: thatMatter(variables),
+    variablesFrom: `process ${pid}`,
+    unreadableVariableFiles: [],
+    ignoredVariables: [],
+  };
 }
 
 function thatMatter(variables: Readonly<Record<string, string | undefined>>): Record<string, string> {

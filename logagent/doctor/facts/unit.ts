@@ -10,8 +10,9 @@ const ASSIGNMENT =
   /^[ \t]*(?:[#;].*|([^=\n]*)=[ \t]*((?:(?:'[^']*'|"(?:[^"\\]|\\[\s\S])*")[ \t]*)*)((?:[^\\\n]|\\[\s\S])*))/gm;
 
 /** systemd is asked, because only it knows all drop-ins and defaults. Undefined: it does not run, or has no such unit. */
-export async function readUnit(name: string, options: Abortable): Promise<Unit | undefined> {
+export async function readUnit(name: string, options: Abortable): Promise<Unit | "masked" | undefined> {
   const shown = await outputOf("systemctl", ["show", "--", name], options).catch(() => "");
+  if (/^LoadState=masked$/m.test(shown)) return "masked";
   return unitIn(shown, { rootHome: await homeOf("0", options) });
 }
 
@@ -34,6 +35,7 @@ export function unitIn(
     state: `${one("ActiveState")} (${one("SubState")})`,
     isEnabled: one("UnitFileState") !== "disabled",
     mainPid: Number(one("MainPID")) || undefined,
+    startedMonotonicMs: Number(one("ExecMainStartTimestampMonotonic")) / 1000 || undefined,
     configFile: / --config[ =](\/.*?)(?: --| ; )/.exec(one("ExecStart"))?.[1],
     user: one("User") || "0",
     group: one("Group") || undefined,
@@ -71,6 +73,13 @@ export function variablesInFile(text: string): Record<string, string> {
     return [[name.trim(), inQuotes + plain]];
   });
   return Object.fromEntries(pairs);
+}
+
+/** The agent's variables that begin a line of an environment file, and that systemd does not take from it. */
+export function ignoredInFile(text: string): readonly string[] {
+  const taken = variablesInFile(text);
+  const names = [...text.matchAll(/^[ \t]*(?:export[ \t]+)?(LOGAGENT_\w+)/gm)].map(([, name = ""]) => name);
+  return [...new Set(names)].filter((name) => !Object.hasOwn(taken, name));
 }
 
 /** systemctl puts a word into quotes if it has a blank or a character that a shell would read. */

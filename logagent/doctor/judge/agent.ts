@@ -1,15 +1,20 @@
 import { type Finding, failed, ok, warning } from "./finding.ts";
-import { restart } from "./mends.ts";
+import { edit, restart } from "./mends.ts";
 import type { Subject } from "./subject.ts";
 import { command, someOf } from "./words.ts";
 
 /** What was noticed on the way to the subject. */
 export interface AgentFacts {
   readonly unreadableVariableFiles: readonly { readonly path: string; readonly why: string }[];
+  /** Those that a file names in a way that systemd does not read. */
+  readonly ignoredVariables: readonly { readonly path: string; readonly names: readonly string[] }[];
+  /** The name of the agent's unit, if that is masked. */
+  readonly maskedUnit: string | undefined;
   /** The value of `--user`. */
   readonly askedUser: string | undefined;
-
   readonly isConfigNewer: boolean;
+  /** The file and the variables can be loaded. */
+  readonly isConfigUsable: boolean;
   /** The doctor's own command line, for a second run. */
   readonly words: readonly string[];
 }
@@ -21,18 +26,25 @@ export function judgeAgent(subject: Subject, facts: AgentFacts): readonly Findin
     return [failed("a process that cannot be seen from here holds the data folder", { advice })];
   }
   return [
-    ...stateOf(subject),
+    ...stateOf(subject, facts),
     rightsOf(subject, facts),
     ...facts.unreadableVariableFiles.map(({ path, why }) =>
       failed(`cannot read the agent's variables in ${path}: ${why}`, {
         commands: [command("ls", "-l", path)],
       }),
     ),
+    ...facts.ignoredVariables.map(({ path, names }) =>
+      warning(`systemd ignores ${someOf(names)} in ${path}`, {
+        advice: 'Write NAME=value, without "export".',
+        commands: [edit(path), ...(facts.isConfigUsable ? restart(subject) : [])],
+      }),
+    ),
     ...staleness(subject, facts),
   ];
 }
 
-function stateOf({ running, unit, configFile }: Subject): readonly Finding[] {
+function stateOf(subject: Subject, { maskedUnit }: AgentFacts): readonly Finding[] {
+  const { running, unit } = subject;
   if (running?.isStopped) {
     const commands = [command("kill", "-CONT", running.pid)];
     return [failed(`process ${running.pid} is stopped by a signal or a debugger`, { commands })];
@@ -43,13 +55,21 @@ function stateOf({ running, unit, configFile }: Subject): readonly Finding[] {
     const commands = [command("systemctl", "enable", unit.name)];
     return [runs, warning(`${unit.name} does not start at the next boot`, { commands })];
   }
+  if (maskedUnit !== undefined) {
+    const commands = [
+      command("systemctl", "unmask", maskedUnit),
+      command("systemctl", "enable", "--now", maskedUnit),
+    ];
+    return [failed(`${maskedUnit} is masked, so nothing can start it`, { commands })];
+  }
   if (unit === undefined) {
     const advice = "Start it as its user, when nothing else fails.";
-    const commands = [command("logagent", "run", "--config", configFile)];
+    const commands = [command(...asItsUser(subject), "logagent", "run", "--config", subject.configFile)];
     return [warning("no running agent is found", { advice, commands })];
   }
   if (unit.state.startsWith("inactive")) {
     const commands = [command("systemctl", "enable", "--now", unit.name)];
+    if (unit.isEnabled) return [failed(`${unit.name} is enabled, and is not started`, { commands })];
     return [warning(`${unit.name} is not started`, { commands })];
   }
   return [
@@ -61,6 +81,15 @@ function stateOf({ running, unit, configFile }: Subject): readonly Finding[] {
       ],
     }),
   ];
+}
+
+/** A run as root leaves files in the data folder with which the agent's own user cannot start. */
+function asItsUser({ origin, user, account: { uid, gid } }: Subject): readonly string[] {
+  if (origin === "caller" || uid === 0) return [];
+  const hasName = user !== String(uid);
+  return hasName
+    ? ["runuser", "-u", user, "--"]
+    : ["setpriv", `--reuid=${uid}`, `--regid=${gid}`, "--clear-groups"];
 }
 
 function rightsOf(subject: Subject, { askedUser, words }: AgentFacts): Finding {
@@ -92,7 +121,7 @@ function rightsOf(subject: Subject, { askedUser, words }: AgentFacts): Finding {
 }
 
 /** The checks go by what the next start would read. */
-function staleness(subject: Subject, { isConfigNewer }: AgentFacts): readonly Finding[] {
+function staleness(subject: Subject, { isConfigNewer, isConfigUsable }: AgentFacts): readonly Finding[] {
   const { running, variables, configFile } = subject;
   if (running === undefined) return [];
   const started = running.variables ?? variables;
@@ -101,8 +130,15 @@ function staleness(subject: Subject, { isConfigNewer }: AgentFacts): readonly Fi
   );
   const changed = [...(isConfigNewer ? [configFile] : []), ...names];
   if (changed.length === 0) return [];
+  const text = `changed since the agent started: ${someOf(changed)}`;
+  if (!isConfigUsable)
+    return [
+      warning(text, {
+        advice: "Mend the config before you restart the agent. It would not start with this one.",
+      }),
+    ];
   return [
-    warning(`changed since the agent started: ${someOf(changed)}`, {
+    warning(text, {
       advice: "The checks go by the new values. Restart the agent, so that it does too.",
       commands: restart(subject),
     }),

@@ -21,6 +21,8 @@ export type ConfigFacts =
       /** Certificates, keys and tokens. */
       readonly namedFiles: readonly string[];
       readonly problems: readonly FileProblem[];
+      /** An edited config that rpm has put aside at a removal. */
+      readonly savedFile: string | undefined;
     };
 
 export function judgeConfig(facts: ConfigFacts, subject: Subject): readonly Finding[] {
@@ -31,6 +33,7 @@ export function judgeConfig(facts: ConfigFacts, subject: Subject): readonly Find
   const unseen = facts.namedFiles.filter((path) => !facts.problems.some((one) => one.path === path));
   return [
     ok(`${configFile} is valid${overrides}`),
+    ...(facts.savedFile === undefined ? [] : [judgeSaved(facts.savedFile, subject)]),
     ...facts.problems.map((problem) => judgeFile(problem, subject)),
     ...(subject.hasMounts ? [] : [configFile, ...unseen].flatMap((path) => judgeHidden(path, subject) ?? [])),
     ...facts.warnings.map((text) =>
@@ -60,6 +63,13 @@ function judgeFile({ path, message, obstacle, isMissing }: FileProblem, subject:
     command("logagent", "doctor", "--config", path),
   ];
   return failed(message, { commands });
+}
+
+function judgeSaved(savedFile: string, { configFile }: Subject): Finding {
+  return warning(`rpm has put an edited config aside as ${savedFile}, and the agent does not read it`, {
+    advice: "Take over what you need of it, and delete it.",
+    commands: [command("diff", configFile, savedFile)],
+  });
 }
 
 function judgeHidden(path: string, subject: Subject): Finding | undefined {

@@ -2,9 +2,12 @@
 import type { HostPort } from "../../../base/host-port.ts";
 import { hostPortText } from "../../../base/host-port.ts";
 import type { Mend } from "./finding.ts";
-import { editConfig } from "./mends.ts";
+import { editConfig, editOption } from "./mends.ts";
 import type { Subject } from "./subject.ts";
 import { command } from "./words.ts";
+
+/** A config that nobody has filled in has such addresses. */
+const LOOPBACK = /^(?:127\.[\d.]+|::1|localhost)$/;
 
 /** Who was dialled. */
 export interface Peer {
@@ -15,6 +18,7 @@ export interface Peer {
 /** `cause` is the code and the message of the error. */
 export function connectionMend(cause: string, { section, address }: Peer, subject: Subject): Mend {
   const [server, option] = section === "store" ? ["store", "store.endpoints"] : ["broker", "sink.brokers"];
+  const variable = section === "store" ? "LOGAGENT_STORE_ENDPOINTS" : "LOGAGENT_SINK_BROKERS";
   if ("path" in address)
     return {
       advice: `See whether the ${server} runs, and whether user ${subject.user} may write its socket.`,
@@ -42,11 +46,19 @@ export function connectionMend(cause: string, { section, address }: Peer, subjec
       `Set ${section}.tls.cert and ${section}.tls.key to a certificate that the ${server} trusts.`,
     );
   if (/ECONNREFUSED|ETIMEDOUT|UNREACH|no answer|no connection|timed out/i.test(cause)) {
+    const place = Object.hasOwn(subject.variables, variable)
+      ? `${variable}, from ${subject.variablesFrom}`
+      : `${option} in ${subject.configFile}`;
     return {
-      advice: `See whether the ${server} runs, and whether a firewall is in the way. On ${host}, this shows who listens.`,
+      advice: LOOPBACK.test(host)
+        ? `This address is of this machine. Start the ${server} here, or set its address with ${place}. This shows who listens.`
+        : `See whether the ${server} runs, and whether a firewall is in the way. On ${host}, this shows who listens.`,
       commands: [command("ss", "-ltnp", `sport = :${port}`)],
     };
   }
   const tls = section === "store" ? "https:// or http://" : "sink.tls.enabled and sink.sasl";
-  return editConfig(subject, `See whether ${option} has the right port, and whether ${tls} fit it.`);
+  return editOption(subject, {
+    variable,
+    advice: `See whether ${option} has the right port, and whether ${tls} fit it.`,
+  });
 }

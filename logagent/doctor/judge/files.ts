@@ -22,6 +22,8 @@ export interface FileFacts {
   /** The last part of the pattern, if `find -name` reads it as the agent does. */
   readonly namePattern: string | undefined;
   readonly readable: number;
+  /** Those of the readable ones that are compressed. */
+  readonly compressed: number;
   readonly denials: readonly Denial[];
   /** The agent's own sentences. */
   readonly problems: readonly string[];
@@ -31,7 +33,7 @@ export interface FileFacts {
 }
 
 export function judgeFiles(facts: FileFacts, subject: Subject): readonly Finding[] {
-  const { pattern, root, readable, denials, problems } = facts;
+  const { pattern, root, readable, compressed, denials, problems } = facts;
   const hidden = subject.hasMounts && readable > 0 ? undefined : hiddenBy(subject, root);
   if (hidden !== undefined)
     return [failed(`${pattern}: ${hidden.setting} hides it from the agent`, hidden.mend)];
@@ -45,6 +47,12 @@ export function judgeFiles(facts: FileFacts, subject: Subject): readonly Finding
     findings.push(
       failed(`${pattern}: ${counted(unshown, "problem")} more`, {
         advice: "Mend those above, and run the doctor again.",
+      }),
+    );
+  if (readable > 0 && compressed === readable)
+    findings.push(
+      warning(`${pattern}: only compressed files match, and those are not shipped`, {
+        advice: "Name the log itself. The agent finds its rotated files.",
       }),
     );
   if (findings.length > 0 || readable > 0)

@@ -2,7 +2,7 @@
 import type { AgentConfig } from "../../../conf/agent-config.ts";
 import type { AgentStatus } from "../../../conf/agent-status.ts";
 import { type Finding, failed, ok, skipped, warning } from "./finding.ts";
-import { edit, editConfig, editOption, logctl, withPassword } from "./mends.ts";
+import { edit, editConfig, editOption, logctl, restart, withPassword } from "./mends.ts";
 import type { Subject } from "./subject.ts";
 import { command, counted, durationText, sizeText, someOf } from "./words.ts";
 
@@ -56,7 +56,10 @@ interface Context {
   readonly subject: Subject;
 }
 
-export function judgeList({ state, keptEntries }: ListFacts, { store }: Context): readonly Finding[] {
+export function judgeList(
+  { state, keptEntries }: ListFacts,
+  { store, subject }: Context,
+): readonly Finding[] {
   const kept =
     keptEntries === undefined
       ? ""
@@ -82,6 +85,9 @@ export function judgeList({ state, keptEntries }: ListFacts, { store }: Context)
         failed(
           `the agent refuses ${state.isStaged ? "what a rollout brings for " : ""}${state.key}: ${state.reason}${kept}`,
           {
+            ...(state.reason.includes("not inside allow") && {
+              advice: `If the path is meant, add it to allow: in ${subject.configFile} and restart the agent. Otherwise correct the list.`,
+            }),
             commands: state.isStaged ? [logctl(store, "rollout", "status")] : put(state.key, get),
           },
         ),
@@ -169,14 +175,21 @@ function isOwn(
 
 /** What only the running agent knows. */
 function complaintsIn(
-  { flags, details, totals }: AgentStatus,
+  { flags, details, totals, config }: AgentStatus,
   { page, subject }: { page: string; subject: Subject },
 ): readonly Finding[] {
   const said = flags.filter((flag) => !FLAGS_LEFT_OUT.test(flag)).map((flag) => details?.[flag] ?? flag);
   if (totals.oldestUnackedAgeMs > UNACKED_MS_MAX)
     said.push(`lines have waited for ${durationText(totals.oldestUnackedAgeMs)}`);
   const audit = command("logagent", "audit", "--config", subject.configFile);
+  const refusals = (config.failed === undefined ? [] : [config.failed]).map(({ revision, reason }) =>
+    failed(`the running agent has refused the list of revision ${revision}: ${reason}`, {
+      advice: "If the list is ok above, the agent runs with an older config of its own. Then restart it.",
+      commands: restart(subject),
+    }),
+  );
   return [
+    ...refusals,
     ...(said.length === 0 ? [] : [warning(`its status says: ${someOf(said)}`, { commands: [page] })]),
     ...(totals.bytesLost === 0
       ? []

@@ -35,6 +35,8 @@ export interface Unit {
   readonly state: string;
   readonly isEnabled: boolean;
   readonly mainPid: number | undefined;
+  /** When its main process started, by CLOCK_MONOTONIC. */
+  readonly startedMonotonicMs: number | undefined;
   /** The `--config` of its ExecStart=. */
   readonly configFile: string | undefined;
   readonly user: string;

@@ -65,6 +65,11 @@ export function unitCures(): void {
       system.write("/etc/logagent/logagent.env", "LOGAGENT_IP=other\n");
       await cure("agent", "warning", /changed since the agent started: LOGAGENT_IP/);
       await isWell("agent", "identity");
+      await system.sh("touch /etc/logagent/agent.yaml");
+      await cure("agent", "warning", /changed since the agent started: \/etc\/logagent\/agent.yaml/);
+      await system.sh("systemctl mask --now logagent");
+      await cure("agent", "failed", /is masked/);
+      await isWell("agent", "identity");
       const stranger = await doctor("setpriv --reuid=nobody --regid=nogroup --clear-groups");
       assert.match(
         stranger.has("agent", "failed", /cannot take the rights of user logagent/).commands.join(),

@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { agentConfigSchema } from "../../../conf/agent-config.ts";
+import { unitIn } from "../../../logagent/doctor/facts/unit.ts";
 import { letReadFile } from "../../../logagent/doctor/judge/access.ts";
+import { type AgentFacts, judgeAgent } from "../../../logagent/doctor/judge/agent.ts";
+import { connectionMend } from "../../../logagent/doctor/judge/connections.ts";
 import { type Finding, failed, ok } from "../../../logagent/doctor/judge/finding.ts";
 import { judgeSyslog } from "../../../logagent/doctor/judge/messages.ts";
 import { reportJson, reportText } from "../../../logagent/doctor/judge/report.ts";
@@ -29,6 +32,65 @@ const SUBJECT: Subject = {
 };
 
 const statuses = (findings: readonly Finding[]) => findings.map(({ status }) => status).join();
+
+const FACTS: AgentFacts = {
+  unreadableVariableFiles: [],
+  ignoredVariables: [],
+  maskedUnit: undefined,
+  askedUser: undefined,
+  isConfigNewer: false,
+  isConfigUsable: true,
+  words: [],
+};
+const unitThatIs = (fileState: string) =>
+  unitIn(`Id=logagent.service\nLoadState=loaded\nActiveState=inactive\nUnitFileState=${fileState}`);
+
+test("judgeAgent() fails a unit that is masked, or enabled and not started", () => {
+  const of = (fileState: string) => judgeAgent({ ...SUBJECT, unit: unitThatIs(fileState) }, FACTS)[0]?.status;
+  assert.deepEqual([of("disabled"), of("enabled")], ["warning", "failed"]);
+  const [masked] = judgeAgent(SUBJECT, { ...FACTS, maskedUnit: "logagent.service" });
+  assert.equal(masked?.status, "failed");
+  assert.equal(masked.commands?.[0], "systemctl unmask logagent.service");
+});
+
+test("judgeAgent() does not have root run the agent of another user", () => {
+  const of = (user: string) => judgeAgent({ ...SUBJECT, user }, FACTS)[0]?.commands?.join() ?? "";
+  assert.match(of("logagent"), /^runuser -u logagent -- logagent run /);
+  assert.match(of("999"), /^setpriv --reuid=999 .* logagent run /);
+});
+
+test("judgeAgent() offers no restart into a config that cannot be loaded", () => {
+  const running = {
+    pid: 7,
+    ownPid: 7,
+    account: SUBJECT.account,
+    isStopped: false,
+    descriptorsMax: 1024,
+    descriptors: 20,
+    variables: {},
+    sockets: [],
+  };
+  const subject = { ...SUBJECT, running, unit: unitThatIs("enabled") };
+  const of = (isConfigUsable: boolean) =>
+    judgeAgent(subject, { ...FACTS, isConfigNewer: true, isConfigUsable }).flatMap(
+      ({ commands = [] }) => commands,
+    );
+  assert.deepEqual([of(true), of(false)], [["systemctl restart logagent.service"], []]);
+});
+
+test("connectionMend() names the place where the address is set", () => {
+  const peer = { section: "sink", address: { host: "127.0.0.1", port: 9092 } } as const;
+  assert.match(
+    connectionMend("ECONNREFUSED", peer, SUBJECT).advice ?? "",
+    /sink.brokers in \/etc\/logagent\/agent.yaml/,
+  );
+  const byVariable = {
+    ...SUBJECT,
+    variables: { LOGAGENT_SINK_BROKERS: "127.0.0.1:9092" },
+    variablesFrom: "/etc/a.env",
+  };
+  assert.match(connectionMend("it closed", peer, byVariable).commands?.join() ?? "", /\/etc\/a.env$/);
+});
 
 test("command() keeps each word one word, and one line", () => {
   assert.equal(

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { unitIn, variablesInFile } from "../../../logagent/doctor/facts/unit.ts";
+import { ignoredInFile, unitIn, variablesInFile } from "../../../logagent/doctor/facts/unit.ts";
 
 test("variablesInFile() reads quotes, escapes and comments as systemd.exec(5) says", () => {
   const lines = [
@@ -25,6 +25,11 @@ test("variablesInFile() reads quotes, escapes and comments as systemd.exec(5) sa
     EMPTY: "",
     LAST: "2",
   });
+});
+
+test("ignoredInFile() names the variables that are written as for a shell or as YAML", () => {
+  const lines = ["export LOGAGENT_IP=a", "LOGAGENT_ALLOW: b", "# LOGAGENT_HTTP=off", "LOGAGENT_DATA_DIR = c"];
+  assert.deepEqual(ignoredInFile(lines.join("\n")), ["LOGAGENT_IP", "LOGAGENT_ALLOW"]);
 });
 
 test("unitIn() takes the file, the rights and the variables from what systemctl shows", () => {
