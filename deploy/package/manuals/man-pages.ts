@@ -26,6 +26,8 @@ const NOTES: Readonly<Record<CommandName, Notes>> = {
     description: [
       "`logagent` asks logstore(1), or etcd, for its list of logs and topics. It applies each change of the list at once. A line counts as delivered when Kafka has acknowledged it.",
       "Its own config says where the store and the brokers are, and which files it may open: see logagent.yaml(5).",
+      "Installing starts nothing. Set `store.endpoints` and `sink.brokers` in the config, and enable the service. If no line arrives, run `logagent doctor` as root.",
+      "Do not type `logagent run` as root with the config of the service. It leaves files in the data folder that the service may not read.",
     ],
     files: {
       "/etc/logagent/agent.yaml": "The config that the service reads.",
@@ -34,6 +36,8 @@ const NOTES: Readonly<Record<CommandName, Notes>> = {
     },
     examples: [
       "logagent check --config /etc/logagent/agent.yaml",
+      "systemctl enable --now logagent",
+      "logagent doctor",
       "logagent preview --lines 5 '/var/log/nginx/*.log'",
     ],
   },
@@ -48,7 +52,7 @@ const NOTES: Readonly<Record<CommandName, Notes>> = {
       "/etc/logagent/logstore.env": "ETCD_* variables for the service.",
       "/var/lib/logstore": "The data of the service.",
     },
-    examples: ["logstore --data-dir data/store"],
+    examples: ["systemctl enable --now logstore", "logstore --data-dir data/store"],
   },
   logctl: {
     summary: "change and show the store of logagent, or any etcd",

@@ -65,3 +65,9 @@ test("bashCompletion() leaves the value of a flag, and a path, to bash's files",
   assert.equal(await offers("logstore", "--data-dir", "g"), "");
   assert.equal(await offers("logagent", "preview", ""), "");
 });
+
+test("the man page of the agent says how to start it, and what to do if no line arrives", async () => {
+  const page = commandPage("logagent", await describeCommand("logagent"), EDITION);
+  for (const line of ["systemctl enable --now logagent", "logagent doctor"])
+    assert.ok(page.includes(`\n${text(line)}\n`), line);
+});
