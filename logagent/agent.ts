@@ -65,6 +65,8 @@ export async function runAgent(
 ): Promise<void> {
   await using resources = new AsyncDisposableStack();
   const folder = resources.use(await DataFolder.take(config.dataDir));
+  const { warning } = folder;
+  if (warning !== undefined) log.warn({ warning }, "config warning");
   await refuseNewer(lastGoodFile(disk, dataPath(config.dataDir, "lastGood")));
   const store = resources.use(
     openStoreClient(config.store, (state) => member.session?.connectionChanged(state)),

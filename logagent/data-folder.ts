@@ -33,6 +33,12 @@ export class DataFolder implements AsyncDisposable {
     return folder;
   }
 
+  /** Undefined: there is nothing to say. */
+  get warning(): string | undefined {
+    const owner = statSync(this.#path, { throwIfNoEntry: false })?.uid;
+    return rootInForeignFolder({ user: process.geteuid?.(), owner });
+  }
+
   get conditions(): readonly Condition[] {
     const reason = this.#held === undefined ? "it can't be made" : this.#held.lock.weakness;
     return reason === undefined
@@ -70,4 +76,13 @@ export class DataFolder implements AsyncDisposable {
     const stats = statSync(this.#path, { bigint: true, throwIfNoEntry: false });
     return stats && keyOf(stats);
   }
+}
+
+/** Root can use any folder, and leaves files in it that its owner's agent can't open. Undefined: that is not the case. */
+export function rootInForeignFolder({
+  user,
+  owner,
+}: Readonly<Record<"user" | "owner", number | undefined>>): string | undefined {
+  if (user !== 0 || owner === undefined || owner === 0) return undefined;
+  return `This agent runs as root, and its data folder belongs to user ${owner}. An agent of that user will not start on root's files. Before you start one, run logagent doctor`;
 }

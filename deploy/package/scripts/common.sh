@@ -40,8 +40,11 @@ restart_if_running() {
     echo "$own_unit is used, and not the unit of the package. To change that: systemctl revert $name" >&2
   fi
   reload_units
-  if systemd_runs && ! "$1" try-restart "$unit"; then
+  if ! systemd_runs; then return; fi
+  if ! "$1" try-restart "$unit"; then
     echo "$name has not started again. systemd goes on trying, and this says why: journalctl -u $name" >&2
+  elif systemctl --quiet is-enabled "$unit" 2>/dev/null && ! systemctl --quiet is-active "$unit"; then
+    echo "$name is enabled, and does not run. To start it: systemctl start $name" >&2
   fi
 }
 
