@@ -1,10 +1,7 @@
+import { counted } from "../base/counted.ts";
+
 /** Names in one sentence. `-w json` has all. */
 const NAMES_SHOWN_MAX = 5;
-
-/** `1 host`, `3 hosts` */
-export function counted(count: number, one: string, many = `${one}s`): string {
-  return `${count} ${count === 1 ? one : many}`;
-}
 
 /** `a, b, c, d, e and 7 more` */
 export function someOf(names: readonly string[]): string {

@@ -1,5 +1,6 @@
 /** What would the put of one setting do to the hosts that it concerns? `logctl plan` asks the same judge. */
 
+import { counted } from "../../base/counted.ts";
 import { shownValue } from "../../conf/field-issues.ts";
 import { sourceOf } from "../../conf/fleet/host-lists.ts";
 import { ALL, keyOfSetting, type Setting, switchKey } from "../../conf/fleet/keys.ts";
@@ -11,7 +12,7 @@ import { fleetHost, fleetHosts, listsMeantFor } from "../fleet/hosts.ts";
 import { namesOf } from "../fleet/known-names.ts";
 import { unfollowedGroups } from "../fleet/unfollowed-groups.ts";
 import { HostJudge, type Verdict } from "../lists/judge-hosts.ts";
-import { counted, namedHosts } from "../words.ts";
+import { namedHosts } from "../words.ts";
 
 export interface PutJudgement {
   /** Sentences that name the hosts. */

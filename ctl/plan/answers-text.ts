@@ -1,5 +1,6 @@
+import { counted } from "../../base/counted.ts";
 import { formatBytes } from "../go-text.ts";
-import { byName, counted, namedHosts } from "../words.ts";
+import { byName, namedHosts } from "../words.ts";
 import type { AnsweredSubject, Answers } from "./ask-hosts.ts";
 
 /** Hosts that get a line for one entry. More are summed up. */

@@ -1,12 +1,13 @@
 /** What is wrong with a change by itself, whoever runs it. */
 
+import { counted } from "../../base/counted.ts";
 import { GROUPS_MAX } from "../../conf/fleet/group-names.ts";
 import { readEntries } from "../../conf/parse-collect-config.ts";
 import { parseEntry } from "../../conf/parse-entry.ts";
 import { isSection, pathOf } from "../../conf/written-entry.ts";
 import { checkConfig } from "../lists/check-config.ts";
 import { orProblem } from "../lists/entries.ts";
-import { counted, namedHosts } from "../words.ts";
+import { namedHosts } from "../words.ts";
 import type { Change, Comparison } from "./changes.ts";
 import type { FleetFile } from "./fleet-file.ts";
 

@@ -1,6 +1,8 @@
 /** What a person has to know of the hosts, in sentences. Hosts of which the same is true share one. */
+
+import { counted } from "../../base/counted.ts";
 import { shownValue } from "../../conf/field-issues.ts";
-import { counted, namedHosts } from "../words.ts";
+import { namedHosts } from "../words.ts";
 import type { Findings } from "./check-changes.ts";
 import type { AffectedHost, Effects } from "./effects.ts";
 

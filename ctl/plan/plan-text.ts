@@ -1,5 +1,6 @@
+import { counted } from "../../base/counted.ts";
 import type { EntryDiff, FieldDiff } from "../lists/diff-entries.ts";
-import { counted, printable, someOf } from "../words.ts";
+import { printable, someOf } from "../words.ts";
 import type { GroupsDiff } from "./changes.ts";
 import { nameOf } from "./check-changes.ts";
 import type { Reach } from "./effects.ts";

@@ -1,4 +1,6 @@
 /** The check of each entry's source, and what the list needs of Kafka and of the machine. */
+
+import { counted } from "../../base/counted.ts";
 import type { Entry } from "../../conf/collect-config.ts";
 import { variablesIn } from "../../conf/variables-in-text.ts";
 import { WrittenFiles } from "../own/written-files.ts";
@@ -11,7 +13,6 @@ import { judgeFiles } from "./judge/files.ts";
 import { type Finding, failed, skipped, warning } from "./judge/finding.ts";
 import { judgeJournal, judgeSyslog } from "./judge/messages.ts";
 import type { TopicNeeds } from "./judge/topics.ts";
-import { counted } from "./judge/words.ts";
 
 export interface Sources {
   readonly topics: readonly TopicNeeds[];

@@ -1,6 +1,8 @@
 /** What a rollout in steps does next. */
+
+import { counted } from "../../../base/counted.ts";
 import { formatSeconds } from "../../go-text.ts";
-import { counted, someOf } from "../../words.ts";
+import { someOf } from "../../words.ts";
 import type { Pace, RolloutState } from "../keys/records.ts";
 import type { Effect } from "./audience.ts";
 import { failedGates, type Observed } from "./gates.ts";

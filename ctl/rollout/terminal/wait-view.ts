@@ -1,8 +1,8 @@
+import { counted } from "../../../base/counted.ts";
 import { drawTable } from "../../format/table.ts";
 import { formatDuration, formatSeconds } from "../../go-text.ts";
 import { oneLine } from "../../one-line.ts";
 import { canRedraw, Screen, type ScreenIo } from "../../screen.ts";
-import { counted } from "../../words.ts";
 
 export interface Refusal {
   readonly ip: string;

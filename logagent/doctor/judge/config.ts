@@ -1,8 +1,9 @@
+import { counted } from "../../../base/counted.ts";
 import { hiddenBy, letReadFile, type Obstacle, obstacleText } from "./access.ts";
 import { type Finding, failed, ok, warning } from "./finding.ts";
 import { edit, editConfig } from "./mends.ts";
 import type { Subject } from "./subject.ts";
-import { command, counted } from "./words.ts";
+import { command } from "./words.ts";
 
 /** The agent's file, or one that it names. */
 export interface FileProblem {

@@ -1,8 +1,10 @@
 /** Descriptors and inotify, against what the list needs. */
+
+import { counted } from "../../../base/counted.ts";
 import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
 import { changeUnit, editConfig } from "./mends.ts";
 import { holderOf, type Subject } from "./subject.ts";
-import { command, counted } from "./words.ts";
+import { command } from "./words.ts";
 
 /** With fewer left, the next connection or checkpoint may fail. */
 const DESCRIPTORS_LEFT_MIN = 8;

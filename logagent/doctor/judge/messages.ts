@@ -1,10 +1,12 @@
 /** Entries for the journal and for syslog. */
+
+import { counted } from "../../../base/counted.ts";
 import type { SyslogAddress } from "../../../conf/syslog-address.ts";
 import { type FileFacts, judgeFiles } from "./files.ts";
 import { type Finding, failed, ok, orOk, warning } from "./finding.ts";
 import { changeUnit, editConfig, install } from "./mends.ts";
 import type { Subject } from "./subject.ts";
-import { command, counted } from "./words.ts";
+import { command } from "./words.ts";
 
 export interface JournalFacts {
   readonly path: string;

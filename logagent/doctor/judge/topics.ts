@@ -1,7 +1,8 @@
+import { counted } from "../../../base/counted.ts";
 import type { AgentConfig } from "../../../conf/agent-config.ts";
 import { type Finding, failed, orOk, skipped, warning } from "./finding.ts";
 import { kafkaTool } from "./mends.ts";
-import { counted, someOf } from "./words.ts";
+import { someOf } from "./words.ts";
 
 export interface PartitionFacts {
   readonly index: number;

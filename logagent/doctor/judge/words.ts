@@ -4,11 +4,6 @@ const PLAIN_WORD = /^[\w@%+=:,./-]+$/;
 /** What would move a terminal's cursor, end a line or stay unseen. */
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 
-/** `1 file`, `3 files` */
-export function counted(count: number, one: string, many = `${one}s`): string {
-  return `${count} ${count === 1 ? one : many}`;
-}
-
 /** `a, b, c and 7 more` */
 export function someOf(names: readonly string[]): string {
   const more = names.length - NAMES_SHOWN_MAX;
