@@ -30,7 +30,8 @@ function documentedMetrics(prefix: RegExp): string[] {
 
 suite("docs/operations/", () => {
   test("has every metric of the agent, and none that is not there", async () => {
-    const metrics = createMetrics(agentView({ tasks: () => [taskStatus()] }));
+    const ofJournal = { ...taskStatus(), journal: { entriesBehind: 0, entriesLost: 0, losses: [] } };
+    const metrics = createMetrics(agentView({ tasks: () => [ofJournal] }));
     const served = [...(await metrics.text()).matchAll(/^# TYPE (logagent_\w+)/gm)].map(
       ([, name = ""]) => name,
     );
