@@ -1,6 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { CodedError } from "../base/errors.ts";
 import { type AgentConfig, agentConfigSchema } from "./agent-config.ts";
+import { ownPathSlips, withAbsolutePaths } from "./agent-paths.ts";
 import { controlCharacters } from "./control-characters.ts";
 import { decodeText } from "./decode-text.ts";
 import { type Override, readOverrides } from "./env-overrides.ts";
@@ -8,7 +9,6 @@ import { type FieldIssue, parseFields, shownValue } from "./field-issues.ts";
 import { fileProblem } from "./file-problem.ts";
 import { prefixOfTemplate } from "./fleet/keys.ts";
 import { missingBlank } from "./missing-blank.ts";
-import { ownPathSlips, withAbsolutePaths } from "./own-path.ts";
 import { allowSlips } from "./path-slips.ts";
 import { fieldNamesAt, leafFields } from "./schema-fields.ts";
 import { sharedIdentity } from "./shared-identity.ts";
