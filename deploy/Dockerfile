@@ -11,7 +11,7 @@ RUN SOURCE_DATE_EPOCH=$(date +%s) node deploy/package/main.ts --format tar --fas
 # Both have the same Node, and the image needs it once. Health checks call it by its name.
 RUN mkdir local \
  && for tarball in tarballs/*.tar.gz; do tar -xzf "$tarball" -C local --strip-components=1 --no-same-owner || exit; done \
- && rm -r local/etc local/lib/systemd \
+ && rm -r local/install local/etc local/lib/systemd \
  && ln -sf ../logagent/node local/lib/logstore/node \
  && ln -s ../lib/logagent/node local/bin/node
 
@@ -22,6 +22,8 @@ RUN groupadd --system --gid 999 logagent \
  && install -d -o 999 -g 999 -m 0700 /var/lib/logagent /var/lib/logstore
 COPY --from=build /src/local /usr/local
 COPY conf/examples/agent.docker.yaml /etc/logagent/agent.yaml
+# COPY keeps the rights of the clone, which may be for its owner alone.
+RUN chmod 644 /etc/logagent/agent.yaml
 # By its number, so that Kubernetes can tell that it is not root.
 USER 999:999
 VOLUME ["/var/lib/logagent", "/var/lib/logstore"]
