@@ -11,6 +11,10 @@ export interface BackoffLimits {
  * jitter, so that a fleet whose store comes back does not come back as one.
  */
 export function backoffMs(attempt: number, limits: BackoffLimits, random: Random): number {
-  const ceiling = Math.min(limits.maxMs, limits.baseMs * 2 ** Math.min(attempt, 30));
-  return random.next() * ceiling;
+  return random.next() * doubledMs(attempt, limits);
+}
+
+/** The same without jitter, for a retry that asks no server. */
+export function doubledMs(attempt: number, limits: BackoffLimits): number {
+  return Math.min(limits.maxMs, limits.baseMs * 2 ** Math.min(attempt, 30));
 }

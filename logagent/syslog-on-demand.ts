@@ -59,12 +59,18 @@ export class SyslogOnDemand implements Remains {
   }
 
   #load(): Promise<SyslogSources> {
-    this.#loading ??= import("./syslog/syslog-sources.ts").then(({ SyslogSources }) => {
-      this.#sources = new SyslogSources(this.#deps, (path) =>
-        this.#paths.has(path) ? { kind: "listen" } : this.#otherwise,
-      );
-      return this.#sources;
-    });
+    this.#loading ??= import("./syslog/syslog-sources.ts").then(
+      ({ SyslogSources }) => {
+        this.#sources = new SyslogSources(this.#deps, (path) =>
+          this.#paths.has(path) ? { kind: "listen" } : this.#otherwise,
+        );
+        return this.#sources;
+      },
+      (error: unknown) => {
+        this.#loading = undefined;
+        throw error;
+      },
+    );
     return this.#loading;
   }
 }

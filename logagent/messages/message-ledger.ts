@@ -85,9 +85,10 @@ export class MessageLedger<Mark> {
     else newest.passed = joined(newest.passed, passed);
   }
 
-  /** Takes back the delivery entered last, which the sink did not take. Nothing may be entered or passed after it. */
+  /** Takes back the delivery entered last, which the sink did not take. What was passed with it is taken back too. */
   withdraw(): void {
     if (this.#newest !== undefined) this.#pending.delete(this.#newest);
+    this.#newest = [...this.#pending].at(-1);
     this.#advance();
   }
 

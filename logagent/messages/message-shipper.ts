@@ -1,4 +1,5 @@
 import { hostname } from "node:os";
+import { type BackoffLimits, doubledMs } from "../../base/backoff.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { Slice } from "../../base/slice.ts";
@@ -15,11 +16,23 @@ import { MessageRules, type RuledMessage } from "./message-rules.ts";
 import { Parcel } from "./parcel.ts";
 import type { Message, MessageDeps } from "./types.ts";
 
+/** The waits after an unexpected error, as for a file. */
+const RETRY: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
+
 export interface ShipperOptions<Mark> {
   /** What the log calls the source: "problem with the journal". */
   readonly source: string;
   /** The message with this mark and all before it are acknowledged, refused for good or left out by the rules. Not for each message. */
   readonly onAcked: (mark: Mark) => void;
+}
+
+/** What is gathered for one delivery. */
+interface Load<Mark> {
+  parcel?: Parcel;
+  passed?: Passed<Mark>;
+  /** The messages of `passed`. They are counted when the sink has them, so a second try counts nothing twice. */
+  readonly ruled: RuledMessage[];
+  readonly readAtMs: number;
 }
 
 /**
@@ -40,6 +53,10 @@ export class MessageShipper<Mark> {
   readonly #refused: RefusedLines;
   readonly #stopping = new AbortController();
   #stopped: Promise<void> | undefined;
+  /** The index of the first message of this `ship()` that is not wholly with the sink. */
+  #next = 0;
+  /** Since the last message that was shipped. */
+  #failures = 0;
 
   /** Throws PatternError. */
   constructor(entry: Entry, deps: MessageDeps, { source, onAcked }: ShipperOptions<Mark>) {
@@ -72,30 +89,17 @@ export class MessageShipper<Mark> {
 
   /**
    * Resolves when the sink has taken the messages, not when they are acknowledged. It waits for the rate limit and for memory, without
-   * bound. One call at a time. Rejects with the reason of `signal` when the shipper stops.
+   * bound. An unexpected error is a problem, and the message is tried again. One call at a time. Rejects only with the reason of `signal`.
    */
   async ship(messages: readonly Message<Mark>[]): Promise<void> {
-    const { chunks, clock } = this.#deps;
+    const { clock } = this.#deps;
     const { signal } = this;
     const slice = new Slice(clock);
     for (const { bytes } of messages) this.totals.bytesRead += bytes.length;
-    for (let next = 0; next < messages.length; ) {
+    for (this.#next = 0; this.#next < messages.length; ) {
       signal.throwIfAborted();
-      const end = await this.#allowedEnd(messages, next);
-      // The pool gives out no chunk while the agent is short of memory.
-      const chunk = await chunks.acquire(SMALL_CHUNK_BYTES, { signal });
-      try {
-        await this.#shipIn(chunk, messages.slice(next, end), slice);
-      } catch (error) {
-        if (!signal.aborted)
-          this.problems.set("shipping", `Cannot ship any more: ${errorMessage(error)}`, error);
-        // No later message may be acknowledged past the ones that were not taken.
-        this.#stopping.abort(error);
-        throw error;
-      } finally {
-        chunks.release(chunk);
-      }
-      next = end;
+      const end = await this.#allowedEnd(messages, this.#next);
+      while (this.#next < end) await this.#tryToShip(messages.slice(this.#next, end), slice);
     }
   }
 
@@ -161,49 +165,70 @@ export class MessageShipper<Mark> {
     return end;
   }
 
+  /** After an error it waits until the next try is due. */
+  async #tryToShip(messages: readonly Message<Mark>[], slice: Slice): Promise<void> {
+    const { chunks, clock } = this.#deps;
+    const { signal } = this;
+    try {
+      // The pool gives out no chunk while the agent is short of memory.
+      const chunk = await chunks.acquire(SMALL_CHUNK_BYTES, { signal });
+      await this.#shipIn(chunk, messages, slice).finally(() => chunks.release(chunk));
+    } catch (error) {
+      signal.throwIfAborted();
+      const sentence = `Cannot ship a message: ${errorMessage(error)}; it is tried again, and nothing is skipped`;
+      this.problems.set("shipping", sentence, error);
+      await clock.sleep(doubledMs(this.#failures++, RETRY), { signal });
+    }
+  }
+
   async #shipIn(chunk: Chunk, messages: readonly Message<Mark>[], slice: Slice): Promise<void> {
     const readAtMs = this.#deps.clock.wallMs();
     const readAt = new Date(readAtMs).toISOString();
-    let parcel: Parcel | undefined;
-    let passed: Passed<Mark> | undefined;
+    let load: Load<Mark> = { ruled: [], readAtMs };
     for (const message of messages) {
-      const ruled = this.#rules.apply(message, readAt);
-      for (const record of ruled.records) {
-        if (!parcel?.takes(record.id, message.offset)) {
-          await this.#deliver(parcel, passed, readAtMs);
-          parcel = new Parcel(record.id, message.offset, chunk);
-          passed = undefined;
-        }
-        parcel.add(record, message.offset, ruled.key);
+      let ruled: RuledMessage;
+      try {
+        ruled = this.#rules.apply(message, readAt);
+      } catch (error) {
+        // The messages before it do not wait with it.
+        await this.#deliver(load);
+        throw error;
       }
-      this.#count(ruled);
-      passed = { mark: message.mark, bytes: (passed?.bytes ?? 0) + message.bytes.length };
+      for (const record of ruled.records) {
+        if (!load.parcel?.takes(record.id, message.offset)) {
+          await this.#deliver(load);
+          load = { ruled: [], readAtMs };
+        }
+        load.parcel ??= new Parcel(record.id, message.offset, chunk);
+        load.parcel.add(record, message.offset, ruled.key);
+      }
+      load.ruled.push(ruled);
+      load.passed = { mark: message.mark, bytes: (load.passed?.bytes ?? 0) + message.bytes.length };
       if (slice.isOver) await slice.giveTurn({ signal: this.signal });
     }
-    await this.#deliver(parcel, passed, readAtMs);
+    await this.#deliver(load);
   }
 
-  async #deliver(
-    parcel: Parcel | undefined,
-    passed: Passed<Mark> | undefined,
-    readAtMs: number,
-  ): Promise<void> {
+  async #deliver({ parcel, passed, ruled, readAtMs }: Load<Mark>): Promise<void> {
     const { sink, clock } = this.#deps;
     const { topic, headers, compression } = this.#entry;
     this.signal.throwIfAborted();
-    if (parcel === undefined) {
+    if (parcel !== undefined) {
+      const { spans } = parcel;
+      const file = this.#ledger.enter(parcel.id, spans, clock.monotonicMs());
       if (passed !== undefined) this.#ledger.pass(passed);
-      return;
-    }
-    const { spans } = parcel;
-    const file = this.#ledger.enter(parcel.id, spans, clock.monotonicMs());
-    if (passed !== undefined) this.#ledger.pass(passed);
-    try {
-      await sink.deliver({ topic, file, spans, readAtMs, headers, compression }, { signal: this.signal });
-    } catch (error) {
-      this.#ledger.withdraw();
-      throw error;
-    }
+      try {
+        await sink.deliver({ topic, file, spans, readAtMs, headers, compression }, { signal: this.signal });
+      } catch (error) {
+        this.#ledger.withdraw();
+        throw error;
+      }
+    } else if (passed !== undefined) this.#ledger.pass(passed);
+    if (passed === undefined) return;
+    for (const one of ruled) this.#count(one);
+    this.#next += ruled.length;
+    this.#failures = 0;
+    this.problems.clear("shipping");
   }
 
   #count({ records, truncatedBytes }: RuledMessage): void {

@@ -1,25 +1,39 @@
+import { type BackoffLimits, doubledMs } from "../../base/backoff.ts";
+import { sleepUnlessAborted } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Entry } from "../../conf/collect-config.ts";
 import { newTotals } from "../source/context/totals.ts";
 import type { StartTask, TailDeps, TailTask, TaskStatus } from "./types.ts";
 
-/** A task whose code has yet to be loaded. It is "starting" until then. If it is stopped before, it never starts. */
-export function startLoadedTask<Kind extends Entry, Deps extends Pick<TailDeps, "logger">>(
+const RETRY: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
+
+/** A task whose code has yet to be loaded. It is "starting" until then, and a start that fails is tried again. If it is stopped before, it never starts. */
+export function startLoadedTask<Kind extends Entry, Deps extends Pick<TailDeps, "logger" | "clock">>(
   entry: Kind,
   deps: Deps,
   load: () => Promise<StartTask<Kind, Deps>>,
 ): TailTask {
   let task: TailTask | undefined;
   let status = idleStatus(entry);
-  const loaded = load()
-    .then((start) => {
-      if (status.state !== "stopped") task = start(entry, deps);
-    })
-    .catch((error: unknown) => {
-      const reason = errorMessage(error);
-      deps.logger.error({ path: entry.path, reason }, "task not started");
-      status = { ...status, problems: [`Cannot start the task: ${reason}`] };
-    });
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  async function keepStarting(): Promise<void> {
+    for (let failures = 0; !signal.aborted; failures++) {
+      try {
+        const start = await load();
+        if (!signal.aborted) task = start(entry, deps);
+        return;
+      } catch (error) {
+        const reason = errorMessage(error);
+        const problem = `Cannot start the task: ${reason}`;
+        if (!status.problems.includes(problem))
+          deps.logger.error({ path: entry.path, reason }, "task not started");
+        status = { ...status, problems: [problem] };
+        await sleepUnlessAborted(deps.clock, doubledMs(failures, RETRY), { signal });
+      }
+    }
+  }
+  const loaded = keepStarting();
   return {
     entry,
     get status() {
@@ -27,6 +41,7 @@ export function startLoadedTask<Kind extends Entry, Deps extends Pick<TailDeps, 
     },
     stop(options) {
       status = { ...status, state: "stopped" };
+      stopping.abort("stopped");
       return task?.stop(options) ?? loaded;
     },
   };

@@ -6,7 +6,9 @@ import { entrySchema } from "../../../conf/collect-config.ts";
 import { MessageShipper } from "../../../logagent/messages/message-shipper.ts";
 import type { Message } from "../../../logagent/messages/types.ts";
 import { ChunkPool } from "../../../logagent/source/shared/chunk-pool.ts";
+import { ManualClock } from "../../support/manual-clock.ts";
 import { MemorySink } from "../../support/memory-sink.ts";
+import { eventually } from "../../support/process.ts";
 import { recordedLog } from "../../support/recorded-log.ts";
 
 const DRAIN = { drain: true, signal: new AbortController().signal };
@@ -130,6 +132,57 @@ test("MessageShipper.stop() drains what the sink took, and never passes what it 
   sink.ackAll();
   await stopped;
   assert.deepEqual(marks, [1]);
+});
+
+/** The rules fail on the second of its three messages, for as long as `bug.isThere`. */
+async function stuck() {
+  const clock = new ManualClock();
+  const parts = bed({ exclude: ["noise"], key: "field:host" }, { clock });
+  const bug = { isThere: true };
+  const attributes = {
+    get host() {
+      if (bug.isThere) throw new Error("a bug");
+      return "db1";
+    },
+  };
+  const shipped = parts.shipper.ship([message(1, "x"), message(2, "y", { attributes }), message(3, "noise")]);
+  await eventually(() =>
+    assert.match(parts.shipper.status(FIGURES).problems.join(), /a bug; it is tried again/),
+  );
+  return { ...parts, clock, bug, shipped };
+}
+
+test("MessageShipper tries a message again on which its rules have failed, and skips nothing", async () => {
+  const { shipper, sink, chunks, marks, clock, bug, shipped } = await stuck();
+  assert.deepEqual([sink.lines(), marks, chunks.heldBytes], [["x"], [1], 0]);
+  bug.isThere = false;
+  clock.advance(1_000);
+  await shipped;
+  assert.deepEqual([sink.lines(), marks.at(-1)], [["x", "y"], 3]);
+  const { state, problems, linesDropped, bytesBehind } = shipper.status(FIGURES);
+  assert.deepEqual([state, problems, linesDropped, bytesBehind], ["running", [], 1, 0]);
+});
+
+test("MessageShipper.stop() does not pass a message on which its rules fail", async () => {
+  const { shipper, marks, shipped } = await stuck();
+  await Promise.all([assert.rejects(shipped, /stops/), shipper.stop(DRAIN)]);
+  assert.deepEqual(marks, [1]);
+});
+
+test("MessageShipper delivers again what the sink has failed on, and counts it once", async () => {
+  const clock = { ...systemClock, sleep: async () => undefined };
+  const { shipper, sink, marks } = bed({ exclude: ["noise"] }, { clock, autoAck: false });
+  await shipper.ship([message(1, "x")]);
+  const deliver = sink.deliver;
+  sink.deliver = async () => {
+    sink.deliver = deliver;
+    throw new Error("a bug");
+  };
+  await shipper.ship([message(2, "noise"), message(3, "y"), message(4, "noise")]);
+  assert.deepEqual([sink.lines(), marks], [["x", "y"], []]);
+  sink.ackAll();
+  assert.deepEqual(marks, [2, 4]);
+  assert.partialDeepStrictEqual(shipper.status(FIGURES), { linesDropped: 2, bytesBehind: 0 });
 });
 
 test("MessageShipper goes on behind a refused record, and shows it", async () => {

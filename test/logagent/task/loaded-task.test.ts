@@ -4,14 +4,16 @@ import { pino } from "pino";
 import { type Entry, entrySchema } from "../../../conf/collect-config.ts";
 import { idleStatus, startLoadedTask } from "../../../logagent/task/loaded-task.ts";
 import type { TailTask } from "../../../logagent/task/types.ts";
+import { ManualClock } from "../../support/manual-clock.ts";
 import { eventually } from "../../support/process.ts";
 
 const STOP = { drain: true, signal: new AbortController().signal };
 
 /** A task whose code comes when the test says so. */
-function loading() {
+function loading({ failures = 0 } = {}) {
   const events: string[] = [];
   const start = (entry: Entry): TailTask => {
+    if (failures-- > 0) throw new Error("a bug");
     events.push("start");
     return {
       entry,
@@ -21,8 +23,9 @@ function loading() {
   };
   const code = Promise.withResolvers<typeof start>();
   const entry: Entry = entrySchema.parse({ path: "/a", topic: "t" });
-  const task = startLoadedTask(entry, { logger: pino({ level: "silent" }) }, () => code.promise);
-  return { task, events, load: () => code.resolve(start), fail: code.reject };
+  const clock = new ManualClock();
+  const task = startLoadedTask(entry, { clock, logger: pino({ level: "silent" }) }, () => code.promise);
+  return { task, events, clock, load: () => code.resolve(start), fail: code.reject };
 }
 
 suite("startLoadedTask()", () => {
@@ -41,6 +44,17 @@ suite("startLoadedTask()", () => {
     load();
     await stopped;
     assert.deepEqual([events, task.status.state], [[], "stopped"]);
+  });
+
+  test("tries a start again that has failed", async () => {
+    const { task, events, clock, load } = loading({ failures: 2 });
+    load();
+    await eventually(() => assert.deepEqual(task.status.problems, ["Cannot start the task: a bug"]));
+    await eventually(() => {
+      clock.advance(30_000);
+      assert.deepEqual([events, task.status.state, task.status.problems], [["start"], "running", []]);
+    });
+    await task.stop(STOP);
   });
 
   test("shows why the code can't be loaded", async () => {
