@@ -1,6 +1,7 @@
 import { errorMessage } from "../../base/errors.ts";
 import type { SyslogEntry } from "../../conf/collect-config.ts";
 import { idleStatus } from "../task/loaded-task.ts";
+import { NO_COUNTS, type TaskCounts } from "../task/task-counts.ts";
 import type { Sender, TailTask, TaskStatus } from "../task/types.ts";
 import { type LeftBuffer, mayHaveFiles } from "./buffer-folders.ts";
 import { BufferShipper } from "./buffer-shipper.ts";
@@ -19,14 +20,15 @@ export type Wish =
 
 interface SlotOwner {
   readonly wish: () => Wish;
-  readonly onRestEnded: (status: TaskStatus) => void;
+  /** Gets the counts that no status shows any more. */
+  readonly onEnded: (counts: TaskCounts) => void;
 }
 
 /** What happens at one address, one step after the other: its task comes and goes, and its port stays for as long as it is needed. */
 export class AddressSlot {
   readonly #deps: SyslogDeps;
   readonly #wish: SlotOwner["wish"];
-  readonly #onRestEnded: SlotOwner["onRestEnded"];
+  readonly #onEnded: SlotOwner["onEnded"];
   #steps = Promise.resolve();
   #stepsLeft = 0;
   #port: SyslogPort | undefined;
@@ -35,10 +37,10 @@ export class AddressSlot {
   #rest: BufferShipper | undefined;
   #stranded: TaskStatus | undefined;
 
-  constructor(deps: SyslogDeps, { wish, onRestEnded }: SlotOwner) {
+  constructor(deps: SyslogDeps, { wish, onEnded }: SlotOwner) {
     this.#deps = deps;
     this.#wish = wish;
-    this.#onRestEnded = onRestEnded;
+    this.#onEnded = onEnded;
   }
 
   get isIdle(): boolean {
@@ -146,15 +148,16 @@ export class AddressSlot {
 
   async #stopRest(options: StopOptions): Promise<void> {
     await this.#rest?.stop(options);
-    if (this.#rest !== undefined) this.#onRestEnded(this.#rest.status);
+    if (this.#rest !== undefined) this.#onEnded(this.#rest.status);
     this.#rest = undefined;
     this.#stranded = undefined;
   }
 
   async #closePort(how: { readonly isEmpty: boolean }): Promise<void> {
     const port = this.#port;
+    if (port === undefined) return;
     this.#port = undefined;
-    await port?.close(how);
+    await port.close(how).finally(() => this.#onEnded({ ...NO_COUNTS, bytesLost: port.uncountedBytesLost }));
   }
 
   /** Never rejects. */

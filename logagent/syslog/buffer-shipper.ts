@@ -28,6 +28,7 @@ export class BufferShipper {
   readonly #isJson: boolean;
   readonly #guessesLatin1: boolean;
   #port: SyslogPort | undefined;
+  #stopCounting: (() => void) | undefined;
   #pumped: Promise<void> | undefined;
   #emptied: PromiseWithResolvers<void> | undefined;
 
@@ -55,7 +56,7 @@ export class BufferShipper {
 
   start(port: SyslogPort): void {
     this.#port = port;
-    port.totals = this.#shipper.totals;
+    this.#stopCounting = port.countLossesIn(this.#shipper.totals);
     this.#pumped = this.#pump(port);
   }
 
@@ -75,8 +76,12 @@ export class BufferShipper {
   }
 
   async stop(options: StopOptions): Promise<void> {
-    await this.#shipper.stop(options);
-    await this.#pumped;
+    try {
+      await this.#shipper.stop(options);
+      await this.#pumped;
+    } finally {
+      this.#stopCounting?.();
+    }
   }
 
   get #bytesBehind(): number {

@@ -5,7 +5,7 @@ import { untilAborted } from "../../base/until-aborted.ts";
 import type { SyslogEntry } from "../../conf/collect-config.ts";
 import { type SyslogAddress, syslogAddress } from "../../conf/syslog-address.ts";
 import { Problems } from "../source/context/problems.ts";
-import { newTotals, type TailTotals } from "../source/context/totals.ts";
+import type { TailTotals } from "../source/context/totals.ts";
 import { DiskBuffer } from "./buffer/disk-buffer.ts";
 import type { Arrival } from "./buffer/frame.ts";
 import { bufferFolder, clearFolder, storedEntry } from "./buffer-folders.ts";
@@ -29,13 +29,15 @@ const TICK_MS = 1_000;
 /** A busy buffer is full for moments. It is a problem after so many ticks. */
 const FULL_TICKS = 3;
 
+type LossCounts = Pick<TailTotals, "bytesLost" | "lossesUnknown">;
+
+const noLosses = (): LossCounts => ({ bytesLost: 0, lossesUnknown: 0 });
+
 /** One address: its listener and its buffer. It outlives its task, so a change of the entry keeps the connections. */
 export class SyslogPort implements Intake {
   readonly problems: Problems;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Those of the task that ships it now. */
-  totals: TailTotals = newTotals();
   /** Damage before this position has its loss record. */
   damageKnownTo = 0;
   readonly #deps: SyslogDeps;
@@ -46,6 +48,8 @@ export class SyslogPort implements Intake {
   #listener: Listener | undefined;
   #loop: { readonly stop: AbortController; readonly ended: Promise<void> } | undefined;
   #changed: PromiseWithResolvers<void> | undefined;
+  /** Those of the task that ships it now, or else its own. */
+  #counts: LossCounts = noLosses();
   #extraBytes = 0;
   #fullTicks = 0;
 
@@ -61,6 +65,11 @@ export class SyslogPort implements Intake {
 
   get entry(): SyslogEntry {
     return this.#entry;
+  }
+
+  /** While no task counts: the bytes that are lost since the last one has stopped. */
+  get uncountedBytesLost(): number {
+    return this.#counts.bytesLost;
   }
 
   get folder(): string {
@@ -86,9 +95,19 @@ export class SyslogPort implements Intake {
   }
 
   lose(loss: SyslogLoss): void {
-    if (loss.bytes === undefined) this.totals.lossesUnknown += 1;
-    else this.totals.bytesLost += loss.bytes;
+    if (loss.bytes === undefined) this.#counts.lossesUnknown += 1;
+    else this.#counts.bytesLost += loss.bytes;
     this.logger.error({ loss: recordLoss(this.#deps.checkpoints, this.#entry, loss) }, "bytes are lost");
+  }
+
+  /** A task counts the losses from now on, and those that no task has counted. It calls the answer when it stops. */
+  countLossesIn(totals: LossCounts): () => void {
+    totals.bytesLost += this.#counts.bytesLost;
+    totals.lossesUnknown += this.#counts.lossesUnknown;
+    this.#counts = totals;
+    return () => {
+      if (this.#counts === totals) this.#counts = noLosses();
+    };
   }
 
   /** Resolves at the next change of the buffer; rejects with the signal's reason. */

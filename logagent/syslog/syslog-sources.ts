@@ -24,7 +24,7 @@ export class SyslogSources {
     return [...this.#slots.values()].flatMap((slot) => slot.restStatus ?? []);
   }
 
-  /** Of the buffers that are no longer among `restStatuses`. */
+  /** Of the buffers that are no longer among `restStatuses`, and the last losses of closed ports. */
   get endedCounts(): TaskCounts {
     return this.#endedCounts;
   }
@@ -63,8 +63,8 @@ export class SyslogSources {
       this.#slots.get(path) ??
       new AddressSlot(this.#deps, {
         wish: () => this.#wishFor(path),
-        onRestEnded: (status) => {
-          this.#endedCounts = addCounts(this.#endedCounts, status);
+        onEnded: (counts) => {
+          this.#endedCounts = addCounts(this.#endedCounts, counts);
         },
       });
     this.#slots.set(path, slot);

@@ -72,3 +72,11 @@ test("a stop records a loss if senders connect without a pause", async () => {
   await stopped;
   assert.match(bed.losses.map(({ reason }) => reason).join(), /the port was closed while senders connected/);
 });
+
+test("a loss at the close of a port that has no task is counted", async () => {
+  await using bed = await stalled();
+  await bed.stopTasks();
+  await bed.stop();
+  assert.match(bed.losses[0]?.reason ?? "", /the disk took no more/);
+  assert.equal(bed.bytesLost, "<13>first".length);
+});

@@ -51,3 +51,18 @@ test("each datagram that the kernel drops is counted as lost", async () => {
   await eventually(() => assert.equal(bed.status.linesAcked + droppedBy(bed, /datagrams/), 800), SLOW);
   assert.equal(bed.status.lossesUnknown, 1);
 });
+
+test("a loss between two tasks is counted by the next one, and only once", async () => {
+  await using bed = await SyslogBed.open();
+  const entry = bed.entry("udp", { bufferBytes: 1024 * 1024 });
+  await bed.apply(entry);
+  await bed.stopTasks();
+  for (const message of numbered(120, { bytes: 10_000 })) await send(bed.port, [message]);
+  await eventually(() => assert.ok(droppedBy(bed, /no room/) > 0), SLOW);
+  await bed.apply(entry);
+  await eventually(() => assert.equal(bed.status.linesAcked + droppedBy(bed, /datagrams/), 120), SLOW);
+  const bytesLost = droppedBy(bed, /no room/) * 10_000;
+  assert.equal(bed.status.bytesLost, bytesLost);
+  await bed.apply({ ...entry, topic: "other" });
+  assert.deepEqual([bed.status.bytesLost, bed.bytesLost], [0, bytesLost]);
+});

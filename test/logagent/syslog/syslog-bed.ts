@@ -64,6 +64,12 @@ export class SyslogBed implements AsyncDisposable {
     return this.statuses[0] as TaskStatus;
   }
 
+  /** What the counter of the whole agent shows. */
+  get bytesLost(): number {
+    const ended = this.#running?.supervisor.endedCounts.bytesLost ?? 0;
+    return this.statuses.reduce((sum, { bytesLost }) => sum + bytesLost, ended);
+  }
+
   get losses() {
     return this.#running?.checkpoints.newestLosses ?? [];
   }
@@ -106,6 +112,12 @@ export class SyslogBed implements AsyncDisposable {
   async stop(signal: AbortSignal = AbortSignal.abort()): Promise<void> {
     await this.#running?.supervisor.close({ signal });
     await this.#running?.checkpoints.close();
+  }
+
+  /** The ports stay open, as between two tasks. */
+  async stopTasks(): Promise<void> {
+    this.#running?.supervisor.stopAll();
+    await this.#running?.supervisor.settled();
   }
 
   renewIds(): void {
