@@ -1,9 +1,9 @@
+import { printable } from "../../base/printable.ts";
 import { STATUS_WORST_TASKS_MAX } from "../../conf/agent-status.ts";
 import { isDerivedPath } from "../../conf/written-entry.ts";
 import { drawTable } from "../format/table.ts";
 import { formatBytes, formatSeconds } from "../go-text.ts";
 import { oneLine } from "../one-line.ts";
-import { printable } from "../words.ts";
 import { configText } from "./agent-rows.ts";
 import type { AgentTask } from "./agent-tasks.ts";
 import { type Finding, isToActOn } from "./findings.ts";

@@ -1,9 +1,9 @@
+import { printable } from "../../base/printable.ts";
 import type { AgentStatus } from "../../conf/agent-status.ts";
 import { type Json, omitEmpty } from "../format/go-json.ts";
 import type { Rows } from "../format/rows.ts";
 import { formatBytes, formatDuration, formatSeconds } from "../go-text.ts";
 import { oneLine } from "../one-line.ts";
-import { printable } from "../words.ts";
 import { isToActOn } from "./findings.ts";
 import type { AgentReport } from "./report.ts";
 

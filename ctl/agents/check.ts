@@ -1,6 +1,6 @@
 import { counted } from "../../base/counted.ts";
+import { printable } from "../../base/printable.ts";
 import { oneLine } from "../one-line.ts";
-import { printable } from "../words.ts";
 import type { Finding } from "./findings.ts";
 import type { AgentReport } from "./report.ts";
 

@@ -1,4 +1,5 @@
 import { isIP } from "node:net";
+import { printable } from "../../base/printable.ts";
 import { groupsFolder } from "../../conf/fleet/keys.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { isDenied } from "../../store/client/client-error.ts";
@@ -8,7 +9,6 @@ import { listsOf } from "../fleet/hosts.ts";
 import { hostHint, namesOf } from "../fleet/known-names.ts";
 import { type RunningLists, readRunningLists } from "../fleet/running-lists.ts";
 import { CommandFailed } from "../usage-error.ts";
-import { printable } from "../words.ts";
 import { agentTasks, listedEntries } from "./agent-tasks.ts";
 import { type AgentReport, fleetReport, identityReports } from "./report.ts";
 

@@ -1,4 +1,5 @@
 import { type Command, Option } from "commander";
+import { printable } from "../../base/printable.ts";
 import { fleetHosts } from "../fleet/hosts.ts";
 import { planJson } from "../plan/plan-json.ts";
 import { planText } from "../plan/plan-text.ts";
@@ -19,7 +20,6 @@ import { changingVerb, type Run } from "../rollout/terminal/run.ts";
 import { clearLeftovers, makeChange, waitIfAsked } from "../rollout/terminal/terminal.ts";
 import type { Session } from "../session.ts";
 import { CommandFailed, UsageError } from "../usage-error.ts";
-import { printable } from "../words.ts";
 
 interface Flags extends FileFlags, WaitFlags, PaceFlags {
   readonly message: string;

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { printable } from "../../base/printable.ts";
 import { countOption } from "../count-option.ts";
 import { readFleetKeys } from "../fleet/fleet-keys.ts";
 import { addPrefixOption } from "../prefix-option.ts";
@@ -38,7 +39,6 @@ import {
 } from "../rollout/terminal/terminal.ts";
 import type { Session } from "../session.ts";
 import { CommandFailed, UsageError } from "../usage-error.ts";
-import { printable } from "../words.ts";
 
 /** Each verb has some of them. */
 interface Flags extends WaitFlags, PaceFlags {

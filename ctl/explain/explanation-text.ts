@@ -1,10 +1,10 @@
+import { printable } from "../../base/printable.ts";
 import { ALL } from "../../conf/fleet/keys.ts";
 import { isSection } from "../../conf/written-entry.ts";
 import { refusal as refusalText } from "../agents/findings.ts";
 import { conflictText } from "../agents/group-findings.ts";
 import { drawTable } from "../format/table.ts";
 import { diffEntries } from "../lists/diff-entries.ts";
-import { printable } from "../words.ts";
 import type {
   ExplainedEntry,
   ExplainedGroup,

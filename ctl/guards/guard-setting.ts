@@ -1,5 +1,6 @@
 /** The guards of `put` for the keys that agents read. Loaded for these keys alone: the schemas of all fields are large. */
 
+import { printable } from "../../base/printable.ts";
 import type { AgentStatus } from "../../conf/agent-status.ts";
 import { groupNameField, parseGroupNames } from "../../conf/fleet/group-names.ts";
 import { ALL, groupListKey, type Setting, settingOfKey } from "../../conf/fleet/keys.ts";
@@ -12,7 +13,6 @@ import { readStatus } from "../fleet/hosts.ts";
 import { checkConfig, checkKnownFields } from "../lists/check-config.ts";
 import type { Session } from "../session.ts";
 import { CommandFailed } from "../usage-error.ts";
-import { printable } from "../words.ts";
 import { judgePut } from "./judge-put.ts";
 
 export interface Guarded {

@@ -1,7 +1,9 @@
 /** The file that says what the store has. The same keys give the same text, so that git shows only what has changed. */
+
+import { printable } from "../../base/printable.ts";
 import { groupNameField } from "../../conf/fleet/group-names.ts";
 import type { FleetKeys } from "../fleet/fleet-keys.ts";
-import { byName, printable } from "../words.ts";
+import { byName } from "../words.ts";
 import { identityField } from "./fleet-file.ts";
 import { flowYaml } from "./flow-yaml.ts";
 import { groupsIn, type StoredSetting, storedSettings, validEntriesIn } from "./stored-settings.ts";

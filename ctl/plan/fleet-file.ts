@@ -1,5 +1,6 @@
 /** What a `fleet.yaml` says. docs/fleet-file.md describes it. */
 import { z } from "zod";
+import { printable } from "../../base/printable.ts";
 import { decodeText } from "../../conf/decode-text.ts";
 import { type FieldIssue, fieldName, parseFields, shownValue } from "../../conf/field-issues.ts";
 import { groupNameField } from "../../conf/fleet/group-names.ts";
@@ -7,7 +8,6 @@ import { ALL } from "../../conf/fleet/keys.ts";
 import { isSection } from "../../conf/written-entry.ts";
 import { readYaml, type YamlText } from "../../conf/yaml-text.ts";
 import { CommandFailed } from "../usage-error.ts";
-import { printable } from "../words.ts";
 
 export const FILE_BYTES_MAX = 16 * 1024 * 1024;
 /** With those that aliases repeat. */

@@ -1,8 +1,8 @@
 import { counted } from "../../base/counted.ts";
+import { someOf } from "../../base/some-of.ts";
 import { ALL, groupListKey } from "../../conf/fleet/keys.ts";
 import type { FleetKeys } from "../fleet/fleet-keys.ts";
 import { namesOf, otherSpellings } from "../fleet/known-names.ts";
-import { someOf } from "../words.ts";
 import { type Change, type Comparison, changesOf, type Unnamed, unnamedIn } from "./changes.ts";
 import { checkChanges } from "./check-changes.ts";
 import { type AffectedHost, effectsOf, noReach, type Reach } from "./effects.ts";

@@ -1,6 +1,7 @@
 import { counted } from "../../base/counted.ts";
+import { printable } from "../../base/printable.ts";
+import { someOf } from "../../base/some-of.ts";
 import type { EntryDiff, FieldDiff } from "../lists/diff-entries.ts";
-import { printable, someOf } from "../words.ts";
 import type { GroupsDiff } from "./changes.ts";
 import { nameOf } from "./check-changes.ts";
 import type { Reach } from "./effects.ts";

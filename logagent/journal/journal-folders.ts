@@ -2,13 +2,10 @@ import type { Dirent } from "node:fs";
 import { constants, open, readdir, readFile, realpath } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { errorCode, errorMessage } from "../../base/errors.ts";
-import { JOURNAL_DIRECTORY_DEFAULT } from "../../conf/journal-field.ts";
 import type { AllowList } from "../source/disk/allow-list.ts";
 import { HEADER_BYTES, type JournalFile, parseHeader } from "./file-header.ts";
+import { journalRoots, MACHINE_ID_FILE, machineIdIn } from "./journal-roots.ts";
 
-/** Where journald keeps what ends with the boot. */
-const VOLATILE_DIRECTORY = "/run/log/journal";
-const MACHINE_ID = /^[0-9a-f]{32}$/;
 /** journalctl enters a folder with an id in any spelling. */
 const MACHINE_FOLDER = /^(?:[0-9a-f]{32}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$/i;
 const JOURNAL_NAME = /\.journal~?$/;
@@ -37,7 +34,9 @@ export class JournalFolders {
 
   /** For messages. */
   get name(): string {
-    return this.#directory ?? `${JOURNAL_DIRECTORY_DEFAULT} or ${VOLATILE_DIRECTORY}`;
+    return journalRoots(this.#directory)
+      .map(({ folder }) => folder)
+      .join(" or ");
   }
 
   /** Throws if a file of the journal is outside `allow`. */
@@ -55,12 +54,14 @@ export class JournalFolders {
   }
 
   async #directories(): Promise<readonly string[]> {
-    if (this.#directory !== undefined) return [this.#directory];
-    const machine = (await readFile("/etc/machine-id", "latin1").catch(() => "")).trim();
-    return [
-      ...(MACHINE_ID.test(machine) ? [join(JOURNAL_DIRECTORY_DEFAULT, machine)] : []),
-      VOLATILE_DIRECTORY,
-    ];
+    const directories: string[] = [];
+    for (const { folder, isOwnMachineOnly } of journalRoots(this.#directory)) {
+      if (isOwnMachineOnly) {
+        const machine = machineIdIn(await readFile(MACHINE_ID_FILE, "latin1").catch(() => ""));
+        if (machine !== undefined) directories.push(join(folder, machine));
+      } else directories.push(folder);
+    }
+    return directories;
   }
 
   async #filesIn(directory: string, failures: unknown[]): Promise<ReadonlyMap<string, JournalFile>> {

@@ -108,7 +108,7 @@ test("logagent doctor mends a login by the commands that it prints, and prints n
 
   practice.configure({ store: { username: "web", password: "a-good-secret" } });
   const bare = await practice.doctor();
-  await practice.sh(bare.has("login", "failed", /user web may not read .* and 6 more/).commands, root);
+  await practice.sh(bare.has("login", "failed", /user web may not read .* and 4 more/).commands, root);
   const mended = await practice.doctor();
   mended.all("ok", "login", "list", "identity");
 

@@ -1,8 +1,8 @@
 /** Takes a staged rollout from whatever phase it is in to its end. */
 import { invariant } from "../../../base/invariant.ts";
+import { someOf } from "../../../base/some-of.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import { readFleetKeys } from "../../fleet/fleet-keys.ts";
-import { someOf } from "../../words.ts";
 import { type Ending, putRecord, readEdits, readRecord, trimHistory } from "../history/history.ts";
 import { inBatches, type Writes } from "../keys/batches.ts";
 import { digestOrNull } from "../keys/edits.ts";

@@ -1,11 +1,12 @@
 /** Steers a rollout through its steps: look, decide, write. */
+
+import { someOf } from "../../../base/some-of.ts";
 import { switchKey } from "../../../conf/fleet/keys.ts";
 import { readSwitch } from "../../../conf/fleet/staging.ts";
 import { ignoreRefusal } from "../../../store/client/client-error.ts";
 import type { FleetKeys } from "../../fleet/fleet-keys.ts";
 import { readFleetKeys } from "../../fleet/fleet-keys.ts";
 import { LiveKeys } from "../../fleet/live-keys.ts";
-import { someOf } from "../../words.ts";
 import { toleratedTrouble } from "../gates/gates.ts";
 import { Lookout } from "../gates/lookout.ts";
 import { type Move, nextMove, reachText, type Subject, type Timers } from "../gates/next-move.ts";

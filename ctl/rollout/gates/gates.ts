@@ -1,9 +1,9 @@
 /** Has the change harmed the hosts that it has reached? Each host is held against itself before the step, and all against the others. */
 
 import { counted } from "../../../base/counted.ts";
+import { someOf } from "../../../base/some-of.ts";
 import type { AgentStatus } from "../../../conf/agent-status.ts";
 import { formatBytes, formatSeconds } from "../../go-text.ts";
-import { someOf } from "../../words.ts";
 import type { Gates, HostLimit } from "../keys/records.ts";
 
 /** One host in a hundred may have trouble of its own. A refusal and a loss are never that. */

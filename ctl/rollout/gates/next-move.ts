@@ -1,8 +1,8 @@
 /** What a rollout in steps does next. */
 
 import { counted } from "../../../base/counted.ts";
+import { someOf } from "../../../base/some-of.ts";
 import { formatSeconds } from "../../go-text.ts";
-import { someOf } from "../../words.ts";
 import type { Pace, RolloutState } from "../keys/records.ts";
 import type { Effect } from "./audience.ts";
 import { failedGates, type Observed } from "./gates.ts";

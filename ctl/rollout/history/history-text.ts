@@ -1,9 +1,12 @@
 /** The history and its differences, for people and for programs. */
+
+import { printable } from "../../../base/printable.ts";
+import { someOf } from "../../../base/some-of.ts";
 import { settingOfKey } from "../../../conf/fleet/keys.ts";
 import { readEntries } from "../../../conf/parse-collect-config.ts";
 import { diffEntries, type FieldDiff } from "../../lists/diff-entries.ts";
 import { orProblem } from "../../lists/entries.ts";
-import { byName, printable, someOf } from "../../words.ts";
+import { byName } from "../../words.ts";
 import { hostOf, namesIn, whatOf } from "../keys/edits.ts";
 import type { Edit } from "../keys/records.ts";
 import type { Moment } from "./timeline.ts";

@@ -1,8 +1,8 @@
 /** A put by hand at three in the night must not be lost to the next apply of a file that does not know of it. */
 import { CodedError } from "../../../base/errors.ts";
+import { someOf } from "../../../base/some-of.ts";
 import { ignoreRefusal } from "../../../store/client/client-error.ts";
 import type { FleetKeys } from "../../fleet/fleet-keys.ts";
-import { someOf } from "../../words.ts";
 import { digestOrNull } from "../keys/edits.ts";
 import type { Ports } from "../keys/ports.ts";
 import type { Edit } from "../keys/records.ts";

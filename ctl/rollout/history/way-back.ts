@@ -1,12 +1,13 @@
 /** What takes a group or a host back to an earlier revision. */
 import { CodedError } from "../../../base/errors.ts";
+import { printable } from "../../../base/printable.ts";
+import { someOf } from "../../../base/some-of.ts";
 import { parseGroupNames } from "../../../conf/fleet/group-names.ts";
 import { settingOfKey } from "../../../conf/fleet/keys.ts";
 import type { FleetKeys } from "../../fleet/fleet-keys.ts";
 import { checkConfig } from "../../lists/check-config.ts";
 import { orProblem } from "../../lists/entries.ts";
 import { CommandFailed } from "../../usage-error.ts";
-import { printable, someOf } from "../../words.ts";
 import { hostOf, type KeyChange, namesIn, textOf } from "../keys/edits.ts";
 import { type HandEdit, type Moment, type Owner, ownerName } from "./timeline.ts";
 

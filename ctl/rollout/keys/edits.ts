@@ -2,11 +2,11 @@
 
 import { counted } from "../../../base/counted.ts";
 import { errorCode } from "../../../base/errors.ts";
+import { someOf } from "../../../base/some-of.ts";
 import { parseGroupNames } from "../../../conf/fleet/group-names.ts";
 import type { Snapshot, Stored } from "../../../conf/fleet/host-lists.ts";
 import { settingOfKey } from "../../../conf/fleet/keys.ts";
 import { digestOf } from "../../../conf/fleet/staging.ts";
-import { someOf } from "../../words.ts";
 import type { Edit } from "./records.ts";
 
 export interface KeyChange {

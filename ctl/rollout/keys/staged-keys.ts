@@ -1,10 +1,11 @@
 /** The writes of a staged change. Each list follows from the keys as they are, so any terminal can go on where another has died. */
+
+import { someOf } from "../../../base/some-of.ts";
 import type { Snapshot } from "../../../conf/fleet/host-lists.ts";
 import { settingOfKey, stagedKey, switchKey } from "../../../conf/fleet/keys.ts";
 import { readStaged, type Staged, type Switch } from "../../../conf/fleet/staging.ts";
 import type { Operation } from "../../../store/client/operations.ts";
 import type { FleetKeys } from "../../fleet/fleet-keys.ts";
-import { someOf } from "../../words.ts";
 import { setKey, unchanged, unguarded, type Writes } from "./batches.ts";
 import { digestOrNull } from "./edits.ts";
 import type { Edit } from "./records.ts";

@@ -1,8 +1,9 @@
 /** What stands in the way of a plan beyond the fleet's own keys: a rollout, a put by hand, the change of a colleague. It only reads. */
+
+import { someOf } from "../../../base/some-of.ts";
 import { unlessDenied } from "../../agents/read-fleet.ts";
 import type { Findings } from "../../plan/check-changes.ts";
 import type { Plan } from "../../plan/make-plan.ts";
-import { someOf } from "../../words.ts";
 import { inOneTransaction } from "../engine/direct.ts";
 import { type History, newChange, readEdits, readHistory } from "../history/history.ts";
 import { unseenByHand } from "../history/overwriting.ts";

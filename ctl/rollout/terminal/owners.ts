@@ -1,10 +1,10 @@
 /** What the verbs of `rollout` ask about the group or the host that a person has named. */
 
+import { printable } from "../../../base/printable.ts";
 import { groupHint } from "../../agents/group-findings.ts";
 import type { FleetKeys } from "../../fleet/fleet-keys.ts";
 import { hostHint, namesOf } from "../../fleet/known-names.ts";
 import { CommandFailed } from "../../usage-error.ts";
-import { printable } from "../../words.ts";
 import { readEdits } from "../history/history.ts";
 import { isOfOwner, type Owner, ownerName } from "../history/timeline.ts";
 import type { Ports } from "../keys/ports.ts";

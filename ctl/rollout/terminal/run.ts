@@ -2,6 +2,7 @@
 import { hostname, userInfo } from "node:os";
 import { systemClock } from "../../../base/clock.ts";
 import { unlessSystemError } from "../../../base/errors.ts";
+import { printable } from "../../../base/printable.ts";
 import { systemRandom } from "../../../base/random.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
@@ -10,7 +11,6 @@ import { printedError } from "../../printed-error.ts";
 import type { ScreenIo } from "../../screen.ts";
 import type { Session } from "../../session.ts";
 import { CommandFailed, UsageError } from "../../usage-error.ts";
-import { printable } from "../../words.ts";
 import type { Ports } from "../keys/ports.ts";
 import { rolloutKeys } from "../keys/records.ts";
 import type { WaitResult } from "./wait.ts";

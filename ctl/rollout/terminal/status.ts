@@ -1,9 +1,10 @@
 /** Where the rollout stands, for any terminal. It only reads. */
 
 import { counted } from "../../../base/counted.ts";
+import { printable } from "../../../base/printable.ts";
+import { someOf } from "../../../base/some-of.ts";
 import { readFleetKeys } from "../../fleet/fleet-keys.ts";
 import { formatSeconds } from "../../go-text.ts";
-import { printable, someOf } from "../../words.ts";
 import { stepName } from "../engine/stepping.ts";
 import { Lookout } from "../gates/lookout.ts";
 import { type Ending, readEdits, readRecords } from "../history/history.ts";

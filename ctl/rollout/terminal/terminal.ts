@@ -1,5 +1,6 @@
 /** Joins the engine to a command line. */
 import { CodedError } from "../../../base/errors.ts";
+import { printable } from "../../../base/printable.ts";
 import { Wakeable } from "../../../base/wakeable.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import { isReadOnly } from "../../../store/client/encode-operations.ts";
@@ -7,7 +8,6 @@ import type { FleetKeys } from "../../fleet/fleet-keys.ts";
 import { LiveKeys } from "../../fleet/live-keys.ts";
 import { formatSeconds } from "../../go-text.ts";
 import { CommandFailed } from "../../usage-error.ts";
-import { printable } from "../../words.ts";
 import { applyChanges, type ChangeRequest, finishLeftovers } from "../engine/engine.ts";
 import { hostsChangedBy } from "../gates/audience.ts";
 import { type Ending, readEdits } from "../history/history.ts";

@@ -2,25 +2,25 @@
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
-import { isIPv6, SocketAddress } from "node:net";
+import { isIPv6 } from "node:net";
 import { join } from "node:path";
 import { errorCode, errorMessage, unlessSystemError } from "../../../base/errors.ts";
 import { escapeGlob } from "../../../base/glob.ts";
 import type { Abortable } from "../../../base/until-aborted.ts";
 import type { Entry, JournalEntry, SyslogEntry } from "../../../conf/collect-config.ts";
-import { JOURNAL_DIRECTORY_DEFAULT, type Journal } from "../../../conf/journal-field.ts";
+import type { Journal } from "../../../conf/journal-field.ts";
 import { type SyslogAddress, syslogAddress } from "../../../conf/syslog-address.ts";
+import { journalRoots, MACHINE_ID_FILE, machineIdIn } from "../../journal/journal-roots.ts";
 import { dataPath } from "../../own/data-files.ts";
 import { compileAllowList } from "../../source/disk/allow-list.ts";
 import { statOf } from "../../source/disk/stat-of.ts";
 import { bufferFolder } from "../../syslog/buffer-folders.ts";
+import { SOCKET_TABLES, socketsAt } from "../../syslog/listeners/socket-table.ts";
 import type { JournalFacts, Listener, SyslogFacts } from "../judge/messages.ts";
 import { type FileLook, lookAtFiles } from "./files.ts";
 import { textOf } from "./processes.ts";
 import { outputOf } from "./programs.ts";
 
-/** Where journald writes while /var/log/journal is not there. */
-const VOLATILE_DIRECTORY = "/run/log/journal";
 /** The name of a machine's folder, as a pattern. */
 const MACHINE_ID = "[0-9a-f]".repeat(32);
 /** Column `st` of /proc/net/tcp and udp. */
@@ -28,19 +28,16 @@ const LISTENING = { tcp: "0A", udp: "07" } as const;
 
 /** journalctl leaves out the files that it may not read, and succeeds. So each file is opened here. */
 export async function lookAtJournal({ path, journal }: JournalEntry, look: FileLook): Promise<JournalFacts> {
-  const folders =
-    journal.directory === undefined ? [JOURNAL_DIRECTORY_DEFAULT, VOLATILE_DIRECTORY] : [journal.directory];
+  const roots = journalRoots(journal.directory);
   // The journal of this machine is allowed as a whole, wherever journald keeps it.
   const allow = journal.directory === undefined ? compileAllowList(["/**"]) : look.limits.allow;
   const ofJournal = { ...look, seen: new Set<string>(), limits: { ...look.limits, allow } };
-  const ownId = escapeGlob(textOf("/etc/machine-id")?.trim() || "none");
-  const machines = (folder: string) =>
-    journal.directory === undefined && folder === JOURNAL_DIRECTORY_DEFAULT ? ownId : MACHINE_ID;
+  const ownId = machineIdIn(textOf(MACHINE_ID_FILE) ?? "") ?? "none";
   const files = await Promise.all(
-    folders.map((folder) =>
+    roots.map(({ folder, isOwnMachineOnly }) =>
       lookAtFiles(
         {
-          path: `${escapeGlob(folder)}{,/${machines(folder)}}/*.journal*`,
+          path: `${escapeGlob(folder)}{,/${isOwnMachineOnly ? ownId : MACHINE_ID}}/*.journal*`,
           topic: "",
           fields: {},
           excludePaths: [],
@@ -62,7 +59,7 @@ export async function lookAtJournal({ path, journal }: JournalEntry, look: FileL
     }),
   );
   look.signal.throwIfAborted();
-  return { path, folders, files, words, answer };
+  return { path, folders: roots.map(({ folder }) => folder), files, words, answer };
 }
 
 /** The port itself is never taken: a sender could lose a message to the doctor, and a starting agent its port. */
@@ -119,21 +116,8 @@ async function isOwnAddress(address: string, { signal }: Abortable): Promise<boo
 
 function listenersAt({ protocol, port }: SyslogAddress): readonly Listener[] {
   const table = protocol === "udp" ? "udp" : "tcp";
-  const rows = [table, `${table}6`].flatMap((name) => (textOf(`/proc/self/net/${name}`) ?? "").split("\n"));
-  return rows.flatMap((row) => {
-    const [, local = "", , state, , , , , , inode] = row.trim().split(/\s+/);
-    const [host = "", hexPort = ""] = local.split(":");
-    return state === LISTENING[table] && Number.parseInt(hexPort, 16) === port
-      ? { host: hostIn(host), inode: Number(inode) }
-      : [];
-  });
-}
-
-/** The kernel writes each four bytes as a number of this machine. */
-function hostIn(hex: string): string {
-  const numbers = (hex.match(/.{8}/g) ?? []).map((part) => Number.parseInt(part, 16));
-  const bytes = Buffer.from(Uint32Array.from(numbers).buffer);
-  if (bytes.length === 4) return bytes.join(".");
-  return new SocketAddress({ address: bytes.toString("hex").replace(/.{4}(?!$)/g, "$&:"), family: "ipv6" })
-    .address;
+  return [table, `${table}6`]
+    .flatMap((name) => socketsAt(textOf(`${SOCKET_TABLES}/${name}`) ?? "", port))
+    .filter(({ state }) => state === LISTENING[table])
+    .map(({ host, inode }) => ({ host, inode }));
 }

@@ -1,7 +1,8 @@
+import { someOf } from "../../../base/some-of.ts";
 import { type Finding, failed, ok, warning } from "./finding.ts";
 import { edit, restart } from "./mends.ts";
 import type { Subject } from "./subject.ts";
-import { command, someOf } from "./words.ts";
+import { command } from "./words.ts";
 
 /** What was noticed on the way to the subject. */
 export interface AgentFacts {

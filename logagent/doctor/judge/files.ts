@@ -1,9 +1,10 @@
 import { counted } from "../../../base/counted.ts";
+import { someOf } from "../../../base/some-of.ts";
 import { folderOf, hiddenBy, letRead, type Obstacle, obstacleText } from "./access.ts";
 import { type Finding, failed, orOk, warning } from "./finding.ts";
 import { editConfig } from "./mends.ts";
 import type { Subject } from "./subject.ts";
-import { command, someOf } from "./words.ts";
+import { command } from "./words.ts";
 
 /** For one entry, of each kind. */
 const PROBLEMS_SHOWN_MAX = 3;

@@ -1,9 +1,11 @@
 /** The folders that the agent writes into: its rights there, and the room. */
+
+import { someOf } from "../../../base/some-of.ts";
 import { hiddenBy, isReadOnlyByUnit, letRead, type Obstacle, obstacleText } from "./access.ts";
 import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
 import { changeUnit, editConfig, unitPath } from "./mends.ts";
 import type { Subject } from "./subject.ts";
-import { command, sizeText, someOf } from "./words.ts";
+import { command, sizeText } from "./words.ts";
 
 const MIB = 1024 * 1024;
 /** Below the first a checkpoint may not fit. The second leaves a person some time. */

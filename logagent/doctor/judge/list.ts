@@ -1,12 +1,13 @@
 /** The agent's list, and its place in the fleet. */
 
 import { counted } from "../../../base/counted.ts";
+import { someOf } from "../../../base/some-of.ts";
 import type { AgentConfig } from "../../../conf/agent-config.ts";
 import type { AgentStatus } from "../../../conf/agent-status.ts";
 import { type Finding, failed, ok, skipped, warning } from "./finding.ts";
 import { edit, editConfig, editOption, logctl, restart, withPassword } from "./mends.ts";
 import type { Subject } from "./subject.ts";
-import { command, durationText, sizeText, someOf } from "./words.ts";
+import { command, durationText, sizeText } from "./words.ts";
 
 /** The file in which a person edits a list. It is written over, so it has no common name. */
 const DRAFT = "doctor-list.json";

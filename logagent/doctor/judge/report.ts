@@ -1,6 +1,6 @@
 import { counted } from "../../../base/counted.ts";
+import { printable } from "../../../base/printable.ts";
 import { CHECKS, type Check, type Finding, type Result, type Status } from "./finding.ts";
-import { printable } from "./words.ts";
 
 const JSON_VERSION = 1;
 /** Of one check and one status. More would push the other checks off the screen. */

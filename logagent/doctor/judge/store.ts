@@ -1,9 +1,10 @@
+import { someOf } from "../../../base/some-of.ts";
 import type { AgentConfig } from "../../../conf/agent-config.ts";
 import { connectionMend, type Peer } from "./connections.ts";
 import { type Finding, failed, ok, skipped, type Trouble, warning } from "./finding.ts";
 import { editConfig, editOption, logctl } from "./mends.ts";
 import type { Subject } from "./subject.ts";
-import { command, someOf } from "./words.ts";
+import { command } from "./words.ts";
 
 export type EndpointState =
   | { readonly kind: "unreachable"; readonly trouble: Trouble }

@@ -1,8 +1,8 @@
 import { counted } from "../../../base/counted.ts";
+import { someOf } from "../../../base/some-of.ts";
 import type { AgentConfig } from "../../../conf/agent-config.ts";
 import { type Finding, failed, orOk, skipped, warning } from "./finding.ts";
 import { kafkaTool } from "./mends.ts";
-import { someOf } from "./words.ts";
 
 export interface PartitionFacts {
   readonly index: number;

@@ -1,14 +1,6 @@
-/** Names in one sentence. */
-const NAMES_SHOWN_MAX = 3;
 const PLAIN_WORD = /^[\w@%+=:,./-]+$/;
 /** What would move a terminal's cursor, end a line or stay unseen. */
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
-
-/** `a, b, c and 7 more` */
-export function someOf(names: readonly string[]): string {
-  const more = names.length - NAMES_SHOWN_MAX;
-  return names.slice(0, NAMES_SHOWN_MAX).join(", ") + (more > 0 ? ` and ${more} more` : "");
-}
 
 /** `512 B`, `1.5 GiB` */
 export function sizeText(bytes: number): string {
@@ -25,13 +17,6 @@ export function durationText(ms: number): string {
   return seconds < 172_800 ? `${Math.round(seconds / 3_600)} h` : `${Math.round(seconds / 86_400)} days`;
 }
 
-/** Text that cannot steer a terminal: such characters are written as the bytes that they are. */
-export function printable(text: string): string {
-  return text.replace(UNPRINTABLE, (character) =>
-    [...Buffer.from(character)].map((byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join(""),
-  );
-}
-
 /** A line for a shell, in which each word stays one word and is only text. */
 export function command(...words: readonly (string | number)[]): string {
   return words.map((word) => shellWord(String(word))).join(" ");
@@ -39,7 +24,14 @@ export function command(...words: readonly (string | number)[]): string {
 
 function shellWord(word: string): string {
   if (PLAIN_WORD.test(word)) return word;
-  if (printable(word) === word) return `'${word.replaceAll("'", `'\\''`)}'`;
+  if (withByteEscapes(word) === word) return `'${word.replaceAll("'", `'\\''`)}'`;
   // Only these quotes can hold a line end that is not pasted as one (bash, zsh, POSIX.1-2024).
-  return `$'${printable(word.replace(/[\\']/g, "\\$&"))}'`;
+  return `$'${withByteEscapes(word.replace(/[\\']/g, "\\$&"))}'`;
+}
+
+/** A shell gives back the same bytes for `\x` in any locale. It does not for the `\u` of `printable()`. */
+function withByteEscapes(text: string): string {
+  return text.replace(UNPRINTABLE, (character) =>
+    [...Buffer.from(character)].map((byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join(""),
+  );
 }

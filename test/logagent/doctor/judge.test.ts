@@ -177,8 +177,8 @@ test("reportText() orders the checks, folds many of a kind, and lets no text ste
     { check: "sources", findings: [failed("a\nok \x1b[2J", { advice: "Look\nrm x", commands: ["ls"] })] },
   ] as const;
   assert.deepEqual(reportText(results, (_, label) => label).split("\n"), [
-    String.raw`FAIL  sources       a\x0aok \x1b[2J`,
-    String.raw`        # Look\x0arm x`,
+    String.raw`FAIL  sources       a\u000aok \u001b[2J`,
+    String.raw`        # Look\u000arm x`,
     "        ls",
     ...many.slice(0, 10).map(({ text }) => `ok    topics        ${text}`),
     "ok    topics        and 1 more; --json names them",
