@@ -9,7 +9,7 @@ import { TRUNCATION_MARK } from "../rules/record-rules.ts";
 import { type Attributes, withTexts } from "../rules/schemas/attributes.ts";
 import type { RecordOrigin } from "../rules/schemas/schema.ts";
 import { TextRules } from "../rules/text-rules.ts";
-import type { Message } from "./types.ts";
+import type { Message, MessageContent, MessageParser } from "./types.ts";
 
 /** Who ships the messages of an entry. */
 export type MessageOrigin = Omit<RecordOrigin, "fileId" | "readAt">;
@@ -35,20 +35,22 @@ export interface RuledMessage {
 const LEFT_OUT: RuledMessage = { records: [], key: undefined, truncatedBytes: 0 };
 
 /** From a message to records. Filters and redaction see the whole message, before it is cut: no secret hides in a cut. */
-export class MessageRules {
+export class MessageRules<Read extends Message> {
   readonly #entry: Entry;
   readonly #origin: MessageOrigin;
   readonly #texts: TextRules;
+  readonly #parser: MessageParser<Read> | undefined;
   readonly #keys: RecordKeys;
   readonly #keyOfAll: Buffer | undefined;
   readonly #envelopeFor: ReturnType<typeof jsonEnvelopes>;
   #last: { readonly fileId: string; readonly readAt: string; readonly envelope: JsonEnvelope } | undefined;
 
   /** Throws PatternError. */
-  constructor(entry: Entry, origin: MessageOrigin) {
+  constructor(entry: Entry, origin: MessageOrigin, parser?: MessageParser<Read>) {
     this.#entry = entry;
     this.#origin = origin;
     this.#texts = new TextRules(entry);
+    this.#parser = parser;
     this.#keys = recordKeys(entry);
     this.#keyOfAll = keyOfAll(this.#keys, origin).keys;
     this.#envelopeFor = jsonEnvelopes(entry);
@@ -60,22 +62,32 @@ export class MessageRules {
   }
 
   /** `readAt`: ISO 8601 in UTC. */
-  apply(message: Message, readAt: string): RuledMessage {
-    const decoded = this.#texts.decoded(message.bytes);
+  apply(message: Read, readAt: string): RuledMessage {
+    const decoded = this.#decoded(message.bytes);
     if (!this.#texts.isShipped(decoded)) return LEFT_OUT;
-    const text = asBuffer(this.#texts.redacted(decoded));
-    const attributes = this.#redacted(message.attributes);
+    const { bytes, time, attributes } = this.#contentOf(message, this.#texts.redacted(decoded));
+    const text = asBuffer(bytes);
     const { pieces, truncatedBytes } = piecesOf(text, message.skippedBytes ?? 0, this.#entry);
     const records = pieces.map((piece, index): MessageRecord => {
       const id = index === 0 ? message.source : `${message.source}-${index + 1}`;
       const isLast = index === pieces.length - 1;
       const part =
         pieces.length === 1 ? undefined : ({ record: 0, part: index + 1, isLast, of: "line" } as const);
-      const { offset, time } = message;
+      const { offset } = message;
       const place = { offset, mark: part, stamp: undefined, message: { time, attributes } };
       return { id, part, value: this.#envelope(id, readAt)?.(piece, place) ?? piece };
     });
     return { records, key: this.#keyOf(text, attributes), truncatedBytes };
+  }
+
+  #decoded(bytes: Uint8Array): Uint8Array {
+    if (!this.#texts.filters && !this.#texts.changes) return bytes;
+    return this.#parser?.decoded(bytes) ?? this.#texts.decoded(bytes);
+  }
+
+  #contentOf(message: Read, text: Uint8Array): MessageContent {
+    if (this.#parser !== undefined) return this.#parser.parse(message, text, this);
+    return { bytes: text, time: message.time, attributes: this.#redacted(message.attributes) };
   }
 
   #redacted(attributes: Attributes): Attributes {

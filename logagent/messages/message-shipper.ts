@@ -14,16 +14,18 @@ import type { TaskStatus } from "../task/types.ts";
 import { MessageLedger, type Passed } from "./message-ledger.ts";
 import { MessageRules, type RuledMessage } from "./message-rules.ts";
 import { Parcel } from "./parcel.ts";
-import type { Message, MessageDeps } from "./types.ts";
+import type { Message, MessageDeps, MessageParser } from "./types.ts";
 
 /** The waits after an unexpected error, as for a file. */
 const RETRY: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
 
-export interface ShipperOptions<Mark> {
+export interface ShipperOptions<Mark, Read extends Message<Mark>> {
   /** What the log calls the source: "problem with the journal". */
   readonly source: string;
   /** The message with this mark and all before it are acknowledged, refused for good or left out by the rules. Not for each message. */
   readonly onAcked: (mark: Mark) => void;
+  /** For a source whose time and attributes stand in the text. */
+  readonly parser?: MessageParser<Read>;
 }
 
 /** What is gathered for one delivery. */
@@ -39,7 +41,7 @@ interface Load<Mark> {
  * Ships the whole messages of one task: rules, rate limit, delivery, acknowledgements, and the figures of its status.
  * The task reads, calls `ship()`, and remembers what `onAcked` tells it.
  */
-export class MessageShipper<Mark> {
+export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
   readonly logger: Logger;
   /** The task adds its own problems. */
   readonly problems: Problems;
@@ -47,7 +49,7 @@ export class MessageShipper<Mark> {
   readonly totals: TailTotals = newTotals();
   readonly #entry: Entry;
   readonly #deps: MessageDeps;
-  readonly #rules: MessageRules;
+  readonly #rules: MessageRules<Read>;
   readonly #rateLimit: RateLimit | undefined;
   readonly #ledger: MessageLedger<Mark>;
   readonly #refused: RefusedLines;
@@ -59,14 +61,14 @@ export class MessageShipper<Mark> {
   #failures = 0;
 
   /** Throws PatternError. */
-  constructor(entry: Entry, deps: MessageDeps, { source, onAcked }: ShipperOptions<Mark>) {
+  constructor(entry: Entry, deps: MessageDeps, { source, onAcked, parser }: ShipperOptions<Mark, Read>) {
     const { path, topic, fields, rateLimit } = entry;
     const { ip, partitionBy, clock } = deps;
     this.#entry = entry;
     this.#deps = deps;
     this.logger = deps.logger.child({ entry: path, topic });
     this.problems = new Problems(this.logger, source);
-    this.#rules = new MessageRules(entry, { ip, host: deps.machineName ?? hostname(), path, fields });
+    this.#rules = new MessageRules(entry, { ip, host: deps.machineName ?? hostname(), path, fields }, parser);
     this.#rateLimit = rateLimit === undefined ? undefined : new RateLimit(rateLimit);
     this.#refused = new RefusedLines({ entry, clock, logger: this.logger, problems: this.problems });
     this.#ledger = new MessageLedger({
@@ -91,7 +93,7 @@ export class MessageShipper<Mark> {
    * Resolves when the sink has taken the messages, not when they are acknowledged. It waits for the rate limit and for memory, without
    * bound. An unexpected error is a problem, and the message is tried again. One call at a time. Rejects only with the reason of `signal`.
    */
-  async ship(messages: readonly Message<Mark>[]): Promise<void> {
+  async ship(messages: readonly Read[]): Promise<void> {
     const { clock } = this.#deps;
     const { signal } = this;
     const slice = new Slice(clock);
@@ -150,7 +152,7 @@ export class MessageShipper<Mark> {
   }
 
   /** Waits until the rate limit allows a message, and returns the index behind the last one that it allows. */
-  async #allowedEnd(messages: readonly Message<Mark>[], first: number): Promise<number> {
+  async #allowedEnd(messages: readonly Read[], first: number): Promise<number> {
     const { clock } = this.#deps;
     if (this.#rateLimit === undefined) return messages.length;
     let allowed = this.#rateLimit.allowance(clock.monotonicMs());
@@ -166,7 +168,7 @@ export class MessageShipper<Mark> {
   }
 
   /** After an error it waits until the next try is due. */
-  async #tryToShip(messages: readonly Message<Mark>[], slice: Slice): Promise<void> {
+  async #tryToShip(messages: readonly Read[], slice: Slice): Promise<void> {
     const { chunks, clock } = this.#deps;
     const { signal } = this;
     try {
@@ -181,7 +183,7 @@ export class MessageShipper<Mark> {
     }
   }
 
-  async #shipIn(chunk: Chunk, messages: readonly Message<Mark>[], slice: Slice): Promise<void> {
+  async #shipIn(chunk: Chunk, messages: readonly Read[], slice: Slice): Promise<void> {
     const readAtMs = this.#deps.clock.wallMs();
     const readAt = new Date(readAtMs).toISOString();
     let load: Load<Mark> = { ruled: [], readAtMs };

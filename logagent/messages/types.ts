@@ -30,3 +30,17 @@ export interface Message<Mark = unknown> {
   /** Where the source goes on behind this message: `onAcked` gets it back. It is kept until then, so it should be small. */
   readonly mark: Mark;
 }
+
+/** What a record takes from its message. */
+export type MessageContent = Pick<Message, "bytes" | "time" | "attributes">;
+
+/**
+ * Takes a message apart after the text rules have seen it whole. So a change of `format` neither lets other messages pass nor uncovers
+ * a secret.
+ */
+export interface MessageParser<Read extends Message> {
+  /** The UTF-8 that patterns see. Undefined: the entry's encoding holds. */
+  decoded(bytes: Uint8Array): Uint8Array | undefined;
+  /** `text` is decoded and redacted, and is `message.bytes` itself if neither has changed it. The answer is not redacted again. */
+  parse(message: Read, text: Uint8Array, wanted: { readonly usesAttributes: boolean }): MessageContent;
+}

@@ -1,19 +1,14 @@
-import { asBuffer } from "../../base/as-buffer.ts";
 import { sleepUnlessAborted } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
 import type { SyslogEntry } from "../../conf/collect-config.ts";
-import { isJson } from "../../conf/record-fields.ts";
 import { MessageShipper } from "../messages/message-shipper.ts";
-import type { Message } from "../messages/types.ts";
-import { TextRules } from "../rules/text-rules.ts";
 import type { Sender, TaskStatus } from "../task/types.ts";
 import type { DiskBuffer, Progress } from "./buffer/disk-buffer.ts";
 import type { StoredMessage } from "./buffer/frame.ts";
+import { type SyslogMessage, SyslogParser } from "./syslog-parser.ts";
 import type { SyslogPort } from "./syslog-port.ts";
 import type { StopOptions, SyslogDeps } from "./types.ts";
-import { fromLatin1, isLatin1, toLatin1 } from "./wire/latin1.ts";
-import { MessageParts } from "./wire/message-parts.ts";
 
 const RETRY_MS = 1_000;
 const NO_ATTRIBUTES = {};
@@ -21,12 +16,7 @@ const NO_ATTRIBUTES = {};
 /** Ships the buffer of a port by the rules of one entry, from the first message that is not acknowledged. */
 export class BufferShipper {
   readonly #deps: SyslogDeps;
-  readonly #shipper: MessageShipper<Progress>;
-  /** They see a message before it is taken apart, so a change of `format` neither lets other messages pass nor uncovers a secret. */
-  readonly #texts: TextRules;
-  readonly #parts: MessageParts;
-  readonly #isJson: boolean;
-  readonly #guessesLatin1: boolean;
+  readonly #shipper: MessageShipper<Progress, SyslogMessage<Progress>>;
   #port: SyslogPort | undefined;
   #stopCounting: (() => void) | undefined;
   #pumped: Promise<void> | undefined;
@@ -35,12 +25,9 @@ export class BufferShipper {
   /** Throws PatternError. */
   constructor(entry: SyslogEntry, deps: SyslogDeps & Sender) {
     this.#deps = deps;
-    this.#texts = new TextRules(entry);
-    this.#parts = new MessageParts(entry);
-    this.#isJson = isJson(entry);
-    this.#guessesLatin1 = entry.invalidUtf8 !== "replace";
-    this.#shipper = new MessageShipper({ ...entry, include: [], exclude: [], redact: [] }, deps, {
+    this.#shipper = new MessageShipper<Progress, SyslogMessage<Progress>>(entry, deps, {
       source: "a syslog port",
+      parser: new SyslogParser(entry),
       onAcked: (progress) => {
         this.#port?.buffer?.acknowledge(progress);
         if (this.#bytesBehind === 0) this.#emptied?.resolve();
@@ -115,8 +102,8 @@ export class BufferShipper {
     const { to } = reading;
     this.#shipper.signal.throwIfAborted();
     if (reading.kind === "messages") {
-      const wanted = reading.messages.filter((message) => message.to > acked && this.#isWanted(message));
-      await this.#shipper.ship(wanted.map((message) => this.#messageOf(message, reading.id)));
+      const wanted = reading.messages.filter((message) => message.to > acked);
+      await this.#shipper.ship(wanted.map((message) => messageOf(message, reading.id)));
     } else {
       const from = Math.max(position, acked, port.damageKnownTo);
       port.damageKnownTo = Math.max(port.damageKnownTo, to);
@@ -127,37 +114,16 @@ export class BufferShipper {
     this.#shipper.pass({ acked: to, frame: to });
     return to;
   }
+}
 
-  #isWanted({ bytes }: StoredMessage): boolean {
-    if (!this.#texts.filters || this.#texts.isShipped(this.#textOf(bytes))) return true;
-    const { totals } = this.#shipper;
-    totals.linesDropped += 1;
-    totals.bytesRead += bytes.length;
-    totals.bytesAcked += bytes.length;
-    return false;
-  }
-
-  /** Patterns are in UTF-8. They see the characters that a JSON record would show. */
-  #textOf(bytes: Buffer): Uint8Array {
-    return this.#guessesLatin1 && isLatin1(bytes) ? fromLatin1(bytes) : this.#texts.decoded(bytes);
-  }
-
-  /** A raw record keeps the encoding of its sender. */
-  #redacted(bytes: Buffer): Buffer {
-    const redacted = asBuffer(this.#texts.redacted(this.#textOf(bytes)));
-    return !this.#isJson && this.#guessesLatin1 && isLatin1(bytes) ? toLatin1(redacted) : redacted;
-  }
-
-  #messageOf(stored: StoredMessage, source: string): Message<Progress> {
-    const bytes = this.#texts.changes ? this.#redacted(stored.bytes) : stored.bytes;
-    const parts = this.#shipper.usesAttributes ? this.#parts.of({ ...stored, bytes }) : undefined;
-    return {
-      source,
-      offset: stored.from,
-      bytes: this.#isJson && parts !== undefined ? parts.bytes : bytes,
-      time: parts?.time,
-      attributes: parts?.attributes ?? NO_ATTRIBUTES,
-      mark: { acked: stored.to, frame: stored.frame },
-    };
-  }
+function messageOf(stored: StoredMessage, source: string): SyslogMessage<Progress> {
+  const { bytes, from, to, frame } = stored;
+  return {
+    source,
+    offset: from,
+    bytes,
+    arrival: stored,
+    attributes: NO_ATTRIBUTES,
+    mark: { acked: to, frame },
+  };
 }
