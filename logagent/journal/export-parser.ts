@@ -1,5 +1,5 @@
 /** Of one MESSAGE. journald takes 768 MiB; the rest is skipped, and the record says "[truncated]". */
-export const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
+export const JOURNAL_MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
 /** Of all other fields of an entry. They stand in each record beside the text, which may be long too. */
 const FIELDS_BYTES_MAX = 64 * 1024;
 /** Of one of them. A longer one is left out whole: a redaction would not find half a secret. */
@@ -93,7 +93,7 @@ export class ExportParser {
   }
 
   #addToMessage(piece: Buffer): void {
-    const roomBytes = MESSAGE_BYTES_MAX - this.#messageBytes;
+    const roomBytes = JOURNAL_MESSAGE_BYTES_MAX - this.#messageBytes;
     if (roomBytes > 0) this.#message.push(piece.length > roomBytes ? piece.subarray(0, roomBytes) : piece);
     this.#messageBytes += piece.length;
   }

@@ -12,7 +12,7 @@ import type { JournalWalk } from "./journal-walk.ts";
 import { followJournal } from "./journalctl.ts";
 import { MovedEntries } from "./moved-entries.ts";
 import { endOf, filesToFollow, isBehind, isBeyond, type Place, unreadFiles } from "./place.ts";
-import type { Progress } from "./progress-file.ts";
+import type { JournalProgress } from "./progress-file.ts";
 import { type Start, Starts } from "./starts.ts";
 
 /** A journalctl that shows nothing for so long, though the files have more, is replaced. The time doubles while that does not help. */
@@ -28,7 +28,7 @@ const RAW_FIELDS = ["MESSAGE", ...FILTER_FIELDS];
 
 interface ReaderParts {
   readonly walk: JournalWalk;
-  readonly shipper: MessageShipper<Progress>;
+  readonly shipper: MessageShipper<JournalProgress>;
   /** The files of the journal as they are now. */
   readonly look: () => Promise<readonly JournalFile[]>;
   /** journalctl has shown a new entry. */
@@ -205,7 +205,7 @@ export class JournalReader {
   async #ship(records: readonly JournalRecord[], run: Run): Promise<boolean> {
     const { walk, shipper } = this.#parts;
     const before = walk.progress;
-    const messages: Message<Progress>[] = [];
+    const messages: Message<JournalProgress>[] = [];
     try {
       return await this.#stepThrough(records, run, messages);
     } finally {
@@ -218,7 +218,7 @@ export class JournalReader {
   async #stepThrough(
     records: readonly JournalRecord[],
     run: Run,
-    messages: Message<Progress>[],
+    messages: Message<JournalProgress>[],
   ): Promise<boolean> {
     const { walk, look } = this.#parts;
     let files: readonly JournalFile[] | undefined;

@@ -16,7 +16,7 @@ import { JournalFolders, type JournalLook } from "./journal-folders.ts";
 import { JournalReader } from "./journal-reader.ts";
 import { JournalWalk, type Placed, type WalkParts } from "./journal-walk.ts";
 import { backlogOf, firstPlace } from "./place.ts";
-import type { Progress } from "./progress-file.ts";
+import type { JournalProgress } from "./progress-file.ts";
 import { ProgressKeeper } from "./progress-keeper.ts";
 
 /** The headers of the files are read this often. */
@@ -36,13 +36,13 @@ export function startJournalTask(entry: JournalEntry, deps: JournalDeps): Journa
 class RunningJournalTask implements JournalTask {
   readonly entry: JournalEntry;
   readonly #deps: JournalDeps;
-  readonly #shipper: MessageShipper<Progress>;
+  readonly #shipper: MessageShipper<JournalProgress>;
   readonly #keeper: ProgressKeeper;
   readonly #folders: JournalFolders;
   readonly #loops: Promise<unknown>;
   #files: readonly JournalFile[] = [];
   /** Until there is a place. */
-  #unplaced: Progress | undefined;
+  #unplaced: JournalProgress | undefined;
   #reading: { readonly walk: JournalWalk; readonly reader: JournalReader } | undefined;
   #isStarting = true;
   #failures = 0;
@@ -194,7 +194,7 @@ class RunningJournalTask implements JournalTask {
     this.#shipper.problems.clear("reading");
   }
 
-  #acked(progress: Progress): void {
+  #acked(progress: JournalProgress): void {
     const { linesAcked, linesRejected } = this.#shipper.totals;
     const lines = linesAcked + linesRejected;
     // A delivery that overtook another is counted before its mark comes, so all marks are urgent while any is under way.

@@ -10,7 +10,7 @@ import { JournalFilter } from "./journal-filter.ts";
 import { attributesOf, timeOf } from "./journal-message.ts";
 import type { ShownEntry } from "./moved-entries.ts";
 import { backlogOf, endOf, movedTo, type Place, pruned } from "./place.ts";
-import type { Progress } from "./progress-file.ts";
+import type { JournalProgress } from "./progress-file.ts";
 
 const NO_ATTRIBUTES = {};
 
@@ -25,7 +25,7 @@ export interface WalkParts {
 }
 
 /** A progress that has its place. */
-export type Placed = Progress & { readonly place: Place };
+export type Placed = JournalProgress & { readonly place: Place };
 
 /** Steps through the entries of a journal: moves the place, records what is missing, and makes messages. It does no I/O. */
 export class JournalWalk {
@@ -69,7 +69,7 @@ export class JournalWalk {
   }
 
   /** Moves behind an entry. Undefined: it is not to be shipped. */
-  step({ record, cursor, isCopy }: ShownEntry): Message<Progress> | undefined {
+  step({ record, cursor, isCopy }: ShownEntry): Message<JournalProgress> | undefined {
     const isWanted = !this.#isBeforeStart(cursor) && !isCopy;
     const suppressed = isWanted ? this.#filter.suppressedBy(record) : undefined;
     if (suppressed !== undefined) this.#lose(suppressed, LOSS_REASONS.suppressed);

@@ -9,7 +9,7 @@ import { parseCursor } from "./cursor.ts";
 import type { Place } from "./place.ts";
 
 /** What an entry of the config has done. Place and losses are written together, so a crash neither drops a loss nor counts it twice. */
-export interface Progress {
+export interface JournalProgress {
   /** Undefined: no file of the journal could be read yet. */
   readonly place: Place | undefined;
   /** For `"from": "end"` on a journal that could not be read at first: older entries of its history are left out. Else 0. */
@@ -25,7 +25,7 @@ export function progressPath(dataDir: string, entry: string): string {
 }
 
 /** The folder must exist before a write. */
-export function progressFile(disk: Disk, path: string): VersionedFile<Owner & Progress> {
+export function progressFile(disk: Disk, path: string): VersionedFile<Owner & JournalProgress> {
   const file = cursorFile(disk, path);
   return {
     path,
@@ -41,7 +41,7 @@ export function progressFile(disk: Disk, path: string): VersionedFile<Owner & Pr
   };
 }
 
-function encoded({ place, ...rest }: Owner & Progress): StoredCursor {
+function encoded({ place, ...rest }: Owner & JournalProgress): StoredCursor {
   if (place === undefined) return rest;
   const { last, givenUp } = place;
   const at = last && new Date(last.timeUs / 1000).toISOString();
@@ -52,7 +52,7 @@ function encoded({ place, ...rest }: Owner & Progress): StoredCursor {
   };
 }
 
-function decoded({ place, ...rest }: StoredCursor): Owner & Progress {
+function decoded({ place, ...rest }: StoredCursor): Owner & JournalProgress {
   if (place === undefined) return { ...rest, place };
   const last = place.cursor === undefined ? undefined : parseCursor(place.cursor);
   const earlier = new Map(place.earlier.map(parseCursor).map((cursor) => [cursor.series, cursor]));

@@ -7,7 +7,7 @@ import type { Logger } from "../../base/log.ts";
 import type { VersionedFile } from "../../base/versioned-file.ts";
 import { NO_LOSSES } from "../checkpoint/lost-entries.ts";
 import type { Problems } from "../source/context/problems.ts";
-import { type Owner, type Progress, progressFile, progressPath } from "./progress-file.ts";
+import { type JournalProgress, type Owner, progressFile, progressPath } from "./progress-file.ts";
 
 /** What was acknowledged since the last write comes twice after a crash. */
 export const WRITE_EVERY_MS = 1_000;
@@ -26,9 +26,9 @@ interface KeeperParts {
 /** Keeps the acknowledged progress of one task on disk. */
 export class ProgressKeeper {
   readonly #parts: KeeperParts;
-  readonly #file: VersionedFile<Owner & Progress>;
-  #acked: Progress | undefined;
-  #written: Progress | undefined;
+  readonly #file: VersionedFile<Owner & JournalProgress>;
+  #acked: JournalProgress | undefined;
+  #written: JournalProgress | undefined;
   #dueMs = Number.POSITIVE_INFINITY;
   #writing: Promise<unknown> = Promise.resolve();
   #wake = Promise.withResolvers<void>();
@@ -39,7 +39,7 @@ export class ProgressKeeper {
   }
 
   /** Undefined: the entry is new to this journal. Throws if the file cannot be read, or is of a newer agent. */
-  async read(): Promise<Progress | undefined> {
+  async read(): Promise<JournalProgress | undefined> {
     try {
       const found = await this.#file.read();
       return found?.directory === this.#parts.owner.directory ? found : undefined;
@@ -54,7 +54,7 @@ export class ProgressKeeper {
   }
 
   /** Everything up to this progress is acknowledged. `hasShipped`: records are among it. */
-  note(progress: Progress, { hasShipped }: { readonly hasShipped: boolean }): void {
+  note(progress: JournalProgress, { hasShipped }: { readonly hasShipped: boolean }): void {
     const isUrgent = hasShipped || progress.losses !== this.#acked?.losses;
     const dueMs = this.#parts.clock.monotonicMs() + (isUrgent ? 0 : QUIET_WRITE_EVERY_MS);
     this.#acked = progress;

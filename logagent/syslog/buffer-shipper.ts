@@ -4,7 +4,7 @@ import { untilAborted } from "../../base/until-aborted.ts";
 import type { SyslogEntry } from "../../conf/collect-config.ts";
 import { MessageShipper } from "../messages/message-shipper.ts";
 import type { Sender, TaskStatus } from "../task/types.ts";
-import type { DiskBuffer, Progress } from "./buffer/disk-buffer.ts";
+import type { BufferProgress, DiskBuffer } from "./buffer/disk-buffer.ts";
 import type { StoredMessage } from "./buffer/frame.ts";
 import { type SyslogMessage, SyslogParser } from "./syslog-parser.ts";
 import type { SyslogPort } from "./syslog-port.ts";
@@ -16,7 +16,7 @@ const NO_ATTRIBUTES = {};
 /** Ships the buffer of a port by the rules of one entry, from the first message that is not acknowledged. */
 export class BufferShipper {
   readonly #deps: SyslogDeps;
-  readonly #shipper: MessageShipper<Progress, SyslogMessage<Progress>>;
+  readonly #shipper: MessageShipper<BufferProgress, SyslogMessage<BufferProgress>>;
   #port: SyslogPort | undefined;
   #stopCounting: (() => void) | undefined;
   #pumped: Promise<void> | undefined;
@@ -25,7 +25,7 @@ export class BufferShipper {
   /** Throws PatternError. */
   constructor(entry: SyslogEntry, deps: SyslogDeps & Sender) {
     this.#deps = deps;
-    this.#shipper = new MessageShipper<Progress, SyslogMessage<Progress>>(entry, deps, {
+    this.#shipper = new MessageShipper<BufferProgress, SyslogMessage<BufferProgress>>(entry, deps, {
       source: "a syslog port",
       parser: new SyslogParser(entry),
       onAcked: (progress) => {
@@ -116,7 +116,7 @@ export class BufferShipper {
   }
 }
 
-function messageOf(stored: StoredMessage, source: string): SyslogMessage<Progress> {
+function messageOf(stored: StoredMessage, source: string): SyslogMessage<BufferProgress> {
   const { bytes, from, to, frame } = stored;
   return {
     source,

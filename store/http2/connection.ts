@@ -120,6 +120,7 @@ export class Connection implements FrameHandler {
     this.#lastOldId = this.#lastStreamId;
     this.#hpack.dropCache();
     const { unsentBytes } = this.#sender.streams;
+    if (unsentBytes === 0) this.#sender.unblock();
     if (this.#watchdog.tick({ ms, unsentBytes })) this.#sender.send(PING);
     return unsentBytes === 0 && this.isAtRest;
   }

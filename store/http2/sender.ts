@@ -34,7 +34,7 @@ export class Sender implements StreamOwner {
   #owesTableSize = false;
   #highestResetId = 0;
   #hasDataSincePing = false;
-  #wasBlocked = false;
+  #isBlocked = false;
 
   constructor(host: Host) {
     this.#host = host;
@@ -48,10 +48,14 @@ export class Sender implements StreamOwner {
     return this.#control?.length ?? 0;
   }
 
-  /** True from when a write leaves bytes behind until all are sent. It is cheap while none has. */
+  /** True from when a write leaves bytes behind until `unblock()`. */
   get isBlocked(): boolean {
-    this.#wasBlocked &&= this.#streams.unsentBytes > 0;
-    return this.#wasBlocked;
+    return this.#isBlocked;
+  }
+
+  /** Call it when no stream has unsent bytes. Only a walk over all streams shows that, and a write must not pay for one. */
+  unblock(): void {
+    this.#isBlocked = false;
   }
 
   /** True if frames of this closed stream may have crossed a reset of ours (RFC 9113 §5.1). */
@@ -146,7 +150,7 @@ export class Sender implements StreamOwner {
     }
     while (this.#ready !== undefined && !isFull(writer)) frames += this.#writeRound(this.#ready, writer);
     this.#writeControl(writer);
-    this.#wasBlocked ||= this.#ready !== undefined;
+    this.#isBlocked ||= this.#ready !== undefined;
     if (isFull(writer)) this.#host.wake();
     return frames;
   }
@@ -197,7 +201,7 @@ export class Sender implements StreamOwner {
   }
 
   #awaitTurn(stream: Stream): void {
-    this.#wasBlocked ||= stream.unsentBytes > 0;
+    this.#isBlocked ||= stream.unsentBytes > 0;
     if (stream.unsentBytes === 0) {
       stream.body = undefined;
       stream.listener?.onRoom();

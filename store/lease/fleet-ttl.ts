@@ -1,7 +1,7 @@
+import { FLEET_TTL_SECONDS_MAX } from "../proto/fleet-lease.ts";
+
 /** The TTL grows by a second for so many leases in the store. */
 const LEASES_PER_TTL_SECOND = 30;
-/** A rollout bakes for two minutes by default, and must see a dead agent by then. */
-const FLEET_TTL_SECONDS_MAX = 90;
 
 /**
  * The TTL of one more lease of a fleet. Renewals are most of what a quiet fleet costs. So a small fleet keeps the short leases that it

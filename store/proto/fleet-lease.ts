@@ -3,3 +3,6 @@
  * that counts, as always (etcd rpc.proto LeaseGrantResponse). etcd ignores the metadata.
  */
 export const FLEET_LEASE_KEY = "logstore-fleet-lease";
+
+/** The store lengthens no lease beyond this. A rollout bakes for two minutes by default, and must see a dead agent by then. */
+export const FLEET_TTL_SECONDS_MAX = 90;

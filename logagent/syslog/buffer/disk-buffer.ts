@@ -27,7 +27,7 @@ export interface DiskBufferOptions extends BufferPlace {
 }
 
 /** How far the messages are acknowledged. */
-export type Progress = Pick<BufferState, "acked" | "frame">;
+export type BufferProgress = Pick<BufferState, "acked" | "frame">;
 
 /**
  * The messages of one port, from their arrival to their acknowledgement. A message counts when it is synced, and only then can it be
@@ -142,7 +142,7 @@ export class DiskBuffer {
     return reading;
   }
 
-  acknowledge(progress: Progress): void {
+  acknowledge(progress: BufferProgress): void {
     if (progress.acked <= this.#state.acked) return;
     this.#state = { ...this.#state, ...progress };
     this.#tidying ??= this.#tidyWhileBusy();

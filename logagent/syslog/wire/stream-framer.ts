@@ -1,5 +1,5 @@
 /** A longer message is passed on in pieces of this size. */
-export const MESSAGE_BYTES_MAX = 1024 * 1024;
+export const SYSLOG_MESSAGE_BYTES_MAX = 1024 * 1024;
 
 const LF = 0x0a;
 const CR = 0x0d;
@@ -37,7 +37,7 @@ export class StreamFramer {
   /** So many of the held bytes hold no trailer. */
   #searchedBytes = 0;
 
-  constructor(onMessage: OnMessage, bytesMax: number = MESSAGE_BYTES_MAX) {
+  constructor(onMessage: OnMessage, bytesMax: number = SYSLOG_MESSAGE_BYTES_MAX) {
     this.#onMessage = onMessage;
     this.#bytesMax = bytesMax;
   }

@@ -4,7 +4,7 @@ import {
   ExportParser,
   FIELD_BYTES_MAX,
   fieldOf,
-  MESSAGE_BYTES_MAX,
+  JOURNAL_MESSAGE_BYTES_MAX,
 } from "../../../logagent/journal/export-parser.ts";
 
 function binary(name: string, value: string): string {
@@ -42,10 +42,10 @@ test("ExportParser.push() finds the same entries wherever the chunks end", () =>
 
 test("ExportParser.push() keeps to its limits, and still knows who wrote the entry", () => {
   const many = `L=${"l".repeat(FIELD_BYTES_MAX)}\n`.repeat(5);
-  const text = `__CURSOR=1\n${binary("CORE", "c".repeat(200_000))}${many}MESSAGE=${"m".repeat(MESSAGE_BYTES_MAX + 9)}\n_PID=7\n\n`;
+  const text = `__CURSOR=1\n${binary("CORE", "c".repeat(200_000))}${many}MESSAGE=${"m".repeat(JOURNAL_MESSAGE_BYTES_MAX + 9)}\n_PID=7\n\n`;
   const [record] = parsed(text, 65_536);
   assert.ok(record !== undefined);
-  assert.deepEqual([record.message.length, record.skippedBytes], [MESSAGE_BYTES_MAX, 9]);
+  assert.deepEqual([record.message.length, record.skippedBytes], [JOURNAL_MESSAGE_BYTES_MAX, 9]);
   assert.deepEqual(
     [fieldOf(record, "CORE"), record.fields.get("L")?.at(-1), fieldOf(record, "_PID")],
     ["[truncated]", "[truncated]", "7"],
