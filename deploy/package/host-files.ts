@@ -20,12 +20,17 @@ export function hostFiles(name: ProgramName, { source }: { readonly source: stri
     { path: "/etc/logagent", mode: 0o755 },
     {
       path: `/etc/logagent/${CONFIGS[name]}`,
-      content: read(`config/${CONFIGS[name]}`),
+      content: name === "logagent" ? read("config/agent.yaml") : storeConfig(),
       mode: 0o640,
       group: name,
       kind: "config",
     },
   ];
+}
+
+/** The example of a cluster, with each variable as a comment. */
+export function storeConfig(): string {
+  return read("../systemd/logstore.env.example").replaceAll(/^(?=ETCD_)/gm, "#");
 }
 
 /** A script is scripts/common.sh and then scripts/FORMAT-HOOK.sh, where there is one. `$name` is the program's name. */

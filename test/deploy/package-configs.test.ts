@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseAgentConfig } from "../../conf/load.ts";
 import { loadStoreConfig } from "../../conf/load-store-config.ts";
+import { storeConfig } from "../../deploy/package/host-files.ts";
 import { read, variablesOf } from "./deployed-files.ts";
 
 test("the package's agent.yaml has only the defaults, and is valid with its examples too", () => {
@@ -15,7 +16,7 @@ test("the package's agent.yaml has only the defaults, and is valid with its exam
 });
 
 test("the package's logstore.env sets nothing, and its examples make a member of a cluster", () => {
-  const text = read("deploy/package/config/logstore.env");
+  const text = storeConfig();
   assert.deepEqual(variablesOf(text), {});
   const command = loadStoreConfig(
     ["--data-dir=/var/lib/logstore"],
