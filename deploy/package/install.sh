@@ -3,11 +3,11 @@
 #
 #   ./install             installs or updates; it starts nothing new, and keeps the config that is there
 #   ./install --remove    stops the service, and removes all but its config, its data and its user
+#
+# A copy of this script is installed in /usr/local/lib, so that a removal does not need this folder.
 set -eu
 @SHARED@
-prefix=/usr/local
-# The files that the last run has installed.
-list=$prefix/lib/$name/installed-files
+script=lib/$name/install
 
 fail() {
   echo "$1" >&2
@@ -16,13 +16,16 @@ fail() {
 
 # Each file is made anew and then takes the place of the old one, which a program that runs keeps.
 copy_files() {
+  # A full disk leaves the old version as it was, and no part of the new one.
+  trap 'for file in $files; do rm -f "$prefix/$file.new"; done' EXIT
   for file in $files; do
     mkdir -p "$prefix/${file%/*}"
     case $file in
     *.service) sed "s|/usr/bin/$name|$prefix/bin/$name|g" "$file" >"$prefix/$file.new" ;;
+    "$script") cp install "$prefix/$file.new" ;;
     *) cp "$file" "$prefix/$file.new" ;;
     esac
-    if [ -x "$file" ]; then chmod 755 "$prefix/$file.new"; else chmod 644 "$prefix/$file.new"; fi
+    if [ -x "$file" ] || [ "$file" = "$script" ]; then chmod 755 "$prefix/$file.new"; else chmod 644 "$prefix/$file.new"; fi
   done
   for file in $files; do mv -f "$prefix/$file.new" "$prefix/$file"; done
 }
@@ -36,8 +39,12 @@ remove_others() {
 }
 
 install_all() {
+  cd "$(dirname "$0")"
+  [ -d bin ] || fail "Nothing is installed, because this script is not in an unpacked tarball." 1
+  # Our unit would hide that of the package, and its updates would then change nothing.
+  [ ! -e "/usr/lib/$name/node" ] || fail "Nothing is installed, because the package $name is. Remove it first." 1
   "bin/$name" --version >/dev/null || fail "Nothing is installed, because bin/$name does not run on this machine." 1
-  files=$(find bin lib share -type f)
+  files=$(find bin lib share -type f && echo "$script")
   make_user
   copy_files
   remove_others
@@ -69,5 +76,4 @@ case $* in
 esac
 [ "$(id -u)" = 0 ] || fail "This needs root. Without root, run bin/$name where it is." 1
 umask 022
-cd "$(dirname "$0")"
 $action

@@ -2,10 +2,12 @@
 import { after } from "node:test";
 import { startKafka } from "../support/kafka.ts";
 import { must } from "../support/namespace.ts";
+import { npm } from "./cases/npm.ts";
 import { otherStarts } from "./cases/other-starts.ts";
 import { packageLife } from "./cases/package-life.ts";
+import { rpmFrontEnds } from "./cases/rpm-front-ends.ts";
+import { tarball } from "./cases/tarball.ts";
 import { ADDRESS, units } from "./cases/units.ts";
-import { withoutPackage } from "./cases/without-package.ts";
 import { DPKG, RPM } from "./package-managers.ts";
 
 must("ip", "link", "set", "lo", "up");
@@ -21,5 +23,7 @@ for (const manager of [DPKG, RPM]) {
   packageLife(manager, kafka);
   otherStarts(manager);
 }
-withoutPackage(kafka);
+rpmFrontEnds();
+tarball(kafka);
+npm(kafka);
 units(kafka);

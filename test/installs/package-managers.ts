@@ -1,12 +1,28 @@
 import { INSTALL, namedBlocks } from "./manual.ts";
 import { System } from "./system.ts";
 
-const STEPS = ["install", "update", "back", "remove", "purge"] as const;
+export const DEBIAN_MANUAL = namedBlocks(INSTALL, "Debian and Ubuntu", [
+  "install",
+  "update",
+  "back",
+  "restoreConfig",
+  "remove",
+  "purge",
+]);
+export const RPM_MANUAL = namedBlocks(INSTALL, "RHEL, Fedora and SUSE", [
+  "install",
+  "dnf",
+  "zypper",
+  "update",
+  "back",
+  "remove",
+  "purge",
+]);
 
 export interface PackageManager {
   readonly ending: "deb" | "rpm";
   /** What the manual says to type. */
-  readonly manual: Readonly<Record<(typeof STEPS)[number], string>>;
+  readonly manual: Readonly<Record<"install" | "update" | "back" | "remove" | "purge", string>>;
   /** Removes one package, and all that the manager can remove of it. */
   readonly drop: string;
   /** What stays after `remove` beside the users and the data, if agent.yaml was edited and the units were enabled. */
@@ -16,7 +32,7 @@ export interface PackageManager {
 
 export const DPKG: PackageManager = {
   ending: "deb",
-  manual: namedBlocks(INSTALL, "Debian and Ubuntu", STEPS),
+  manual: DEBIAN_MANUAL,
   drop: "apt-get purge -y",
   leftByRemove: [
     "/etc/logagent",
@@ -30,9 +46,9 @@ export const DPKG: PackageManager = {
 
 /**
  * rpm does not know what Debian has installed. So a package without files tells it, and only what is really there. Then it checks
- * our dependencies as on a system of its own.
+ * our dependencies as on a system of its own. This builds that package, in /tmp/base/RPMS.
  */
-const TELL_RPM = String.raw`
+export const BUILD_BASE = String.raw`
 mkdir /tmp/base && cd /tmp/base
 {
   printf '%s\n' 'Name: base' 'Version: 1' 'Release: 1' 'Summary: what this system has' 'License: none'
@@ -41,18 +57,16 @@ mkdir /tmp/base && cd /tmp/base
   printf '%s\n' %description %files
 } > base.spec
 rpmbuild --quiet -bb --define '_topdir /tmp/base' base.spec
-rpm --install RPMS/*/base-*.rpm
-rm -r /tmp/base
 `;
 
 export const RPM: PackageManager = {
   ending: "rpm",
-  manual: namedBlocks(INSTALL, "RHEL, Fedora and SUSE", STEPS),
+  manual: RPM_MANUAL,
   drop: "rpm --erase",
   leftByRemove: ["/etc/logagent", "/etc/logagent/agent.yaml.rpmsave"],
   async createSystem() {
     const system = await System.create();
-    await system.sh(TELL_RPM);
+    await system.sh(`${BUILD_BASE}rpm --install RPMS/*/base-*.rpm\nrm -r /tmp/base`);
     // SUSE has no such group. Debian's systemd would make it again at the boot.
     await system.sh("groupdel adm && sed -i '/^g adm /d' /usr/lib/sysusers.d/*.conf");
     return system;

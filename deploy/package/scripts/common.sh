@@ -2,6 +2,9 @@ unit=$name.service
 data=/var/lib/$name
 # Somebody has copied a unit by hand. It counts more than ours, and it is theirs.
 own_unit=/etc/systemd/system/$unit
+# Where a tarball installs, and the files that it has put there.
+prefix=/usr/local
+list=$prefix/lib/$name/installed-files
 
 # The user is never deleted: its number may be on files that stay.
 make_user() {
@@ -27,6 +30,13 @@ systemd_runs() {
 
 has_own_unit() {
   [ -f "$own_unit" ] && [ ! -L "$own_unit" ]
+}
+
+# The unit and the commands of a tarball come before those of a package.
+warn_of_tarball() {
+  if [ -f "$list" ]; then
+    echo "$name in $prefix is used, and not the package. To change that: $prefix/lib/$name/install --remove && systemctl enable --now $name" >&2
+  fi
 }
 
 reload_units() {

@@ -1,1 +1,2 @@
 make_data_folder
+warn_of_tarball

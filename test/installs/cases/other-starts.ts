@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { root } from "../../deploy/deployed-files.ts";
 import { run } from "../../support/process.ts";
 import { RELEASED } from "../../support/release.ts";
-import type { PackageManager } from "../package-managers.ts";
+import { DEBIAN_MANUAL, type PackageManager } from "../package-managers.ts";
 import { download } from "../packages.ts";
 import { BOTH, processIds, restarts, untilShown } from "../shipping.ts";
 
@@ -66,6 +66,21 @@ export function otherStarts({ ending, manual, drop, createSystem }: PackageManag
     });
 
     if (ending !== "deb") return;
+    test("bring a deleted config back only with --force-confmiss, and keep an edited one", async () => {
+      await using system = await createSystem();
+      download(system, "old", ending);
+      await system.sh(manual.install);
+      const config = system.read("/etc/logagent/agent.yaml");
+      await system.sh("rm /etc/logagent/agent.yaml && echo ETCD_NAME=edited > /etc/logagent/logstore.env");
+      download(system, "new", ending);
+      await system.sh(manual.update);
+      assert.equal(existsSync(system.at("/etc/logagent/agent.yaml")), false);
+      await system.sh(DEBIAN_MANUAL.restoreConfig);
+      assert.equal(system.read("/etc/logagent/agent.yaml"), config);
+      assert.equal(await system.sh("stat -c '%a %U:%G' /etc/logagent/agent.yaml"), "640 root:logagent");
+      assert.equal(system.read("/etc/logagent/logstore.env"), "ETCD_NAME=edited\n");
+    });
+
     test("obey policy-rc.d, and a late purge spares the data of a store that was installed in another way", async () => {
       await using system = await createSystem();
       await system.boot();
