@@ -8,6 +8,9 @@ name: logagent
 
 # Our programs need no rights, and write only to their volumes. /tmp is for `logctl snapshot`.
 x-confined: &confined
+  # store1 builds it. Without the policy, Compose first asks Docker Hub for an image of this name.
+  image: logagent
+  pull_policy: never
   read_only: true
   tmpfs: [/tmp]
   cap_drop: [ALL]
@@ -16,7 +19,6 @@ x-confined: &confined
 # What the members of the store have in common; each adds its name and its own addresses.
 x-store: &store
   <<: *confined
-  image: logagent
   environment:
     ETCD_DATA_DIR: /var/lib/logstore
     ETCD_LISTEN_PEER_URLS: http://0.0.0.0:2380
@@ -93,7 +95,6 @@ services:
     <<: *confined
     # More than shutdown.drainMs, in which the agent waits for the last acknowledgements.
     stop_grace_period: 30s
-    image: logagent
     command: [logagent, run, --config=/etc/logagent/agent.yaml]
     environment:
       # The identity: the collect config is at /logagent/demo/collect_config.
@@ -122,12 +123,13 @@ services:
     restart: unless-stopped
 
   writer:
-    image: logagent
+    <<: *confined
     user: root
     command:
       - sh
       - -c
-      - i=0; while :; do i=$$((i+1)); echo "$$(date -u +%FT%TZ) line $$i" >> /var/log/demo/demo.log; sleep 0.1; done
+      # Process 1 ignores a signal for which it has no handler.
+      - trap "exit 0" TERM; i=0; while :; do i=$$((i+1)); echo "$$(date -u +%FT%TZ) line $$i" >> /var/log/demo/demo.log; sleep 0.1; done
     volumes:
       - logs:/var/log/demo
     healthcheck:

@@ -24,6 +24,8 @@ COPY --from=build /src/local /usr/local
 COPY conf/examples/agent.docker.yaml /etc/logagent/agent.yaml
 # COPY keeps the rights of the clone, which may be for its owner alone.
 RUN chmod 644 /etc/logagent/agent.yaml
+# For `docker exec … logagent explain` and the other commands.
+ENV LOGAGENT_CONFIG=/etc/logagent/agent.yaml
 # By its number, so that Kubernetes can tell that it is not root.
 USER 999:999
 VOLUME ["/var/lib/logagent", "/var/lib/logstore"]

@@ -65,8 +65,10 @@ spec:
       containers:
         - name: logagent
           image: logagent
-          command: [logagent, run, --config=/etc/logagent/config/agent.yaml]
+          command: [logagent, run]
           env:
+            # Not a flag, so that `kubectl exec … logagent doctor` reads this file too, and not the image's.
+            - { name: LOGAGENT_CONFIG, value: /etc/logagent/config/agent.yaml }
             - name: LOGAGENT_IP
               valueFrom:
                 fieldRef: { fieldPath: spec.nodeName }

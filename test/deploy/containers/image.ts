@@ -76,7 +76,10 @@ export function runLastStage({ base, built }: { readonly base: string; readonly 
     else if (verb === "COPY")
       copy(ofBuild ?? text, { from: ofBuild === undefined ? root : built, to: image.root });
     else if (verb === "CMD") image = { ...image, command: JSON.parse(text) };
-    else if (verb === "USER") {
+    else if (verb === "ENV") {
+      const [, name = "", value = ""] = /^(\w+)=([\w/.]+)$/.exec(text) ?? unknown(step);
+      image = { ...image, env: { ...image.env, [name]: value } };
+    } else if (verb === "USER") {
       const [, uid, gid] = /^(\d+):(\d+)$/.exec(text) ?? unknown(step);
       image = { ...image, uid: Number(uid), gid: Number(gid) };
     } else if (verb !== "VOLUME" && verb !== "EXPOSE") unknown(step);

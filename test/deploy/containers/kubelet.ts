@@ -12,6 +12,7 @@ export const NODE_NAME = "ip-10-0-1-7.eu-west-1.compute.internal";
 
 export interface Pod extends Container {
   readonly address: string;
+  readonly containerName: string;
   /** The status, a blank, and the body. */
   probe(name: ProbeName): Promise<string>;
 }
@@ -61,7 +62,12 @@ export class Kubelet {
     const [main = assert.fail(), ...others] = spec.containers;
     assert.deepEqual(others, []);
     const container = await startContainer(this.#specOf(main, { spec, host, volumes }));
-    return { ...container, address: host.address, probe: (probe) => ask(main, probe, host) };
+    return {
+      ...container,
+      address: host.address,
+      containerName: main.name,
+      probe: (probe) => ask(main, probe, host),
+    };
   }
 
   #specOf(

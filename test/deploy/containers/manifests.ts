@@ -14,7 +14,7 @@ type Texts = Readonly<Record<string, string>>;
 /** The fields of Kubernetes' objects that the tests read. */
 export interface Resource {
   readonly kind: string;
-  readonly metadata: { readonly name: string; readonly labels?: Texts };
+  readonly metadata: { readonly name: string; readonly namespace?: string; readonly labels?: Texts };
   readonly data?: Texts;
   readonly spec?: {
     readonly selector?: Texts | { readonly matchLabels: Texts };
@@ -52,6 +52,8 @@ export type ProbeName = "startupProbe" | "livenessProbe" | "readinessProbe";
 type Probes = Partial<Record<ProbeName, { readonly httpGet: { path: string; port: string } }>>;
 
 export interface PodContainer extends Probes {
+  readonly name: string;
+  readonly image: string;
   readonly command: readonly string[];
   readonly args?: readonly string[];
   readonly env?: readonly Variable[];
@@ -109,7 +111,7 @@ async function outputOf(program: string, args: readonly string[]): Promise<strin
   return stdout;
 }
 
-async function ensureKustomize(): Promise<string> {
+export async function ensureKustomize(): Promise<string> {
   const recipe = path.join(root, "test/support/parts/kustomize");
   const folder = await ensurePart("kustomize", recipe, (target) => {
     if (!onPath("go"))

@@ -1,0 +1,64 @@
+/** What the suites of containers.test.ts share. */
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import path from "node:path";
+import { consumeAll } from "../../support/consume.ts";
+import type { KafkaServer } from "../../support/kafka.ts";
+import { eventually } from "../../support/process.ts";
+import { type Container, PATIENCE } from "./container.ts";
+import type { Image } from "./image.ts";
+import type { Pod } from "./kubelet.ts";
+import type { ProbeName } from "./manifests.ts";
+import { BRIDGE_ADDRESS, type Network } from "./network.ts";
+
+export interface Rig {
+  readonly image: Image;
+  readonly network: Network;
+  readonly kafka: KafkaServer;
+}
+
+export const BROKER: string = `${BRIDGE_ADDRESS}:9092`;
+export const STOPPED = { code: 0, signal: null } as const;
+
+/** The JSON records of a topic, once `count` of them differ in their `pos`. */
+export async function shipped(topic: string, count: number): Promise<Record<string, string>[]> {
+  const records = await consumeAll({
+    brokers: [BROKER],
+    topic,
+    until: (all) => new Set(all.map(({ headers }) => headers.pos)).size >= count,
+    timeoutMs: PATIENCE.timeoutMs,
+  });
+  return records.map(({ value }) => JSON.parse(String(value)));
+}
+
+export async function succeeds(
+  container: Container,
+  command: readonly string[],
+  stdin = "",
+): Promise<string> {
+  const { code, stdout, stderr } = await container.exec(command, stdin);
+  assert.equal(code, 0, `${command.join(" ")}: ${stdout}${stderr}`);
+  return stdout;
+}
+
+export async function answers(pod: Pod, probe: ProbeName, expected: RegExp): Promise<void> {
+  await eventually(async () => {
+    const answer = await pod.probe(probe).catch(String);
+    assert.match(answer, expected, `${probe}: ${answer}\n${pod.output()}`);
+  }, PATIENCE);
+}
+
+/** What the kernel says of the container's first process: it is Node itself, as process 1, without rights, on a read-only root. */
+export function assertConfined({ pid }: Container, uid: number): void {
+  const status = fs.readFileSync(`/proc/${pid}/status`, "utf8");
+  for (const line of [
+    `Uid:\t${uid}\t`,
+    "CapEff:\t0{16}$",
+    "CapBnd:\t0{16}$",
+    "NoNewPrivs:\t1$",
+    "NSpid:.*\t1$",
+  ])
+    assert.match(status, new RegExp(`^${line}`, "m"));
+  assert.equal(path.basename(fs.readlinkSync(`/proc/${pid}/exe`)), "node");
+  assert.match(fs.readFileSync(`/proc/${pid}/mountinfo`, "utf8"), /^\S+ \S+ \S+ \S+ \/ ro,/m);
+}

@@ -1,0 +1,50 @@
+/** A real shell in which one program is a function of the test. */
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import path from "node:path";
+import { json } from "node:stream/consumers";
+import { type RunResult, run, temporaryFolder } from "../../support/process.ts";
+import { PATIENCE } from "./container.ts";
+
+export interface Call {
+  readonly args: readonly string[];
+  readonly cwd: string;
+  readonly stdin: string;
+}
+
+export interface StandIn {
+  readonly name: string;
+  /** Returns the standard output. If it throws, the program ends with 1. */
+  answer(call: Call): Promise<string>;
+}
+
+/** The shell ends at the first command that fails, also in a pipe. */
+export async function typeInto(text: string, standIn: StandIn, cwd: string): Promise<RunResult> {
+  await using server = createServer((request, response) => {
+    json(request)
+      .then((call) => standIn.answer(call as Call))
+      .then(
+        (stdout) => response.end(stdout),
+        (error) => response.writeHead(500).end(`${standIn.name}: ${error}\n`),
+      );
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const folder = temporaryFolder("bin");
+  const { port } = server.address() as AddressInfo;
+  writeFileSync(path.join(folder, standIn.name), clientOf(port), { mode: 0o755 });
+  const env = { PATH: `${folder}:${process.env.PATH}` };
+  return await run("bash", ["-euo", "pipefail", "-c", text], { cwd, env, timeoutMs: PATIENCE.timeoutMs });
+}
+
+function clientOf(port: number): string {
+  return `#!${process.execPath}
+require("node:stream/consumers").text(process.stdin).then((stdin) => {
+  require("node:http").request("http://127.0.0.1:${port}", { method: "POST", agent: false }, (answer) => {
+    process.exitCode = answer.statusCode === 200 ? 0 : 1;
+    answer.pipe(process.exitCode === 0 ? process.stdout : process.stderr);
+  }).end(JSON.stringify({ args: process.argv.slice(2), cwd: process.cwd(), stdin }));
+});
+`;
+}
