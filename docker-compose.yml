@@ -8,8 +8,8 @@ name: logagent
 
 # Our programs need no rights, and write only to their volumes. /tmp is for `logctl snapshot`.
 x-confined: &confined
-  # store1 builds it. Without the policy, Compose first asks Docker Hub for an image of this name.
   image: logagent
+  # store1 builds the image. Without this, Compose first asks Docker Hub for one of that name.
   pull_policy: never
   read_only: true
   tmpfs: [/tmp]

@@ -14,6 +14,7 @@ import { type Container, PATIENCE, startContainer } from "./container.ts";
 import { Docker } from "./docker.ts";
 import { Kubectl } from "./kubectl.ts";
 import { Kubelet, NODE_NAME } from "./kubelet.ts";
+import { BRIDGE_ADDRESS } from "./network.ts";
 import { PodLog } from "./pod-log.ts";
 import { type StandIn, typeInto } from "./shell.ts";
 
@@ -71,9 +72,12 @@ export function testContainerSection(rig: () => Rig): void {
     assert.match(await type("docker exec logagent logagent explain /var/log/app.log"), /topic:? +"?machine/);
   });
 
-  test("the next container goes on in the file, also over a rotation meanwhile", async () => {
+  test("the volume keeps the place over a container with a wrong broker, and over a rotation", async () => {
     await type("docker stop logagent && docker rm logagent");
-    write("while none runs");
+    write("while the broker is wrong");
+    await type(replaced(block, { [BROKER]: `${BRIDGE_ADDRESS}:1` }));
+    await eventually(() => assert.match(docker.container("logagent").output(), /ECONNREFUSED/), PATIENCE);
+    await type("docker stop logagent && docker rm logagent");
     fs.renameSync(logFile(), `${logFile()}.1`);
     must("install", "-m", "640", "-g", "adm", "/dev/null", logFile());
     write("in the new file");
