@@ -1,12 +1,13 @@
 // The real Kafka, etcd and logrotate that tests (and `npm start -- --kafka`) run against, and the scripts of etcd-io/raft's own
 // tests: fetched or built once, into a cache folder. Plain JavaScript, no dependencies: it also runs on the machine's own Node.
-//   node deploy/parts.js kafka oldest-kafka etcd raft logrotate
+//   node deploy/parts.js kafka oldest-kafka etcd raft logrotate chromium
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { chmod, copyFile, cp, mkdir, readdir, rm } from "node:fs/promises";
 import path from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
+import { ensureChromium } from "./chromium.js";
 import { librariesIn, unpackPackages } from "./debian-packages.js";
 import { ensureJournalTools } from "./journal-tools.js";
 import { ensurePart, findPart, GO_BUILD, onPath, PartError, root, translated } from "./part-cache.js";
@@ -48,6 +49,7 @@ async function ensureFetchedParts() {
   await ensureRaftScripts();
   await ensureLogrotate();
   await ensureJournalTools();
+  await ensureChromium();
 }
 
 /**
@@ -273,9 +275,10 @@ async function main(names) {
     else if (name === "etcd") await ensureEtcd();
     else if (name === "raft") await ensureRaftScripts();
     else if (name === "logrotate") await ensureLogrotate();
+    else if (name === "chromium") await ensureChromium();
     else
       throw new PartError(
-        `Unknown part "${name}": the parts are kafka, oldest-kafka, etcd, raft and logrotate`,
+        `Unknown part "${name}": the parts are kafka, oldest-kafka, etcd, raft, logrotate and chromium`,
       );
   }
 }
