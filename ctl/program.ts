@@ -37,6 +37,7 @@ const VERBS: Readonly<Record<string, () => Promise<AddVerb>>> = {
   rollout: async () => (await import("./commands/rollout.ts")).addRollout,
   export: async () => (await import("./commands/export.ts")).addExport,
   fleet: async () => (await import("./commands/fleet.ts")).addFleet,
+  console: async () => (await import("./commands/console.ts")).addConsole,
   completion: async () => (await import("./commands/completion.ts")).addCompletion,
   options: async () => (await import("./commands/options.ts")).addOptions,
   version: async () => (await import("./commands/version.ts")).addVersion,

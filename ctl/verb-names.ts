@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { findOption } from "./flags.ts";
 
 /** Verbs that etcdctl does not have. They take no short form away from one that it has: `p` is `put`, and `ro` is `role`. */
-const YIELDING = ["plan", "rollout"];
+const YIELDING = ["plan", "rollout", "console"];
 
 /** The name that a word stands for: itself, or the only one that begins like it, as `compact` does. */
 export function fullName(word: string, names: readonly string[]): string | undefined {

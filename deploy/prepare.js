@@ -1,9 +1,10 @@
 // Run by npm before `npm start` and `npm test`, on whatever Node the machine has: plain JavaScript, no dependencies.
-//   node deploy/prepare.js           the packages of package-lock.json
+//   node deploy/prepare.js           the packages of package-lock.json, and the console's page
 //   node deploy/prepare.js tests     these, and the parts that tests run against
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
+import { ensurePage } from "./build-page.js";
 import { PartError } from "./part-cache.js";
 import { ensureTestParts } from "./parts.js";
 import { CommandError, runWithProgress } from "./progress.js";
@@ -14,6 +15,7 @@ const root = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
 
 try {
   await installPackages();
+  await ensurePage();
   if (process.argv[2] === "tests") await ensureTestParts();
 } catch (error) {
   if (!(error instanceof CommandError || error instanceof PartError)) throw error;

@@ -59,6 +59,7 @@ const FLEET_STEPS: readonly (readonly string[])[] = [
   ["guards"],
   ["plan"],
   ["rollout"],
+  ["console"],
 ];
 
 /** The folders of ctl/rollout/. */

@@ -1,0 +1,8 @@
+import type { Part } from "./http/part.ts";
+
+/** What the console serves. Each console gets parts of its own, because a part may have state. */
+export function consoleParts(): Part[] {
+  return [
+    // One line for each folder.
+  ];
+}
