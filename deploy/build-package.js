@@ -1,12 +1,13 @@
 // Run by npm as `prepare`: builds dist/, the JavaScript of an installed package. npm runs `prepare` when it makes a package, of a
 // clone (`npm pack`) or of a git address (`npm install git+…`), and also after it has filled a clone's node_modules. A clone runs its
-// TypeScript as it is, so that the last has nothing to build.
+// TypeScript as it is, so that the last builds only the console's page.
 //
 //     node deploy/build-package.js [FOLDER]      builds FOLDER/dist, and not the one beside package.json
-import { rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import path from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
+import { ensurePage, pageInside } from "./build-page.js";
 import { bundleOptions } from "./bundle-options.js";
 
 const root = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
@@ -21,6 +22,9 @@ if (!isInstall || process.env.npm_package_resolved) {
   const dist = path.resolve(process.argv[2] ?? root, "dist");
   rmSync(dist, { recursive: true, force: true });
   for (const program of PROGRAMS) await bundle(program, dist);
+} else if (existsSync(path.join(root, "node_modules", "rolldown"))) {
+  // `npm ci --omit=dev` brings nothing to build with. The other commands run all the same.
+  await ensurePage();
 }
 
 /**
@@ -35,6 +39,7 @@ async function bundle(program, dist) {
   await build({
     ...options,
     external: NOT_BUNDLED,
+    plugins: [pageInside(root)],
     output: { ...options.output, dir: path.join(dist, program) },
   });
 }

@@ -23,6 +23,27 @@ export async function ensurePage() {
 }
 
 /**
+ * Puts the built page into a bundle, in place of the module that reads it in a clone.
+ *
+ * @param {string} root the checkout
+ * @param {string[]} sources gets the files that the page is made of
+ * @returns {import("rolldown").Plugin}
+ */
+export function pageInside(root, sources = []) {
+  return {
+    name: "page-inside",
+    load: {
+      filter: { id: /\/ctl\/console\/http\/built-page\.ts$/ },
+      async handler() {
+        const page = await buildPage(root);
+        sources.push(...page.sources.map((file) => path.resolve(root, file)));
+        return `export const builtPage = () => (${JSON.stringify({ ...page, sources: [] })});`;
+      },
+    },
+  };
+}
+
+/**
  * main.tsx with all that it imports becomes page.js. The style sheets among that become page.css, in the order of their imports.
  *
  * @param {string} root the checkout
@@ -53,6 +74,9 @@ export async function buildPage(root) {
     ...Object.fromEntries(plain.map((file) => [path.basename(file), read(file)])),
     "page.js": output[0].code,
     "page.css": sheets.map(read).join("\n"),
+    "licences.txt": librariesOf(modules)
+      .map((folder) => `${path.basename(folder)}\n\n${read(`${folder}/LICENSE`)}`)
+      .join("\n\n"),
   };
   return { digest: digestOf(sources, root), sources, files };
 }
@@ -77,4 +101,13 @@ function listModules(modules) {
       for (const id of this.getModuleIds()) if (this.getModuleInfo(id)?.isEntry) visit(id);
     },
   };
+}
+
+/**
+ * The folders of the npm packages that these files belong to.
+ *
+ * @param {readonly string[]} files
+ */
+export function librariesOf(files) {
+  return [...new Set(files.flatMap((file) => /^.*\/node_modules\/(@[^/]+\/)?[^/]+/.exec(file)?.[0] ?? []))];
 }

@@ -1,6 +1,7 @@
 import { createRequire, isBuiltin } from "node:module";
 import path from "node:path";
 import { type BuildOptions, build, type OutputChunk, type Plugin } from "rolldown";
+import { librariesOf, pageInside } from "../build-page.js";
 import { bundleOptions } from "../bundle-options.js";
 import { root } from "../part-cache.js";
 import { NATIVES } from "./natives.ts";
@@ -33,7 +34,8 @@ export async function bundleCommand(
 ): Promise<Bundle> {
   const late = new Map<string, string>();
   if (command === "logctl") late.set("compiled-code", path.join(root, "ctl", "compiled-code.js"));
-  const plugins = [standIns(version), lateLibraries(late)];
+  const pageSources: string[] = [];
+  const plugins = [standIns(version), pageInside(source, pageSources), lateLibraries(late)];
   const options = bundleOptions(source, SOURCES[command]);
   const chunks = await chunksOf({ ...options, plugins });
   for (const [name, file] of late) {
@@ -45,8 +47,8 @@ export async function bundleCommand(
   const natives = Object.entries(NATIVES)
     .filter(([, { loader }]) => files.some((file) => loader.test(file)))
     .map(([name]) => name);
-  const libraries = files.flatMap((file) => /^.*\/node_modules\/(@[^/]+\/)?[^/]+/.exec(file)?.[0] ?? []);
-  return { command, bytes: joinChunks(chunks, natives), natives, libraries: [...new Set(libraries)] };
+  const libraries = librariesOf([...files, ...pageSources]);
+  return { command, bytes: joinChunks(chunks, natives), natives, libraries };
 }
 
 async function chunksOf(options: BuildOptions): Promise<OutputChunk[]> {
