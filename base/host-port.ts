@@ -20,3 +20,8 @@ export function splitHostPort(text: string): HostPort {
 export function withoutBrackets(host: string): string {
   return host.replace(/^\[|\]$/g, "");
 }
+
+/** `host` is a name, or an address without brackets. */
+export function isLoopback(host: string): boolean {
+  return /^(?:localhost|127(?:\.\d+){3}|::1)$/.test(host);
+}

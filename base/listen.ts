@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { lstat, unlink } from "node:fs/promises";
 import { connect, type Server } from "node:net";
-import { errorCode } from "./errors.ts";
+import { errorCode, errorMessage } from "./errors.ts";
 import type { SocketAddress } from "./socket-address.ts";
 
 /** A whole fleet connects at once after a restart. The kernel lowers this to net.core.somaxconn. */
@@ -18,6 +18,24 @@ export async function listenOn(server: Server, address: SocketAddress): Promise<
   const bound = server.address();
   return typeof bound === "object" && bound !== null ? bound.port : 0;
 }
+
+/** What an error of {@link listenOn} means, as a clause for a person. */
+export function whyNotListening(error: unknown, address: SocketAddress): string {
+  const reason = errorMessage(error);
+  const known = Object.entries("path" in address ? PATH_PROBLEMS : PORT_PROBLEMS);
+  return known.find(([code]) => reason.includes(code))?.[1] ?? reason;
+}
+
+const PORT_PROBLEMS = {
+  EADDRINUSE: "the port is in use by another process",
+  EACCES: "this user may not listen on that port",
+  EADDRNOTAVAIL: "this machine does not have that address",
+};
+const PATH_PROBLEMS = {
+  EADDRINUSE: "another process listens there, or a file that is no socket has that name",
+  // libuv reports a missing folder in this way too.
+  EACCES: "its folder is not there, or this user may not write to it",
+};
 
 async function isDeadSocket(path: string): Promise<boolean> {
   const stats = await lstat(path).catch(() => undefined);

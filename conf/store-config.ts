@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { AUTH_FLAGS } from "./auth-flags.ts";
+import { CONSOLE_FLAGS } from "./console-flags.ts";
 import { DISCOVERY_FLAGS } from "./discovery-flags.ts";
 import { goBoolean, goDuration, goInteger, goText, urlList } from "./go-values.ts";
 import { HTTP_FLAGS } from "./http-flags.ts";
@@ -130,6 +131,7 @@ export const storeFlagsSchema = z.strictObject({
   ...TLS_FLAGS,
   ...AUTH_FLAGS,
   ...HTTP_FLAGS,
+  ...CONSOLE_FLAGS,
   ...V2_FLAGS,
   "log-level": oneOf("debug", "info", "warn", "error", "panic", "fatal")
     .default("info")

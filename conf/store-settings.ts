@@ -1,5 +1,6 @@
 import type { LogLevel } from "../base/log.ts";
 import type { TlsSettings } from "../base/tls-settings.ts";
+import { advertisedConsoleUrl, consolePlaces } from "./console-urls.ts";
 import { type Discovery, discoverySettings } from "./discovery-settings.ts";
 import { type FeatureGates, parseFeatureGates } from "./feature-gates.ts";
 import { parseGoDuration } from "./go-duration.ts";
@@ -59,6 +60,7 @@ export function storeSettings(given: GivenValues): StoreSettings {
   const flags = parse(given);
   checkElection(flags);
   checkCompactHashTime(flags);
+  checkConsole(flags);
   if (given.has("listen-client-urls") && !given.has("advertise-client-urls")) {
     throw new UsageError("--advertise-client-urls is required when --listen-client-urls is set explicitly");
   }
@@ -126,6 +128,17 @@ function checkElection(flags: StoreFlags): void {
 /** In etcd's words (embed/config.go Validate). */
 function checkCompactHashTime({ "compact-hash-check-time": ms }: StoreFlags): void {
   if (ms <= 0) throw new UsageError(`--compact-hash-check-time must be >0 (set to ${ms / 1_000}s)`);
+}
+
+function checkConsole({
+  "listen-console-urls": urls,
+  "advertise-console-url": advertised,
+}: StoreFlags): void {
+  consolePlaces(urls, "listen-console-urls");
+  if (advertised === "") return;
+  advertisedConsoleUrl(advertised, "advertise-console-url");
+  if (urls.length === 0)
+    throw new UsageError("Cannot use --advertise-console-url alone: expected --listen-console-urls too");
 }
 
 /** With no --initial-cluster it is this member alone, by its name and its advertised peer URLs. */

@@ -21,7 +21,7 @@ const FLAGS = {
     names: "client-cert-allowed-cn",
     hosts: "client-cert-allowed-hostname",
     auto: "auto-tls",
-    urls: ["listen-client-urls", "listen-client-http-urls", "listen-metrics-urls"],
+    urls: ["listen-client-urls", "listen-client-http-urls", "listen-metrics-urls", "listen-console-urls"],
   },
   peer: {
     pair: ["peer-cert-file", "peer-key-file"],
@@ -65,11 +65,13 @@ export function tlsSettings(side: Side, flags: StoreFlags, dataFolder: string): 
   };
 }
 
-/** The URLs that serve without TLS, although a flag asks for certificates there. Metrics are often left open on purpose. */
+/** The URLs that serve without TLS, although a flag asks for certificates there. Metrics are often left open on purpose, and the console guards itself. */
 export function urlsWithoutTls(flags: StoreFlags): readonly string[] {
   return Object.values(FLAGS).flatMap(({ pair, authorities, requires, auto, urls }) => {
     const isAsked = flags[pair[0]] !== "" || flags[authorities] !== "" || flags[requires] || flags[auto];
-    const plain = urls.flatMap((flag) => (flag === "listen-metrics-urls" ? [] : flags[flag]));
+    const plain = urls.flatMap((flag) =>
+      flag === "listen-metrics-urls" || flag === "listen-console-urls" ? [] : flags[flag],
+    );
     return isAsked ? plain.filter((url) => !isSecure(url)) : [];
   });
 }

@@ -1,5 +1,5 @@
 import { errorMessage } from "../base/errors.ts";
-import type { StoreClientOptions } from "../store/client/client.ts";
+import type { TlsOptions } from "../store/client/connection.ts";
 import type { GlobalOptions } from "./global-options.ts";
 import { UsageError } from "./usage-error.ts";
 
@@ -9,7 +9,7 @@ const FLAGS = { ca: "cacert", cert: "cert", key: "key" } as const;
 export async function tlsOptions(
   options: GlobalOptions,
   flagPrefix: string,
-): Promise<NonNullable<StoreClientOptions["tls"]>> {
+): Promise<TlsOptions | (() => Promise<TlsOptions>)> {
   const { cacert, cert, key, insecureSkipTlsVerify: skipVerify } = options;
   if ((cert === "") !== (key === "")) {
     const given = `${flagPrefix}${cert === "" ? "key" : "cert"}`;

@@ -13,6 +13,7 @@ import { UsageError } from "../conf/store-command-line.ts";
 import { idText } from "./raft/id-text.ts";
 import { NONE } from "./raft/types.ts";
 import type { BoundAddress } from "./server/client-listeners.ts";
+import type { ConsoleChildOptions } from "./server/console-child.ts";
 import { warnIfOpenToAll } from "./server/open-to-all.ts";
 import { StoreServer } from "./server/store-server.ts";
 import { ETCD_API_VERSION } from "./server/version.ts";
@@ -81,6 +82,10 @@ async function run({ settings, warnings }: Run): Promise<number> {
       onFatal,
     });
     const bound = await server.listen(settings);
+    await using _console =
+      settings.flags["listen-console-urls"].length === 0
+        ? undefined
+        : await startConsole({ settings, bound, clock: systemClock, logger, signal: stopping.signal });
     const end = Promise.race([stop, removed.promise.then(() => leaveCluster(logger))]);
     void end.then(() => systemd.stopping());
     void readyWithoutLeader(systemd, server, ended.signal);
@@ -102,6 +107,11 @@ async function run({ settings, warnings }: Run): Promise<number> {
   }
   logger.info("stopped");
   return 0;
+}
+
+/** A store without a console does not load its code. */
+async function startConsole(options: ConsoleChildOptions): Promise<AsyncDisposable> {
+  return (await import("./server/console-child.ts")).startConsoleChild(options);
 }
 
 /** The first member of a cluster has no leader until the second one runs. `systemctl start` and the boot do not wait for that. */

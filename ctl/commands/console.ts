@@ -1,22 +1,24 @@
-import { once } from "node:events";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
+import { addOpposites } from "../flags.ts";
 import { addPrefixOption } from "../prefix-option.ts";
 import type { Session } from "../session.ts";
 
 export function addConsole(program: Command, session: Session): void {
   const command = program
     .command("console")
-    .description("Serves the console: a page that shows the fleet and changes it")
+    .description("Serves the console, a page that shows the fleet and changes it")
     .option("--listen <urls>", "where it listens, separated by commas", "http://127.0.0.1:2382")
-    .option("--advertise-url <url>", "where agents reach it, for the live tail");
-  addPrefixOption(command).action(async ({ listen, advertiseUrl, prefix }) => {
-    const { startConsole } = await import("../console/console.ts");
-    const { createLogger } = await import("../../base/log.ts");
-    const log = createLogger({ name: "console", level: "info" });
-    const store = await session.clientOptions();
-    session.endsWhenStopped = true;
-    await using running = await startConsole({ listen: listen.split(","), advertiseUrl, prefix, store, log });
-    session.io.out(`The console is at ${running.url}\n`);
-    if (!session.signal.aborted) await once(session.signal, "abort");
-  });
+    .option("--listen-cert <file>", "the certificate that browsers and agents see at https://")
+    .option("--listen-key <file>", "its private key")
+    .option("--advertise-url <url>", "where agents reach it to send a live tail")
+    .option(
+      "--logins-only",
+      "--cert only opens connections; each person logs in, and no secret is printed",
+      false,
+    )
+    .addOption(new Option("--of-store <log-level>").hideHelp());
+  addOpposites(command);
+  addPrefixOption(command).action(async (flags) =>
+    (await import("../console/command.ts")).runConsole(session, flags),
+  );
 }

@@ -40,6 +40,11 @@ export class LiveKeys implements AsyncDisposable {
     return { prefix: this.#store.prefix, revision: this.#revision, keys: this.#keys };
   }
 
+  /** {@link current} throws from now on. */
+  get hasEnded(): boolean {
+    return this.#failure !== undefined;
+  }
+
   /** Tells the listener after each change of {@link current}, until the result is disposed of. */
   listen(listener: KeysListener): Disposable {
     this.#listeners.add(listener);

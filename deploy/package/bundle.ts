@@ -65,13 +65,17 @@ async function chunksOf(options: BuildOptions): Promise<OutputChunk[]> {
   return output.filter((file) => file.type === "chunk");
 }
 
-/** Replaces the modules that look for files beside them: the loaders of native parts, and the reader of package.json. */
+/** Replaces the modules that look for files beside them: the loaders of native parts, the reader of package.json, and the way to logctl. */
 function standIns(version: string): Plugin {
   return {
     name: "stand-ins",
     load(file) {
       if (file.endsWith("/base/version.ts"))
         return `export const packageVersion = () => ${JSON.stringify(version)};`;
+      // `__dirname` is the bundle, which lies beside the launcher.
+      if (file.endsWith("/store/server/logctl-command.ts"))
+        return `import path from "node:path";
+export const logctlCommand = () => [path.join(__dirname, "..", "launch.cjs"), "logctl"];`;
       const native = Object.entries(NATIVES).find(([, { loader }]) => loader.test(file));
       return native?.[1].standIn(`require("./${native[0]}")`);
     },

@@ -9,6 +9,8 @@ export type Credentials = Login | { readonly token: string };
 interface Login {
   readonly user: string;
   readonly password: string;
+  /** A store without users is an error. Otherwise calls go without a token there, and may count as those of the certificate. */
+  readonly needsUsers?: boolean;
 }
 
 /** The token as one try has got it. */
@@ -60,7 +62,7 @@ export class AuthToken {
   }
 
   async #fetch(
-    { user, password }: Login,
+    { user, password, needsUsers = false }: Login,
     options: {
       readonly connection: Connection;
       readonly timeoutMs: number;
@@ -72,7 +74,7 @@ export class AuthToken {
       return (await options.connection.unary(METHODS.authenticate, { name: user, password }, call)).token;
     } catch (error) {
       // A store that nobody has to sign in to serves everybody, as etcd's client sees it.
-      if (failureOf(error).detail === NOT_ENABLED) return NO_TOKEN;
+      if (!needsUsers && failureOf(error).detail === NOT_ENABLED) return NO_TOKEN;
       throw error;
     }
   }

@@ -29,7 +29,7 @@ export interface TlsOptions {
 }
 
 /** Asked anew for each connection, so that files that were renewed or mended are used; may throw. */
-export type TlsSource = () => Promise<TlsOptions>;
+export type TlsSource = (endpoint: Pick<Endpoint, "text">) => Promise<TlsOptions>;
 
 /** The largest message in each direction. Absent or 0: the limit of etcd's own client. */
 export interface MessageLimits {
@@ -225,7 +225,7 @@ export class Connection {
         key = null,
         cert = null,
         skipVerify,
-      } = typeof tls === "function" ? await tls() : tls;
+      } = typeof tls === "function" ? await tls(this.endpoint) : tls;
       return withoutAddressAsName(
         credentials.createSsl(ca, key, cert, {
           rejectUnauthorized: skipVerify !== true,

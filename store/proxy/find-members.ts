@@ -1,6 +1,6 @@
 import dns from "node:dns";
 import { CodedError, errorMessage } from "../../base/errors.ts";
-import { hostPortText, splitHostPort } from "../../base/host-port.ts";
+import { hostPortText, isLoopback, splitHostPort } from "../../base/host-port.ts";
 import type { Logger } from "../../base/log.ts";
 import { interfaces } from "../../base/network-interfaces.ts";
 import { clientEndpointsBySrv } from "../../base/srv-records.ts";
@@ -22,7 +22,6 @@ export interface FindOptions {
 }
 
 const ALL_ADDRESSES = ["", "0.0.0.0", "::"];
-const LOOPBACK = /^(?:127\.|::1$)/;
 
 /** The members that DNS names, or else those of `--endpoints`. Throws CodedError. */
 export async function findMembers(
@@ -43,10 +42,6 @@ export async function findMembers(
       );
   }
   return targets;
-}
-
-export function isLoopback(host: string): boolean {
-  return host === "localhost" || LOOPBACK.test(host);
 }
 
 async function discover(

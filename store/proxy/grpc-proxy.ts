@@ -1,5 +1,5 @@
 import { hostname } from "node:os";
-import { hostPortText } from "../../base/host-port.ts";
+import { hostPortText, isLoopback } from "../../base/host-port.ts";
 import type { Abortable } from "../../base/until-aborted.ts";
 import type { GrpcProxySettings, ProxyAddress } from "../../conf/proxy-settings.ts";
 import type { Endpoint } from "../client/endpoint.ts";
@@ -11,7 +11,7 @@ import type { Handler } from "../server/service.ts";
 import { CredentialFiles } from "../tls/credentials.ts";
 import { openTlsSide, type TlsSide } from "../tls/side.ts";
 import { dial } from "./dial.ts";
-import { findMembers, isLoopback } from "./find-members.ts";
+import { findMembers } from "./find-members.ts";
 import { LeaseProxy } from "./lease-proxy.ts";
 import { Members } from "./members.ts";
 import { Namespace } from "./namespace.ts";

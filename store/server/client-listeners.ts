@@ -1,4 +1,5 @@
-import { CodedError, errorMessage } from "../../base/errors.ts";
+import { CodedError } from "../../base/errors.ts";
+import { whyNotListening } from "../../base/listen.ts";
 import type { Logger } from "../../base/log.ts";
 import { socketAddressText } from "../../base/socket-address.ts";
 import type { ListenAddress } from "../../conf/listen-address.ts";
@@ -80,21 +81,8 @@ export async function bind(address: ListenAddress, listen: () => Promise<number>
   try {
     return { flag, address: socketAddressText({ ...address, port: await listen() }) };
   } catch (error) {
-    const reason = errorMessage(error);
-    const known = Object.entries("path" in address ? PATH_PROBLEMS : PORT_PROBLEMS);
-    const why = known.find(([code]) => reason.includes(code))?.[1] ?? reason;
+    const why = whyNotListening(error, address);
     const message = `Cannot listen on ${socketAddressText(address)} (--${flag} ${url}): ${why}`;
     throw new CodedError("ELISTEN", message, { cause: error });
   }
 }
-
-const PORT_PROBLEMS = {
-  EADDRINUSE: "the port is in use by another process",
-  EACCES: "this user may not listen on that port",
-  EADDRNOTAVAIL: "this machine does not have that address",
-};
-const PATH_PROBLEMS = {
-  EADDRINUSE: "another process listens there, or a file that is no socket has that name",
-  // libuv reports a missing folder in this way too.
-  EACCES: "its folder is not there, or this user may not write to it",
-};

@@ -1,8 +1,7 @@
+import { isLoopback } from "../../base/host-port.ts";
 import type { Logger } from "../../base/log.ts";
 import type { ListenAddress } from "../../conf/listen-address.ts";
 import type { StoreSettings } from "../../conf/store-settings.ts";
-
-const LOOPBACK = /^(?:127\.|::1$)/;
 
 /** Warns if other machines can reach a port that has no TLS, or that asks nobody who they are. */
 export function warnIfOpenToAll(
@@ -10,7 +9,7 @@ export function warnIfOpenToAll(
   { hasLogins, logger }: { readonly hasLogins: boolean; readonly logger: Pick<Logger, "warn"> },
 ): void {
   const exposed = (addresses: readonly ListenAddress[], isGuarded: boolean) =>
-    addresses.filter((one) => "host" in one && !LOOPBACK.test(one.host) && !(one.isSecure && isGuarded));
+    addresses.filter((one) => "host" in one && !isLoopback(one.host) && !(one.isSecure && isGuarded));
   const urls = [
     ...exposed([...clientAddresses, ...httpAddresses], hasLogins || clientTls?.requiresCertificate === true),
     ...exposed(peerAddresses, peerTls?.requiresCertificate === true),

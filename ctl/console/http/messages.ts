@@ -1,6 +1,8 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Refusal } from "./refusal.ts";
 
+const BODY_MS_MAX = 60_000;
+
 const POLICY = [
   "default-src 'none'",
   "script-src 'self'",
@@ -28,8 +30,11 @@ export function sendJson(response: ServerResponse, status: number, value: unknow
   response.writeHead(status, { "content-type": "application/json" }).end(text);
 }
 
-/** Throws Refusal. */
+/** A form of another site cannot send JSON, and a script there may not. So this also stops forged requests. Throws Refusal. */
 export async function readJson(request: IncomingMessage, bytesMax: number): Promise<unknown> {
+  if (!/^application\/json\s*(?:;|$)/i.test(request.headers["content-type"] ?? ""))
+    throw new Refusal("invalid", "The request must have the type application/json.");
+  using _deadline = setTimeout(() => request.destroy(), BODY_MS_MAX);
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {

@@ -39,9 +39,15 @@ export function isUnexpected(error: unknown): boolean {
   return ![CodedError, ZodError, UsageError, CommandFailed].some((kind) => error instanceof kind);
 }
 
+export function isStoreAway(error: unknown): boolean {
+  return (
+    error instanceof ClientError &&
+    (error.retryable || ["Unreachable", "DeadlineExceeded"].includes(error.code))
+  );
+}
+
 function storeProblem(error: ClientError): Problem {
   if (isDenied(error))
     return { code: "denied", message: `This login has no right to that. ${error.message}` };
-  const isAway = ["Unreachable", "DeadlineExceeded"].includes(error.code);
-  return { code: isAway ? "store-away" : "failed", message: error.message };
+  return { code: isStoreAway(error) ? "store-away" : "failed", message: error.message };
 }

@@ -1,88 +1,76 @@
-import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import type { Clock } from "../../../base/clock.ts";
-import { listenOn } from "../../../base/listen.ts";
-import type { Logger } from "../../../base/log.ts";
+import { setMaxListeners } from "node:events";
 import type { Random } from "../../../base/random.ts";
-import { SharedPromise } from "../../../base/shared-promise.ts";
-import { StoreClient, type StoreClientOptions } from "../../../store/client/client.ts";
-import { LiveKeys } from "../../fleet/live-keys.ts";
-import { ACTIONS_PATH, HEADER_TOPIC, STREAM_PATH } from "../protocol/wire.ts";
+import { untilAborted } from "../../../base/until-aborted.ts";
+import { StoreClient } from "../../../store/client/client.ts";
 import type { BuiltPage } from "./built-page.ts";
-import { GUARDING_HEADERS, readJson, sendJson } from "./messages.ts";
-import { pageFiles } from "./page-files.ts";
+import { type Admission, Gate, type GateOptions } from "./gate.ts";
+import { type ListenOptions, listen } from "./listeners.ts";
 import type { Part, Visit } from "./part.ts";
-import { problemOf, Refusal, STATUS_OF } from "./refusal.ts";
-import { serveStream } from "./stream.ts";
+import { Refusal } from "./refusal.ts";
+import { Routes } from "./routes.ts";
+import { Users } from "./users.ts";
 
-export interface ServerOptions {
-  /** Port 0: any that is free. */
-  readonly listen: readonly string[];
+/** When the console stops, visits get so long to take their keys out of the store. Leases do the rest. */
+const FAREWELL_MS_MAX = 2_000;
+const FAREWELL_LOOK_EVERY_MS = 20;
+
+export interface ServerOptions extends GateOptions, ListenOptions {
+  /** Where agents reach the console. By default it is where the console listens. */
   readonly advertiseUrl?: string | undefined;
-  readonly store: StoreClientOptions;
-  readonly prefix: string;
   readonly page: BuiltPage;
   readonly parts: readonly Part[];
-  readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
 }
 
 export interface RunningConsole extends AsyncDisposable {
-  /** What a person opens. */
+  /** What a person opens. It has the secret, if the console has credentials of its own. */
   readonly url: string;
 }
 
 export async function startServer(options: ServerOptions): Promise<RunningConsole> {
-  const { prefix, clock, random, log, parts, page } = options;
-  const closing = new AbortController();
-  let away: string | undefined;
-  const client = StoreClient.create({
-    ...options.store,
-    onConnectionState: (state) => {
-      away = state.kind === "connected" ? undefined : `${state.endpoint}: ${state.reason}`;
-    },
-  });
-  const fleet = new SharedPromise(() => LiveKeys.open({ client, prefix, signal: closing.signal }));
-  const visitOf = (signal: AbortSignal): Visit => ({
-    ...{ client, prefix, clock, random, log, signal, user: undefined, hasSession: false },
-    endpoints: options.store.endpoints,
-    advertisedUrl: options.advertiseUrl ?? url.origin,
-    fleet: () => fleet.get(),
-    storeAway: () => away,
-    keep: () => ({ ...visitOf(closing.signal), [Symbol.dispose]: () => undefined }),
-  });
-  const files = pageFiles(page);
-  const topics = new Map(parts.flatMap((part) => Object.entries(part.topics ?? {})));
-  const actions = new Map(parts.flatMap((part) => Object.entries(part.actions ?? {})));
-  const doors = new Map(parts.flatMap((part) => Object.entries(part.doors ?? {})));
-  const serve = async (request: IncomingMessage, response: ServerResponse) => {
-    const { pathname, searchParams: query } = new URL(request.url ?? "", url);
-    const path = pathname.slice(1);
-    const gone = new AbortController();
-    response.setHeaders(new Map(GUARDING_HEADERS)).once("close", () => gone.abort());
-    const visit = visitOf(gone.signal);
-    const plain = path.startsWith("agents/") ? doors.get(path.split("/")[1] ?? "") : files.get(path);
-    if (plain !== undefined) return plain(request, response);
-    const act = actions.get(path.slice(ACTIONS_PATH.length));
-    if (act !== undefined) return sendJson(response, 200, await act(visit, await readJson(request, 2 ** 21)));
-    if (!path.startsWith(STREAM_PATH)) throw new Refusal("missing", "There is no such address.");
-    const [view, ...rest] = path.slice(STREAM_PATH.length).split("/").map(decodeURIComponent);
-    const wanted = new Map([...topics].filter(([name]) => name === view || name === HEADER_TOPIC));
-    await serveStream(response, visit, { topics: wanted, params: { path: rest, query }, page: page.digest });
+  const { store, prefix, clock, random, log } = options;
+  // An endpoint that makes no sense ends the start, and not the first request.
+  StoreClient.create(store).close();
+  const stopping = new AbortController();
+  const users = new Users(options);
+  const gate = new Gate(users, options);
+
+  const visitUntil = (admission: Admission, ends: readonly AbortSignal[]): Visit => {
+    const { user, session } = admission;
+    const signal = AbortSignal.any([stopping.signal, user.signal, ...ends]);
+    setMaxListeners(0, signal);
+    return {
+      ...{ prefix, clock, random, log, signal },
+      client: user.client,
+      user: user.name,
+      hasSession: session !== undefined,
+      fleet: () => untilAborted(users.fleetOf(user), { signal }),
+      storeAway: () => user.storeAway,
+      keep: () => {
+        const hold = user.hold();
+        return { ...visitUntil(admission, []), [Symbol.dispose]: () => hold[Symbol.dispose]() };
+      },
+      endpoints: store.endpoints,
+      advertisedUrl: options.advertiseUrl ?? listeners.outerUrl,
+    };
   };
-  const server = createServer({ requestTimeout: 0 }, (request, response) =>
-    serve(request, response).catch((error) =>
-      sendJson(response, STATUS_OF[problemOf(error).code], problemOf(error)),
-    ),
-  );
-  const url = new URL(options.listen[0] ?? "");
-  url.port = String(await listenOn(server, { host: url.hostname, port: Number(url.port) }));
+  const visitOf = (admission: Admission, gone: AbortSignal) => {
+    const { user, session } = admission;
+    return visitUntil(admission, [gone, user.rightsChanged, ...(session ? [session.ended.signal] : [])]);
+  };
+
+  const routes = new Routes({ ...options, gate, visitOf });
+  const listeners = await listen(options, (request, response) => void routes.serve(request, response));
+  const lookingAfter = users.lookAfter(stopping.signal);
   return {
-    url: url.href,
+    url: `${listeners.ownUrl}/${gate.secret === undefined ? "" : `#secret=${gate.secret}`}`,
     [Symbol.asyncDispose]: async () => {
-      closing.abort();
-      server.close().closeAllConnections();
-      client.close();
+      stopping.abort(new Refusal("failed", "The console stops."));
+      listeners[Symbol.dispose]();
+      for (let ms = 0; users.isAnyHeld && ms < FAREWELL_MS_MAX; ms += FAREWELL_LOOK_EVERY_MS)
+        await clock.sleep(FAREWELL_LOOK_EVERY_MS);
+      users[Symbol.dispose]();
+      await lookingAfter;
     },
   };
 }

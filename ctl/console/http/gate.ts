@@ -1,0 +1,167 @@
+import { hash, timingSafeEqual } from "node:crypto";
+import type { IncomingMessage } from "node:http";
+import { z } from "zod";
+import { errorCode } from "../../../base/errors.ts";
+import { StoreClient } from "../../../store/client/client.ts";
+import { isDenied } from "../../../store/client/client-error.ts";
+import { LoginBrake } from "./login-brake.ts";
+import { isStoreAway, Refusal } from "./refusal.ts";
+import { type Requester, requesterOf } from "./requester.ts";
+import { endSession, newSecret, type Session, sessionCookie } from "./sessions.ts";
+import { isLoginRefused, type StoreUser } from "./store-user.ts";
+import type { Identity, Users, UsersOptions } from "./users.ts";
+
+export interface GateOptions extends UsersOptions {
+  /** The common name of the certificate that the console shows to the store. Undefined: it shows none. */
+  readonly certificateName?: string | undefined;
+  /** That certificate only opens connections, and nobody gets its rights. */
+  readonly loginsOnly?: boolean | undefined;
+}
+
+/** Whose request it is. The user is held until this is disposed of. */
+export interface Admission extends Disposable {
+  readonly user: StoreUser;
+  readonly session: Session<StoreUser> | undefined;
+}
+
+const loginSchema = z.union([
+  z.strictObject({ user: z.string().min(1).max(1_024), password: z.string().min(1) }),
+  z.strictObject({ secret: z.string() }),
+]);
+
+const NOBODY: Identity = { name: undefined, credentials: undefined };
+
+const WORDS = {
+  login: "Log in with a user of the store.",
+  wrong: "The name or the password is wrong.",
+  secret:
+    "This console has credentials of its own. Open the address that logctl console has printed, with its secret.",
+  ownRefused: "The store refuses the credentials that logctl console was started with.",
+  plain:
+    "A login needs TLS, and this connection has none. Open the console by https://, or on its own machine by 127.0.0.1.",
+  notLocal:
+    "The store has no users, so the console serves only its own machine, by 127.0.0.1 or localhost and without a proxy. " +
+    "Use an SSH tunnel, or add users and run logctl auth enable.",
+  noUsers:
+    "The store lets in only clients with a certificate, and has no users. So the console cannot tell who you are. " +
+    "Add users and run logctl auth enable, or run logctl console with your own certificate.",
+  nobodyToLogIn: "The store has no users, so nobody can log in.",
+};
+
+/** Decides who gets in, and as whom. */
+export class Gate {
+  /** Who knows it gets the console's own credentials. Undefined: there are none to give. */
+  readonly secret: string | undefined;
+  readonly #options: GateOptions;
+  readonly #users: Users;
+  readonly #brake: LoginBrake;
+
+  constructor(users: Users, options: GateOptions) {
+    const hasOwn = options.store.credentials !== undefined || options.certificateName !== undefined;
+    this.secret = hasOwn && !options.loginsOnly ? newSecret() : undefined;
+    this.#options = options;
+    this.#users = users;
+    this.#brake = new LoginBrake(options.clock);
+  }
+
+  /** Throws Refusal and ClientError. */
+  async admit(request: IncomingMessage): Promise<Admission> {
+    const requester = requesterOf(request);
+    const session = requester.isPrivate ? this.#users.sessions.find(request.headers) : undefined;
+    const user = session?.user ?? this.#users.of(NOBODY);
+    using held = new DisposableStack();
+    held.use(user.hold());
+    if (session === undefined) await this.#admitWithoutLogin(user, requester);
+    else {
+      session.requests += 1;
+      held.defer(() => {
+        session.requests -= 1;
+        session.seenMs = this.#options.clock.monotonicMs();
+      });
+      // The store may have turned its users off. Then the person gets what everybody gets.
+      if (!(await user.stillCounts())) return await this.admit(request);
+    }
+    return Object.assign(held.move(), { user, session });
+  }
+
+  /** Resolves with the cookie. Throws Refusal and ClientError. */
+  async logIn(request: IncomingMessage, body: unknown): Promise<string> {
+    const { address, hasTls, isPrivate } = requesterOf(request);
+    if (!isPrivate) throw new Refusal("refused", WORDS.plain);
+    const login = loginSchema.safeParse(body).data;
+    if (login === undefined) throw new Refusal("invalid", "Give a name and a password.");
+    const identity = await this.#brake.try({ address, name: "user" in login ? login.user : "" }, async () =>
+      "user" in login ? this.#byPassword(login) : this.#bySecret(login.secret),
+    );
+    if (identity === undefined) {
+      // The name is left out, because it may be a password in the wrong field.
+      this.#options.log.warn({ address }, "a login was refused");
+      throw "user" in login ? new Refusal("login", WORDS.wrong) : new Refusal("secret", WORDS.secret);
+    }
+    const user = this.#users.of(identity);
+    using _held = user.hold();
+    if (!(await user.stillCounts()))
+      throw new Refusal("refused", "user" in login ? WORDS.wrong : WORDS.ownRefused);
+    this.#options.log.info({ address, user: user.name }, "logged in");
+    return sessionCookie(request.headers, { id: this.#users.sessions.begin(user), hasTls });
+  }
+
+  /** Returns the cookie that removes the session's. */
+  logOut(request: IncomingMessage): string {
+    const session = this.#users.sessions.find(request.headers);
+    if (session !== undefined) endSession(session);
+    return sessionCookie(request.headers, { id: undefined, hasTls: requesterOf(request).hasTls });
+  }
+
+  async #admitWithoutLogin(nobody: StoreUser, { isLocal, isPrivate }: Requester): Promise<void> {
+    const { store, certificateName } = this.#options;
+    if (store.credentials !== undefined) throw new Refusal("secret", WORDS.secret);
+    const hasCertificate = certificateName !== undefined;
+    // Only the store can say that it has no users. Who gets in here needs no such word: it has no rights to lend.
+    if (!hasCertificate && isLocal && (await nobody.stillCounts())) return;
+    if (await hasUsers(nobody))
+      throw isPrivate ? new Refusal("login", WORDS.login) : new Refusal("refused", WORDS.plain);
+    if (this.secret !== undefined) throw new Refusal("secret", WORDS.secret);
+    throw new Refusal("refused", hasCertificate ? WORDS.noUsers : WORDS.notLocal);
+  }
+
+  /** A new client asks, because one that has a token would not send the password. */
+  async #byPassword(login: {
+    readonly user: string;
+    readonly password: string;
+  }): Promise<Identity | undefined> {
+    const { store, prefix } = this.#options;
+    const credentials = { ...login, needsUsers: true };
+    using client = StoreClient.create({ ...store, credentials });
+    try {
+      await client.get(prefix, { serializable: true, signal: new AbortController().signal });
+    } catch (error) {
+      if (errorCode(error) === "AuthNotEnabled") throw new Refusal("refused", WORDS.nobodyToLogIn);
+      if (isLoginRefused(error)) return undefined;
+      if (!isDenied(error)) throw error;
+    }
+    return { name: login.user, credentials };
+  }
+
+  #bySecret(shown: string): Identity | undefined {
+    const digest = (text: string) => hash("sha256", text, "buffer");
+    if (this.secret === undefined || !timingSafeEqual(digest(shown), digest(this.secret))) return undefined;
+    const {
+      store: { credentials },
+      certificateName,
+    } = this.#options;
+    if (credentials === undefined) return { name: certificateName, credentials };
+    return { name: "user" in credentials ? credentials.user : undefined, credentials };
+  }
+}
+
+async function hasUsers(nobody: StoreUser): Promise<boolean> {
+  try {
+    await nobody.check();
+    // The name of a certificate passes that check. etcd 3.4 does not know this call, and etcd 3.5 keeps it for root.
+    return (await nobody.client.auth.status(nobody)).enabled;
+  } catch (error) {
+    if (isStoreAway(error) && !nobody.signal.aborted) throw error;
+    return nobody.signal.aborted || isLoginRefused(error) || isDenied(error);
+  }
+}

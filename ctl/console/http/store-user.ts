@@ -1,0 +1,198 @@
+import type { Clock } from "../../../base/clock.ts";
+import { errorCode } from "../../../base/errors.ts";
+import { SharedPromise } from "../../../base/shared-promise.ts";
+import { StoreClient, type StoreClientOptions } from "../../../store/client/client.ts";
+import { ClientError, isDenied } from "../../../store/client/client-error.ts";
+import { LiveKeys } from "../../fleet/live-keys.ts";
+import { isStoreAway, Refusal } from "./refusal.ts";
+
+/** The fleet is followed for so long after the user's last page has gone. */
+export const LINGER_MS = 5 * 60_000;
+/** How old the knowledge of a user's rights may be, while that user is served. */
+export const CHECK_EVERY_MS = 2_000;
+
+export interface StoreUserOptions {
+  readonly name: string | undefined;
+  readonly store: StoreClientOptions;
+  readonly prefix: string;
+  readonly clock: Clock;
+}
+
+/** What all pages of one user share: a client with that user's login, and the fleet as the client sees it. */
+export class StoreUser implements Disposable {
+  readonly name: string | undefined;
+  readonly client: StoreClient;
+  /** Why the store does not answer. */
+  storeAway: string | undefined;
+  readonly #options: StoreUserOptions;
+  readonly #ended = new AbortController();
+  readonly #fleet: SharedPromise<LiveKeys>;
+  readonly #checking = new SharedPromise(() => this.#check());
+  #rightsChanged = new AbortController();
+  #rights: { readonly text: string; readonly readMs: number } | undefined;
+  #wentAway: PromiseWithResolvers<void> | undefined;
+  #holders = 0;
+  /** When the last holder has gone. Undefined: the fleet is not followed. */
+  #usedMs: number | undefined;
+
+  constructor(options: StoreUserOptions) {
+    const { name, store, prefix } = options;
+    this.#options = options;
+    this.name = name;
+    this.client = StoreClient.create({
+      ...store,
+      onConnectionState: (state) => {
+        this.storeAway = state.kind === "connected" ? undefined : `${state.endpoint}: ${state.reason}`;
+        if (this.storeAway !== undefined) this.#wentAway?.resolve();
+      },
+    });
+    this.#fleet = new SharedPromise(() =>
+      LiveKeys.open({ client: this.client, prefix, signal: this.signal }),
+    );
+  }
+
+  /** Aborted when the store refuses the login, or the console has no more use for it. */
+  get signal(): AbortSignal {
+    return this.#ended.signal;
+  }
+
+  /** Aborted at the next change of the user's rights. etcd lets a watch go on whose right is lost, so pages must start anew. */
+  get rightsChanged(): AbortSignal {
+    return this.#rightsChanged.signal;
+  }
+
+  get isHeld(): boolean {
+    return this.#holders > 0;
+  }
+
+  get followsFleet(): boolean {
+    return this.#usedMs !== undefined;
+  }
+
+  hold(): Disposable {
+    this.#holders += 1;
+    const hold = new DisposableStack();
+    hold.defer(() => {
+      this.#holders -= 1;
+      if (this.followsFleet) this.#usedMs = this.#options.clock.monotonicMs();
+    });
+    return hold;
+  }
+
+  /** Reads the fleet anew if its watch has ended. */
+  async fleet(): Promise<LiveKeys> {
+    this.#usedMs = this.#options.clock.monotonicMs();
+    const opening = this.#fleet.get();
+    const live = await opening;
+    if (!live.hasEnded) return live;
+    this.#fleet.forget(opening);
+    return this.#fleet.get();
+  }
+
+  /** Stops following the fleet, if nobody has held the user for so long. */
+  forgetIdleFleet(idleMs: number): void {
+    if (!this.isHeld && this.#options.clock.monotonicMs() - (this.#usedMs ?? 0) >= idleMs)
+      this.#forgetFleet();
+  }
+
+  /** Asks the store whether the login still counts. A user who is refused ends. Rejects with ClientError. */
+  check(): Promise<void> {
+    return this.#checking.get();
+  }
+
+  /** The same, but it does not wait for a store that is away. Then the store's last word holds, and a page shows what was known. */
+  async stillCounts(): Promise<boolean> {
+    try {
+      if (this.storeAway === undefined) await Promise.race([this.check(), this.#wentAway?.promise]);
+    } catch (error) {
+      if (!this.signal.aborted && !isStoreAway(error)) throw error;
+    }
+    return !this.signal.aborted;
+  }
+
+  [Symbol.dispose](): void {
+    this.#ended.abort(new Refusal("login", "The login has ended."));
+    this.#forgetFleet();
+    this.client.close();
+  }
+
+  async #check(): Promise<void> {
+    const { prefix, clock } = this.#options;
+    this.#wentAway = Promise.withResolvers();
+    try {
+      await this.#mayRead(prefix, { prefix: false });
+      if (
+        this.name !== undefined &&
+        clock.monotonicMs() - (this.#rights?.readMs ?? -CHECK_EVERY_MS) >= CHECK_EVERY_MS
+      )
+        await this.#compareRights(this.name);
+    } catch (error) {
+      if (isLoginRefused(error)) this[Symbol.dispose]();
+      throw error;
+    } finally {
+      void this.#checking.take();
+    }
+  }
+
+  async #compareRights(name: string): Promise<void> {
+    const readMs = this.#options.clock.monotonicMs();
+    const [text, isOver] = await Promise.all([this.#readRights(name), this.#areUsersGone()]);
+    if (isOver) return this[Symbol.dispose]();
+    if (this.#rights !== undefined && text !== this.#rights.text) {
+      if (!(await this.#mayRead(`${this.#options.prefix}/`, { prefix: true }))) this.#forgetFleet();
+      this.#rightsChanged.abort(new Refusal("denied", "The rights of this login have changed. Try again."));
+      this.#rightsChanged = new AbortController();
+    }
+    this.#rights = { text, readMs };
+  }
+
+  /** A store that has turned its users off takes any token. Behind the console's certificate that would give a login all rights. */
+  async #areUsersGone(): Promise<boolean> {
+    const { credentials } = this.#options.store;
+    if (credentials === undefined || "token" in credentials || !credentials.needsUsers) return false;
+    // An older etcd does not answer this, or only to root while it has users.
+    return (await this.client.auth.status(this).catch(() => undefined))?.enabled === false;
+  }
+
+  /** Each user may read its own roles, in each version of etcd. */
+  async #readRights(name: string): Promise<string> {
+    const { auth } = this.client;
+    try {
+      const { names } = await auth.userGet(name, this);
+      const roles = await Promise.all(
+        names.map((role) => (role === "root" ? undefined : auth.roleGet(role, this))),
+      );
+      return JSON.stringify([names, roles.map((role) => role?.permissions)]);
+    } catch (error) {
+      if (!(error instanceof ClientError) || isStoreAway(error) || isLoginRefused(error)) throw error;
+      // The name of a certificate need not be a user.
+      return error.detail;
+    }
+  }
+
+  async #mayRead(key: string, { prefix }: { readonly prefix: boolean }): Promise<boolean> {
+    try {
+      await this.client.range(key, { prefix, countOnly: true, serializable: true, signal: this.signal });
+      return true;
+    } catch (error) {
+      if (isDenied(error)) return false;
+      throw error;
+    }
+  }
+
+  #forgetFleet(): void {
+    this.#usedMs = undefined;
+    // Whoever has asked for a fleet that could not be read has the error.
+    this.#fleet.take()?.then(
+      (live) => live[Symbol.asyncDispose](),
+      () => undefined,
+    );
+  }
+}
+
+/** The store does not take this name and password, or wants one. */
+export function isLoginRefused(error: unknown): boolean {
+  if (["Unauthenticated", "AuthNotEnabled", "NoPasswordUser"].includes(errorCode(error) ?? "")) return true;
+  // etcd has no code for this one.
+  return error instanceof ClientError && error.detail.includes("authentication failed");
+}
