@@ -1,0 +1,15 @@
+import "./style/variables.css";
+import "./style/elements.css";
+import "./style/parts.css";
+import "./style/shell.css";
+import { render } from "preact";
+import { App } from "./shell/app.tsx";
+import { logInBySecret } from "./shell/login.tsx";
+import { reconnect, startStream } from "./shell/stream.ts";
+import { VIEWS } from "./views.ts";
+
+await logInBySecret();
+// An address that is pasted into an open tab does not load the page again.
+addEventListener("hashchange", async () => (await logInBySecret()) && reconnect());
+render(<App views={VIEWS} />, document.getElementById("app")!);
+startStream();

@@ -1,0 +1,13 @@
+import type { Frame } from "../../protocol/wire.ts";
+
+/** Cuts the text of a stream into its frames. A chunk may end anywhere, and each is searched once. */
+export class FrameReader {
+  #begun = "";
+
+  take(chunk: string): Frame[] {
+    const lines = chunk.split("\n");
+    lines[0] = this.#begun + lines[0];
+    this.#begun = lines.pop() ?? "";
+    return lines.filter((line) => line.startsWith("data:")).map((line) => JSON.parse(line.slice(5)));
+  }
+}

@@ -1,0 +1,76 @@
+/** How a view talks to the server. */
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { Header } from "../../protocol/header.ts";
+import { ACTIONS_PATH, type Problem } from "../../protocol/wire.ts";
+import { useCell } from "./cell.ts";
+import { type Answer, post } from "./post.ts";
+import { follow, header } from "./stream.ts";
+
+export interface Followed<State> {
+  /** Undefined: nothing has come yet, or this login may not see it any more. It stays while the stream or the store is away. */
+  readonly state: State | undefined;
+  /** Why the topic has failed. The server tries it again. */
+  readonly problem: Problem | undefined;
+}
+
+const NOTHING = { state: undefined, problem: undefined } as const;
+
+/**
+ * Follows the topic at `address` (see `addressOf()`). A page follows one topic at a time. `reduce` gets no state with the first message
+ * of each start, which is the whole. Without `reduce`, each message is the state.
+ */
+export function useTopic<State, Message = State>(
+  address: string,
+  reduce?: (state: State | undefined, message: Message) => State,
+): Followed<State> {
+  const [shown, show] = useState<Followed<State> & { readonly address?: string }>(NOTHING);
+  const reducer = useRef(reduce);
+  reducer.current = reduce;
+  useLayoutEffect(() => {
+    let state: State | undefined;
+    return follow({
+      address,
+      onMessage: (message, isWhole) => {
+        const before = isWhole ? undefined : state;
+        state = reducer.current ? reducer.current(before, message as Message) : (message as State);
+        show({ address, state, problem: undefined });
+      },
+      onProblem: (problem) => {
+        if (problem.code === "denied") state = undefined;
+        show({ address, state, problem });
+      },
+    });
+  }, [address]);
+  return shown.address === address ? shown : NOTHING;
+}
+
+export function useHeader(): Header | undefined {
+  return useCell(header);
+}
+
+/** Never rejects. Who aborts the signal ignores the answer. */
+export function act<Output>(name: string, input: unknown, signal?: AbortSignal): Promise<Answer<Output>> {
+  return post(ACTIONS_PATH + name, input, signal);
+}
+
+/** An action behind a button. `run` resolves with undefined if it has failed: `problem` then says why. */
+export function useAction<Input, Output>(name: string) {
+  const [state, setState] = useState<{ isBusy: boolean; problem?: Problem }>({ isBusy: false });
+  const run = async (input: Input): Promise<Output | undefined> => {
+    setState({ isBusy: true });
+    const answer = await act<Output>(name, input);
+    setState(answer.ok ? { isBusy: false } : { isBusy: false, problem: answer.problem });
+    return answer.ok ? answer.value : undefined;
+  };
+  return { run, isBusy: state.isBusy, problem: state.problem };
+}
+
+/** The browser's wall clock. The component is drawn again so often. */
+export function useNow(everyMs = 1_000): number {
+  const [, tick] = useState(0);
+  useEffect(() => {
+    const timer = setInterval(() => tick(Date.now()), everyMs);
+    return () => clearInterval(timer);
+  }, [everyMs]);
+  return Date.now();
+}

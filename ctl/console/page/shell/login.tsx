@@ -1,0 +1,61 @@
+import { useEffect, useRef, useState } from "preact/hooks";
+import { LOGIN_PATH, LOGOUT_PATH, type Login, type Problem } from "../../protocol/wire.ts";
+import { Notice } from "../parts/parts.tsx";
+import { post } from "./post.ts";
+import { header, reconnect } from "./stream.ts";
+
+export function LoginForm() {
+  const [state, setState] = useState<{ isBusy?: boolean; problem?: Problem }>({});
+  const [user, password] = [useRef<HTMLInputElement>(null), useRef<HTMLInputElement>(null)];
+  useEffect(() => user.current?.focus(), [user]);
+  const submit = async (event: Event) => {
+    event.preventDefault();
+    if (state.isBusy) return;
+    setState({ isBusy: true });
+    const login = {
+      user: user.current?.value ?? "",
+      password: password.current?.value ?? "",
+    } satisfies Login;
+    const answer = await post(LOGIN_PATH, login);
+    setState(answer.ok ? {} : { problem: answer.problem });
+    if (!answer.ok) password.current?.select();
+    // What the page holds was for the one before.
+    else if (header.value !== undefined && header.value.user !== login.user) location.reload();
+    else reconnect();
+  };
+  return (
+    <form class="login card stack" onSubmit={submit}>
+      <div>
+        <h1>Log in</h1>
+        <p class="muted">Use your login for the store. You have the same rights here as with logctl.</p>
+      </div>
+      <label class="field">
+        User
+        <input ref={user} name="user" autocomplete="username" autocapitalize="none" required />
+      </label>
+      <label class="field">
+        Password
+        <input ref={password} name="password" type="password" autocomplete="current-password" required />
+      </label>
+      {state.problem && <Notice tone="bad" title={state.problem.message} isAlert />}
+      <button type="submit" class="primary">
+        {state.isBusy ? "Logging in…" : "Log in"}
+      </button>
+    </form>
+  );
+}
+
+/** Takes the secret out of the address, and so out of the browser's history. False: the address has none. */
+export async function logInBySecret(): Promise<boolean> {
+  const secret = /^#secret=(.+)$/.exec(location.hash)?.[1];
+  if (secret === undefined) return false;
+  history.replaceState(null, "", "#/fleet");
+  await post(LOGIN_PATH, { secret } satisfies Login);
+  return true;
+}
+
+/** The page is loaded anew, so that it keeps nothing of what it has shown. */
+export async function logOut(): Promise<void> {
+  await post(LOGOUT_PATH, {});
+  location.reload();
+}

@@ -1,0 +1,33 @@
+import type { Problem } from "../../protocol/wire.ts";
+
+export type Answer<Value> =
+  | { readonly ok: true; readonly value: Value }
+  | { readonly ok: false; readonly problem: Problem };
+
+const ANSWER_MS_MAX = 120_000;
+const NO_ANSWER: Problem = {
+  code: "failed",
+  message: "The console did not answer. Look whether it was done before you try again.",
+};
+
+/** Never rejects. Who aborts the signal ignores the answer. */
+export async function post<Value>(path: string, body: unknown, stop?: AbortSignal): Promise<Answer<Value>> {
+  try {
+    const response = await fetch(path, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify(body),
+      signal: AbortSignal.any([AbortSignal.timeout(ANSWER_MS_MAX), ...(stop ? [stop] : [])]),
+    });
+    if (response.ok) return { ok: true, value: await response.json() };
+    return { ok: false, problem: (await problemIn(response)) ?? NO_ANSWER };
+  } catch {
+    return { ok: false, problem: NO_ANSWER };
+  }
+}
+
+/** Undefined: the answer is not the console's, but a proxy's. */
+export async function problemIn(response: Response): Promise<Problem | undefined> {
+  const body = await response.json().catch(() => undefined);
+  return typeof body?.code === "string" && typeof body.message === "string" ? body : undefined;
+}

@@ -1,0 +1,126 @@
+/** The page's one stream. It carries the header, and the topic of the view that is shown. */
+import type { Header } from "../../protocol/header.ts";
+import { BEAT_EVERY_MS, type Frame, HEADER_TOPIC, type Problem, STREAM_PATH } from "../../protocol/wire.ts";
+import { Cell } from "./cell.ts";
+import { FrameReader } from "./frames.ts";
+import { problemIn } from "./post.ts";
+
+export interface Follower {
+  readonly address: string;
+  /** `isWhole`: it is the first since the topic has started. */
+  readonly onMessage: (message: unknown, isWhole: boolean) => void;
+  readonly onProblem: (problem: Problem) => void;
+}
+
+export type Link =
+  | { readonly kind: "open" }
+  /** Nothing has come since then, by the browser's clock. */
+  | { readonly kind: "broken"; readonly sinceMs: number }
+  | { readonly kind: "refused"; readonly problem: Problem };
+
+const RETRY = { firstMs: 250, maxMs: 5_000 } as const;
+/** A stream that is back at the second try is not worth a word. */
+const QUIET_TRIES = 1;
+const SILENCE_MS_MAX = 3 * BEAT_EVERY_MS;
+/** A browser has six connections to a server for all its tabs, and hosts report faster while a page looks. So a hidden tab lets go. */
+const HIDDEN_MS_MAX = 5_000;
+const OPEN: Link = { kind: "open" };
+
+export const link = new Cell<Link>(OPEN);
+export const header = new Cell<Header | undefined>(undefined);
+/** The server has another build of the page than this one. */
+export const isOutdated = new Cell(false);
+
+let follower: Follower | undefined;
+let running: AbortController | undefined;
+let build: string | undefined;
+let heardAtMs = Date.now();
+let hiddenTimer: number | undefined;
+
+/** Takes the place of who has followed so far. Returns what ends it. */
+export function follow(next: Follower): () => void {
+  follower = next;
+  reconnect();
+  return () => {
+    if (follower !== next) return;
+    follower = undefined;
+    reconnect();
+  };
+}
+
+/** Opens a new stream. One view that goes and another that comes cost one request. */
+export function reconnect(): void {
+  running?.abort();
+  running = new AbortController();
+  const { signal } = running;
+  setTimeout(() => void keepOpen(signal));
+}
+
+/** Opens the stream, and keeps it open while the page is visible. */
+export function startStream(): void {
+  const look = () => {
+    clearTimeout(hiddenTimer);
+    if (document.hidden) hiddenTimer = setTimeout(() => running?.abort(), HIDDEN_MS_MAX);
+    else if (running?.signal.aborted) reconnect();
+  };
+  document.addEventListener("visibilitychange", look);
+  reconnect();
+  look();
+}
+
+async function keepOpen(signal: AbortSignal): Promise<void> {
+  for (let tries = 0; !signal.aborted; tries += 1) {
+    const beganAtMs = Date.now();
+    const problem = await readStream(signal);
+    if (signal.aborted) return;
+    if (Date.now() - beganAtMs > RETRY.maxMs && heardAtMs > beganAtMs) tries = 0;
+    if (problem !== undefined) link.set({ kind: "refused", problem });
+    else if (tries >= QUIET_TRIES) link.set({ kind: "broken", sinceMs: heardAtMs });
+    const waitMs = Math.min(RETRY.maxMs, RETRY.firstMs * 2 ** tries);
+    await new Promise((resolve) => setTimeout(resolve, waitMs));
+  }
+}
+
+/** Resolves when the stream has ended, with why the server has refused it, if it has. */
+async function readStream(stop: AbortSignal): Promise<Problem | undefined> {
+  const silent = new AbortController();
+  const watch = () => setTimeout(() => silent.abort(), SILENCE_MS_MAX);
+  let timer = watch();
+  try {
+    const signal = AbortSignal.any([stop, silent.signal]);
+    const response = await fetch(STREAM_PATH + (follower?.address ?? HEADER_TOPIC), { signal });
+    if (!response.ok || response.body === null) return await problemIn(response);
+    const chunks = response.body.pipeThrough(new TextDecoderStream()).getReader();
+    const [frames, take] = [new FrameReader(), frameTaker()];
+    for (let read = await chunks.read(); !read.done && !stop.aborted; read = await chunks.read()) {
+      clearTimeout(timer);
+      [timer, heardAtMs] = [watch(), Date.now()];
+      for (const frame of frames.take(read.value)) take(frame);
+    }
+  } catch {
+    // A browser tells no reason that a person could use.
+  } finally {
+    clearTimeout(timer);
+    silent.abort();
+  }
+  return undefined;
+}
+
+function frameTaker(): (frame: Frame) => void {
+  let isWhole = true;
+  return (frame) => {
+    if (frame.kind === "hello") {
+      build ??= frame.page;
+      isOutdated.set(frame.page !== build);
+      link.set(OPEN);
+    } else if (frame.kind === "message" && frame.topic === HEADER_TOPIC) {
+      header.set(frame.message as Header);
+    } else if (frame.kind === "message") {
+      follower?.onMessage(frame.message, isWhole);
+      isWhole = false;
+    } else if (frame.kind === "problem" && frame.topic !== HEADER_TOPIC) {
+      follower?.onProblem(frame.problem);
+      isWhole = true;
+    }
+  };
+}
