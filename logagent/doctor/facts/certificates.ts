@@ -1,7 +1,8 @@
-import { X509Certificate } from "node:crypto";
+import type { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { isIP } from "node:net";
-import { connect, type DetailedPeerCertificate, type TLSSocket } from "node:tls";
+import { connect } from "node:tls";
+import { chainOf, lifeOf } from "../../../base/certificate-chain.ts";
 import { type HostPort, hostPortText } from "../../../base/host-port.ts";
 import type { TlsFiles } from "../../../base/tls-files.ts";
 import type { Abortable } from "../../../base/until-aborted.ts";
@@ -9,19 +10,11 @@ import type { Peer } from "../judge/connections.ts";
 import type { CertificateFacts } from "../judge/time.ts";
 import { command } from "../judge/words.ts";
 
-const CHAIN_MAX = 8;
-
 export function certificateFacts(
   certificate: X509Certificate,
   place: Pick<CertificateFacts, "where" | "shownBy">,
 ): CertificateFacts {
-  const name = certificate.subject?.split("\n").at(-1) ?? "without a subject";
-  return {
-    ...place,
-    name,
-    fromMs: certificate.validFromDate.getTime(),
-    toMs: certificate.validToDate.getTime(),
-  };
+  return { ...place, ...lifeOf(certificate) };
 }
 
 /** The certificate of a server, and those of its authorities. Rejects if the connection fails. */
@@ -43,18 +36,6 @@ export async function serverCertificates(
   } finally {
     socket.on("error", () => undefined).destroy();
   }
-}
-
-function chainOf(socket: TLSSocket): readonly X509Certificate[] {
-  const chain = new Set<DetailedPeerCertificate>();
-  // The last one is its own issuer.
-  for (
-    let at = socket.getPeerCertificate(true);
-    at?.raw !== undefined && !chain.has(at) && chain.size < CHAIN_MAX;
-    at = at.issuerCertificate
-  )
-    chain.add(at);
-  return [...chain].map(({ raw }) => new X509Certificate(raw));
 }
 
 function showing(address: HostPort | { readonly path: string }): string {

@@ -1,4 +1,5 @@
 /** The clock, and the certificates that run out by it. */
+import { isRenewalLate } from "../../../base/renewal.ts";
 import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
 import { install } from "./mends.ts";
 import type { Subject } from "./subject.ts";
@@ -8,9 +9,6 @@ import { durationText } from "./words.ts";
 const SKEW_MS_MAX = 5_000;
 /** Kafka refuses records that are so far ahead (message.timestamp.after.max.ms), and the agent has to give them another time. */
 const SKEW_MS_FAILED = 3_600_000;
-const RENEW_MS = 30 * 86_400_000;
-/** A certificate that lasts only days is renewed by a program. It is late when no more than this share of its life is left. */
-const RENEW_SHARE = 0.2;
 
 export interface ClockFacts {
   /** A text: why the kernel has not told. */
@@ -68,7 +66,7 @@ export function judgeCertificates(
         advice: "Look at this machine's clock.",
         commands: ["date -u", shownBy],
       });
-    const isLate = toMs - nowMs < Math.min(RENEW_MS, (toMs - fromMs) * RENEW_SHARE);
+    const isLate = isRenewalLate({ fromMs, toMs }, nowMs);
     return isLate ? warning(`${what} expires in ${durationText(toMs - nowMs)}`, renew) : [];
   });
   const first = certificates.reduce((a, b) => (b.toMs < a.toMs ? b : a));
