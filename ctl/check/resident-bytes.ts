@@ -38,13 +38,13 @@ async function fetchMetrics(options: StoreClientOptions, signal: AbortSignal): P
 }
 
 async function request(options: StoreClientOptions, signal: AbortSignal): Promise<IncomingMessage> {
-  const { address, socket, tls } = parseEndpoint(options.endpoints[0] ?? "", options);
+  const { address, socket, tls, text } = parseEndpoint(options.endpoints[0] ?? "", options);
   const place =
     socket === undefined ? splitHostPort(address) : { socketPath: socket.path, host: socket.serverName };
   const plain = { ...place, path: "/metrics", agent: false, signal };
   if (!tls) return new Promise((resolve, reject) => http.get(plain, resolve).on("error", reject));
   const { skipVerify, ...files } =
-    (typeof options.tls === "function" ? await options.tls() : options.tls) ?? {};
+    (typeof options.tls === "function" ? await options.tls({ text }) : options.tls) ?? {};
   // TLS has no place for an address where it names the server.
   const servername = isIP(place.host) === 0 ? place.host : "";
   const secure = { ...plain, ...files, servername, rejectUnauthorized: skipVerify !== true };
