@@ -22,7 +22,7 @@ export interface Token {
 }
 
 const NO_TOKEN = "";
-const NOT_ENABLED = "etcdserver: authentication is not enabled";
+export const NOT_ENABLED = "etcdserver: authentication is not enabled";
 
 /** The token that the store gives for a name and a password (rpc.proto Authenticate), fetched when first needed. */
 export class AuthToken {

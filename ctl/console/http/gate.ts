@@ -1,9 +1,9 @@
 import { hash, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { z } from "zod";
-import { errorCode } from "../../../base/errors.ts";
+import { NOT_ENABLED } from "../../../store/client/auth-token.ts";
 import { StoreClient } from "../../../store/client/client.ts";
-import { isDenied } from "../../../store/client/client-error.ts";
+import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import { LoginBrake } from "./login-brake.ts";
 import { isStoreAway, Refusal } from "./refusal.ts";
 import { type Requester, requesterOf } from "./requester.ts";
@@ -136,7 +136,8 @@ export class Gate {
     try {
       await client.get(prefix, { serializable: true, signal: new AbortController().signal });
     } catch (error) {
-      if (errorCode(error) === "AuthNotEnabled") throw new Refusal("refused", WORDS.nobodyToLogIn);
+      if (error instanceof ClientError && error.detail === NOT_ENABLED)
+        throw new Refusal("refused", WORDS.nobodyToLogIn);
       if (isLoginRefused(error)) return undefined;
       if (!isDenied(error)) throw error;
     }

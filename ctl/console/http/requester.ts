@@ -28,7 +28,8 @@ export function requesterOf({ headers, socket }: Arrival): Requester {
   const origin = URL.parse(headers.origin ?? "");
   const scheme = origin?.protocol ?? `${listOf(headers["x-forwarded-proto"])[0]}:`;
   // A name that somebody has pointed at 127.0.0.1 is no name of the loopback (DNS rebinding).
-  const isCalledLocal = hasLoopbackName(origin ?? URL.parse(`http://${headers.host}`));
+  const isCalledLocal =
+    hasLoopbackName(URL.parse(`http://${headers.host}`)) && (origin === null || hasLoopbackName(origin));
   const isPlainOnNetwork = scheme === "http:" && !isCalledLocal;
   return {
     address: (isNear && listOf(headers["x-forwarded-for"]).at(-1)) || peer,

@@ -1,6 +1,6 @@
 import type { Clock } from "../../../base/clock.ts";
-import { errorCode } from "../../../base/errors.ts";
 import { SharedPromise } from "../../../base/shared-promise.ts";
+import { NOT_ENABLED } from "../../../store/client/auth-token.ts";
 import { StoreClient, type StoreClientOptions } from "../../../store/client/client.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import { LiveKeys } from "../../fleet/live-keys.ts";
@@ -192,7 +192,11 @@ export class StoreUser implements Disposable {
 
 /** The store does not take this name and password, or wants one. */
 export function isLoginRefused(error: unknown): boolean {
-  if (["Unauthenticated", "AuthNotEnabled", "NoPasswordUser"].includes(errorCode(error) ?? "")) return true;
-  // etcd has no code for this one.
-  return error instanceof ClientError && error.detail.includes("authentication failed");
+  if (!(error instanceof ClientError)) return false;
+  // A user without a password is refused in other words.
+  return (
+    error.code === "Unauthenticated" ||
+    error.detail === NOT_ENABLED ||
+    error.detail.includes("authentication failed")
+  );
 }
