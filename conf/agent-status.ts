@@ -133,6 +133,8 @@ export const agentStatusSchema = z.object({
     /** Of the oldest byte in the agent that was read and not acknowledged; 0 when there is none. */
     oldestUnackedAgeMs: z.number().min(0),
   }),
+  /** Lines acknowledged in a second, over the last ten to twenty. Absent: an older agent, or one that has just started. */
+  linesPerSecond: z.number().min(0).optional(),
   /** The tasks with problems first, then those furthest behind, then those without a file. */
   worst: z.array(statusTaskSchema).max(STATUS_WORST_TASKS_MAX),
   /** The newest first, those of earlier runs among them. Absent: an agent older than this field. */

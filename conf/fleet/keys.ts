@@ -38,9 +38,19 @@ export function groupListKey(prefix: string, group: string): string {
   return `${groupsFolder(prefix)}${group}/${CONFIG_NAME}`;
 }
 
-/** The one small key that makes staged values valid. It lies in the folder of `all`, which every agent watches. */
+/** The folder of the group `all`, with a slash at its end. Every agent watches it. */
+export function commonFolder(prefix: string): string {
+  return `${groupsFolder(prefix)}${ALL}/`;
+}
+
+/** Where a console asks for fresh statuses: see figures-wish.ts. */
+export function figuresKey(prefix: string): string {
+  return `${commonFolder(prefix)}figures`;
+}
+
+/** The one small key that makes staged values valid. */
 export function switchKey(prefix: string): string {
-  return `${groupsFolder(prefix)}${ALL}/rollout`;
+  return `${commonFolder(prefix)}rollout`;
 }
 
 export function stagedKey(key: string): string {

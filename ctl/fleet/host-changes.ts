@@ -1,6 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { Wakeable } from "../../base/wakeable.ts";
-import { groupsFolder } from "../../conf/fleet/keys.ts";
+import { figuresKey, groupsFolder } from "../../conf/fleet/keys.ts";
 import type { LiveKeys } from "./live-keys.ts";
 
 /** Which hosts need another look. One status in ten thousand then costs as much as one. */
@@ -12,7 +12,8 @@ export class HostChanges implements Disposable {
   constructor(live: LiveKeys, clock: Pick<Clock, "sleep">) {
     const { prefix } = live.current;
     this.#wakeable = new Wakeable(clock);
-    this.#listening = live.listen((keys) => {
+    this.#listening = live.listen((changed) => {
+      const keys = changed?.filter((key) => key !== figuresKey(prefix));
       if (keys === undefined || keys.some((key) => key.startsWith(groupsFolder(prefix))))
         this.#changed = "all";
       for (const key of keys ?? []) {

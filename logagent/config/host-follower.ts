@@ -1,6 +1,9 @@
+import { wishedEveryMs } from "../../conf/fleet/figures-wish.ts";
 import type { Host } from "../../conf/fleet/host-lists.ts";
 import {
   ALL,
+  commonFolder,
+  figuresKey,
   groupListKey,
   groupsFolder,
   settingOfKey,
@@ -44,6 +47,8 @@ export interface HostFollowerDeps extends Pick<KeyFollowerDeps, "onFailure" | "c
   readonly store: Pick<StoreClient, "txn" | "watch">;
   readonly host: FollowedHost;
   readonly onRead: (read: HostRead, signal: AbortSignal) => Promise<void>;
+  /** Told how often a console asks for the status. Undefined: none does. */
+  readonly onWish?: ((everyMs: number | undefined) => void) | undefined;
 }
 
 /**
@@ -64,6 +69,7 @@ export class HostFollower {
   #isReached = false;
   /** Of the last read. */
   #keys: ReadonlyMap<string, KeyValue> = new Map();
+  #revision = 0;
 
   constructor(deps: HostFollowerDeps) {
     this.#deps = deps;
@@ -118,15 +124,24 @@ export class HostFollower {
     this.#isOwnOnly = !hasFleet || this.#isOwnNext;
     this.#isOwnNext = false;
     if (this.#isOwnOnly) return [{ key: keys.list }];
-    const groups = this.#groups.map((group) => groupListKey(keys.prefix, group));
-    const others = [keys.groups, keys.questions, ...groups].map((key) => ({ key, prefix: true }));
-    return [{ key: keys.list, prefix: true }, ...others, { key: switchKey(keys.prefix) }];
+    const groups = this.#groups.flatMap((group) => (group === ALL ? [] : groupListKey(keys.prefix, group)));
+    const others = [keys.groups, keys.questions, ...groups, commonFolder(keys.prefix)].map((key) => ({
+      key,
+      prefix: true,
+    }));
+    return [{ key: keys.list, prefix: true }, ...others];
   }
 
   /** A rollout is nothing to a host until it has a staged key and the switch reaches it. So a step of 1 % makes 1 % of the hosts read. */
   #matters({ type, kv }: WatchEvent): boolean {
     const { host } = this.#deps;
     const key = kv.key.toString("utf8");
+    if (key === figuresKey(host.keys.prefix)) {
+      // The event says it all, so a page that opens makes no host read.
+      if (kv.modRevision > this.#revision)
+        this.#deps.onWish?.(type === "put" ? wishedEveryMs(kv) : undefined);
+      return false;
+    }
     if (key === switchKey(host.keys.prefix)) this.#isReached ||= type === "put" && reaches(kv, host);
     else if (type === "put" && isStagedKey(key, host)) this.#hasStaged = true;
     else return true;
@@ -143,11 +158,14 @@ export class HostFollower {
             keys: withEvents(this.#keys, complete.events),
             readMs: YIELD.unaskedMs,
           };
-    this.#keys = keys;
+    [this.#keys, this.#revision] = [keys, revision];
+    this.#deps.onWish?.(wishedEveryMs(keys.get(figuresKey(host.keys.prefix))));
     this.#hasStaged = [...keys.keys()].some((key) => isStagedKey(key, host));
     this.#isReached = reaches(keys.get(switchKey(host.keys.prefix)), host);
     this.#isDenied = this.#isOwnOnly && host.hasFleet;
-    const covers = (key: string) => ranges.some((range) => range.key === key);
+    const common = commonFolder(host.keys.prefix);
+    const covers = (key: string) =>
+      ranges.some((range) => range.key === (key.startsWith(common) ? common : key));
     const read = { revision, keys, deleted: deletedKeys(events, revision), covers };
     await onRead({ ...read, yieldMs: this.#yieldMs(events, readMs), isFirst: events.length === 0 }, signal);
     return revision;

@@ -13,7 +13,7 @@ import type { ConnectionState } from "../../store/client/types.ts";
 import type { ConfigState, KeyState } from "../status/config-state.ts";
 import { NO_CONFIG } from "../status/config-state.ts";
 import { appliedConfig } from "./applied-config.ts";
-import { type FollowedHost, HostFollower, type HostRead } from "./host-follower.ts";
+import { type FollowedHost, HostFollower, type HostFollowerDeps, type HostRead } from "./host-follower.ts";
 import { readingOf } from "./host-reading.ts";
 import { lostKeys, markSeen, placeOfValue } from "./key-history.ts";
 import {
@@ -28,7 +28,7 @@ import {
 import { LastGoodWriter } from "./last-good-writer.ts";
 import { StoreContact } from "./store-contact.ts";
 
-export interface RemoteConfigDeps {
+export interface RemoteConfigDeps extends Pick<HostFollowerDeps, "onWish"> {
   readonly source: Pick<StoreClient, "get" | "txn" | "watch">;
   readonly host: FollowedHost;
   /** Throws CodedError "EBADCONFIG" for lists with any mistake. */
@@ -78,6 +78,7 @@ export class RemoteConfig {
       store: deps.source,
       host: deps.host,
       onRead: (read, signal) => this.#onRead(read, signal),
+      onWish: deps.onWish,
       onFailure: (error) => this.#contact.failed(errorMessage(error)),
       clock,
       random: deps.random,

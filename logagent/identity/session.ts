@@ -135,6 +135,7 @@ export class Session {
         if (this.config.state.applied === undefined)
           log.info({ ip, revision, entries: entries.length }, "agent is ready");
       },
+      onWish: (everyMs) => this.status.wished(everyMs),
       onChange: (yieldMs) => {
         this.status.changed(yieldMs);
         if (this.config.keyState !== toldState) onChange();

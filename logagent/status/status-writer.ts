@@ -10,10 +10,12 @@ import type { StoreClient } from "../../store/client/client.ts";
 import { ignoreRefusal } from "../../store/client/client-error.ts";
 import type { LeaseKeeper } from "../../store/client/lease-keeper.ts";
 import { encodeStatus } from "./build-status.ts";
+import { LineRate } from "./line-rate.ts";
 import { notableFigures } from "./notable-figures.ts";
 import type { PreviousLease } from "./previous-lease.ts";
 import { RivalKey } from "./rival-key.ts";
 import { type ClaimResult, claimStatusKey } from "./status-key.ts";
+import { WishedTurns } from "./wished-turns.ts";
 import { WriteBudget } from "./write-budget.ts";
 
 export interface StatusWriterDeps {
@@ -90,6 +92,8 @@ export class StatusWriter {
   #beatAtMs: number | undefined;
   #alertUntilMs = 0;
   readonly #rival: RivalKey;
+  readonly #rate = new LineRate();
+  readonly #turns: WishedTurns;
   readonly #budgets = {
     notable: new WriteBudget(BUDGETS.notable),
     routine: new WriteBudget(BUDGETS.routine),
@@ -98,6 +102,7 @@ export class StatusWriter {
   constructor(deps: StatusWriterDeps) {
     this.#deps = deps;
     this.#loop = new Wakeable(deps.clock);
+    this.#turns = new WishedTurns(deps.random);
     this.#rival = new RivalKey({ client: deps.client, statusKey: deps.key, clock: deps.clock });
   }
 
@@ -112,6 +117,12 @@ export class StatusWriter {
     const isHeld = this.#heldUntilMs > nowMs;
     this.#heldUntilMs = isHeld ? Math.min(this.#heldUntilMs, nowMs + delayMs) : nowMs + delayMs;
     this.#loop.wake();
+  }
+
+  /** A console asks for the status so often. Undefined: none does. */
+  wished(everyMs: number | undefined): void {
+    this.#turns.ask(everyMs, this.#deps.clock.monotonicMs());
+    if (everyMs !== undefined) this.#loop.wake();
   }
 
   /** The store was reached anew. It may have been restored from a backup that has our lease and an old status. */
@@ -152,10 +163,13 @@ export class StatusWriter {
     };
     const atMs = clock.monotonicMs();
     const isNews = this.#isNews(next, atMs);
-    if (!isNews && !this.#areFiguresDue(next, atMs)) return true;
+    // The rate goes with each write, and is the reason for none.
+    const linesPerSecond = this.#rate.look(status.totals.linesAcked, atMs);
+    const isWished = this.#turns.take(atMs);
+    if (!isNews && !this.#areFiguresDue(next, atMs) && !isWished) return true;
     if (next.config !== this.#written?.config)
       for (const budget of Object.values(this.#budgets)) budget.fill();
-    if (!(await this.#write(encodeStatus(status), lease, signal))) return false;
+    if (!(await this.#write(encodeStatus({ ...status, linesPerSecond }), lease, signal))) return false;
     if (next.flags !== this.#written?.flags) this.#alertUntilMs = 0;
     if (this.#written && next.config !== this.#written.config) this.#alertUntilMs = atMs + FLAGS_MS;
     if (isNews) this.#settledAtMs = atMs + SETTLE_MS;
@@ -186,7 +200,8 @@ export class StatusWriter {
     const { clock } = this.#deps;
     const beatMs = Math.ceil((this.#beatAtMs ?? Number.POSITIVE_INFINITY) - clock.monotonicMs());
     const lookMs = clock.monotonicMs() < this.#alertUntilMs ? ALERT_LOOK_MS : LOOK_MS;
-    return Math.max(0, Math.min(untilGridMs(clock, lookMs), this.#untilSettledMs(), beatMs));
+    const turnMs = untilBeatMs(clock, this.#turns.dueAtMs - clock.monotonicMs());
+    return Math.max(0, Math.min(untilGridMs(clock, lookMs), this.#untilSettledMs(), beatMs, turnMs));
   }
 
   #untilSettledMs(): number {
