@@ -1,0 +1,114 @@
+import "./fleet.css";
+import { useMemo } from "preact/hooks";
+import { type FleetMessage, FORGET_ACTION, type ForgetHosts, type HostRow } from "../../protocol/fleet.ts";
+import { countedText, durationText } from "../parts/format.ts";
+import { Empty, Loading, Title } from "../parts/parts.tsx";
+import { Pending, ProblemNotice } from "../parts/problem.tsx";
+import type { ViewProps } from "../shell/app.tsx";
+import { useAction, useNow, useTopic } from "../shell/hooks.ts";
+import { go, hrefOf } from "../shell/route.ts";
+import { FilterBar, totalOf } from "./filter-bar.tsx";
+import { type Filters, type FleetState, groupsOf, selectHosts, withMessage } from "./fleet-state.ts";
+import { HostList } from "./host-list.tsx";
+import { Trends } from "./trends.tsx";
+
+export function FleetView({ route: { query } }: ViewProps) {
+  const { state: fleet, problem } = useTopic<FleetState, FleetMessage>("fleet", (state, message) =>
+    withMessage(state, message, Date.now()),
+  );
+  const filters = useMemo(() => {
+    const named = (name: keyof Filters) => query.get(name) ?? "";
+    return { state: named("state"), group: named("group"), q: named("q"), sort: named("sort") };
+  }, [query]);
+  const total = fleet && totalOf(fleet.counts);
+  return (
+    <>
+      <Title text="Fleet" actions={total ? <Pace everyMs={fleet.everyMs} /> : undefined}>
+        {total ? <p class="muted">{verdictOf(total, fleet.counts.healthy)}</p> : null}
+      </Title>
+      {fleet === undefined && <Pending what="the fleet" problem={problem} />}
+      {fleet && problem?.code !== "store-away" && <ProblemNotice problem={problem} />}
+      {total === 0 && <NoHosts />}
+      {total ? <Trends samples={fleet.samples} /> : null}
+      {total ? <Hosts fleet={fleet} filters={filters} /> : null}
+    </>
+  );
+}
+
+function Hosts({ fleet, filters }: { readonly fleet: FleetState; readonly filters: Filters }) {
+  const { hosts, hasMore } = fleet;
+  const nowMs = useNow() + fleet.skewMs;
+  const { rows, counts } = useMemo(() => selectHosts(hosts, filters), [hosts, filters]);
+  const groups = useMemo(() => groupsOf(hosts), [hosts]);
+  const isWhole = filters.group === "" && filters.q === "";
+  const change = (changed: Partial<Filters>) =>
+    go(hrefOf(["fleet"], { ...filters, ...changed }), { replaces: "q" in changed });
+  return (
+    <section class="card" aria-label="Hosts" aria-busy={hasMore}>
+      <FilterBar
+        filters={filters}
+        counts={isWhole ? fleet.counts : counts}
+        groups={groups}
+        onChange={change}
+      />
+      <p class="unseen" role="status">
+        {!isWhole && `${countedText(rows.length, "host")} found`}
+      </p>
+      {filters.state === "down" && <Forget gone={rows.filter(({ isGone }) => isGone)} />}
+      {rows.length > 0 && (
+        <HostList rows={rows} nowMs={nowMs} sort={filters.sort} onSort={(sort) => change({ sort })} />
+      )}
+      {rows.length === 0 && hasMore && <Loading what="the other hosts" />}
+      {rows.length === 0 && !hasMore && (
+        <Empty title="No host matches">
+          <a href={hrefOf(["fleet"])}>Show all hosts</a>
+        </Empty>
+      )}
+    </section>
+  );
+}
+
+function Forget({ gone }: { readonly gone: readonly HostRow[] }) {
+  const { run, isBusy, problem } = useAction<ForgetHosts, object>(FORGET_ACTION);
+  if (gone.length === 0) return null;
+  return (
+    <div class="forget row">
+      <p class="muted">
+        The store has no key of {countedText(gone.length, "host")} here. Only the console remembers such a
+        host, until it is back or you forget it.
+      </p>
+      <button type="button" disabled={isBusy} onClick={() => run({ ids: gone.map(({ id }) => id) })}>
+        Forget {countedText(gone.length, "host")}
+      </button>
+      <ProblemNotice problem={problem} />
+    </div>
+  );
+}
+
+function Pace({ everyMs }: Pick<FleetState, "everyMs">) {
+  return (
+    <p class="pace muted small">
+      {everyMs === undefined
+        ? "Trouble shows soon. The figures of a calm host may be 10 min old."
+        : `Hosts report every ${durationText(everyMs)} while you look.`}
+    </p>
+  );
+}
+
+function NoHosts() {
+  return (
+    <div class="card">
+      <Empty title="No agent has reported yet">
+        Start <code>logagent</code> on a server, with this store in its <code>store.endpoints</code>. It shows
+        here at once. If agents run already, <code>logagent doctor</code> on one of them says what is in the
+        way.
+      </Empty>
+    </div>
+  );
+}
+
+function verdictOf(total: number, healthy: number): string {
+  const hosts = countedText(total, "host");
+  if (healthy === total) return total === 1 ? `${hosts}, healthy` : `${hosts}, all healthy`;
+  return `${hosts}, ${countedText(total - healthy, "needs", "need")} a look`;
+}

@@ -1,0 +1,155 @@
+/** A table that draws only the rows near the screen. The page itself scrolls, so that a phone has no box within a box. */
+import type { RefObject } from "preact";
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import type { HostRow } from "../../protocol/fleet.ts";
+import { Icon } from "../parts/icon.tsx";
+import { HostCells } from "./host-cells.tsx";
+import { drawnRows, offsetsOf } from "./row-window.ts";
+
+/** In rem, so that they grow with the reader's letters. A row that needs a person has a second line, for what to do. */
+const HEIGHTS = { wide: { calm: 2.25, troubled: 3.375 }, narrow: { calm: 3.5, troubled: 7.75 } } as const;
+/** As in fleet.css. */
+const NARROW = matchMedia("(max-width: 900px)");
+/** Rows are drawn so far beyond the screen, in rem. The list is drawn anew after half of that. */
+const MARGIN = 24;
+const STEPS: Readonly<Record<string, number>> = {
+  ArrowDown: 1,
+  ArrowUp: -1,
+  PageDown: 15,
+  PageUp: -15,
+  End: Number.POSITIVE_INFINITY,
+  Home: Number.NEGATIVE_INFINITY,
+};
+
+const COLUMNS = [
+  { name: "host", label: "Host", sort: "host" },
+  { name: "state", label: "State", sort: "" },
+  { name: "why", label: "Why, and what to do" },
+  { name: "groups", label: "Groups" },
+  { name: "rate number", label: "Lines/s", sort: "rate" },
+  { name: "behind number", label: "Behind", sort: "behind" },
+  { name: "wait number", label: "Wait", sort: "wait" },
+  { name: "age number", label: "Reported", sort: "age" },
+] as const;
+
+interface Props {
+  readonly rows: readonly HostRow[];
+  /** By the server's clock. */
+  readonly nowMs: number;
+  readonly sort: string;
+  readonly onSort: (sort: string) => void;
+}
+
+export function HostList({ rows, nowMs, sort, onSort }: Props) {
+  const body = useRef<HTMLTableSectionElement>(null);
+  const { from, to, isNarrow } = useSight(body);
+  const offsets = useMemo(() => {
+    const heights = HEIGHTS[isNarrow ? "narrow" : "wide"];
+    return offsetsOf(rows, (row) => (row.next === undefined ? heights.calm : heights.troubled));
+  }, [rows, isNarrow]);
+  const bytesMax = useMemo(() => rows.reduce((most, row) => Math.max(most, row.bytesBehind ?? 0), 1), [rows]);
+  const { current, handlers } = useCurrentRow(body, rows);
+  return (
+    <table class="hosts" aria-rowcount={rows.length + 1}>
+      <caption class="unseen">Hosts. The arrow keys, Home and End move among them.</caption>
+      <Heads sort={sort} onSort={onSort} />
+      <tbody ref={body} style={{ height: `${offsets.at(-1)}rem` }} {...handlers}>
+        {drawnRows(offsets, { from, to, kept: current }).map((index) => {
+          const [row, top] = [rows[index]!, offsets[index]!];
+          const place = { top: `${top}rem`, height: `${offsets[index + 1]! - top}rem` };
+          return (
+            <tr
+              key={row.key}
+              data-key={row.key}
+              data-health={row.health}
+              aria-rowindex={index + 2}
+              style={place}
+            >
+              <HostCells row={row} nowMs={nowMs} bytesMax={bytesMax} isCurrent={index === current} />
+            </tr>
+          );
+        })}
+      </tbody>
+    </table>
+  );
+}
+
+function Heads({ sort, onSort }: Pick<Props, "sort" | "onSort">) {
+  const direction = sort === "host" ? "ascending" : "descending";
+  return (
+    <thead>
+      <tr aria-rowindex={1}>
+        {COLUMNS.map((column) => {
+          const by = "sort" in column ? column.sort : undefined;
+          return (
+            <th
+              key={column.name}
+              scope="col"
+              class={column.name}
+              aria-sort={by === sort ? direction : undefined}
+            >
+              {by === undefined ? (
+                column.label
+              ) : (
+                <button type="button" onClick={() => onSort(by)}>
+                  {column.label}
+                  {by === sort && <Icon name={sort === "host" ? "up" : "down"} />}
+                </button>
+              )}
+            </th>
+          );
+        })}
+      </tr>
+    </thead>
+  );
+}
+
+/** The part of the list that is on or near the screen, in rem from its top. */
+function useSight(body: RefObject<HTMLElement | null>) {
+  const [sight, setSight] = useState({ from: 0, to: 0, isNarrow: NARROW.matches });
+  useLayoutEffect(() => {
+    const look = () => {
+      const remPx = Number.parseFloat(getComputedStyle(document.documentElement).fontSize);
+      const above = -(body.current?.getBoundingClientRect().top ?? 0) / remPx;
+      const top = Math.round(above / (MARGIN / 2)) * (MARGIN / 2);
+      const next = { from: top - MARGIN, to: top + innerHeight / remPx + MARGIN, isNarrow: NARROW.matches };
+      setSight((last) => (JSON.stringify(last) === JSON.stringify(next) ? last : next));
+    };
+    const ended = new AbortController();
+    for (const event of ["scroll", "resize"]) addEventListener(event, look, { signal: ended.signal });
+    look();
+    return () => ended.abort();
+  }, [body]);
+  return sight;
+}
+
+/** The list is one stop of the Tab key. The focus stays with its host, wherever that moves. */
+function useCurrentRow(body: RefObject<HTMLElement | null>, rows: readonly HostRow[]) {
+  const [key, setKey] = useState<string>();
+  const current = useMemo(
+    () =>
+      Math.max(
+        0,
+        rows.findIndex((row) => row.key === key),
+      ),
+    [rows, key],
+  );
+  const isMoving = useRef(false);
+  // A row that is moved within the page loses the focus.
+  const hadFocus = body.current?.contains(document.activeElement);
+  useLayoutEffect(() => {
+    const link = body.current?.querySelector<HTMLElement>('a[tabindex="0"]');
+    if (isMoving.current || hadFocus) link?.focus({ preventScroll: true });
+    if (isMoving.current) link?.closest("tr")?.scrollIntoView({ block: "nearest" });
+    isMoving.current = false;
+  });
+  const onKeyDown = (event: KeyboardEvent) => {
+    const step = STEPS[event.key];
+    if (step === undefined || event.altKey) return;
+    event.preventDefault();
+    isMoving.current = true;
+    setKey(rows[Math.min(rows.length - 1, Math.max(0, current + step))]?.key);
+  };
+  const onFocusIn = (event: FocusEvent) => setKey((event.target as Element).closest("tr")?.dataset.key);
+  return { current, handlers: { onKeyDown, onFocusIn } };
+}

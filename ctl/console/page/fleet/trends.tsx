@@ -1,0 +1,63 @@
+/** The whole fleet in three figures, each with its last minutes. */
+import { useMemo, useState } from "preact/hooks";
+import { SAMPLE_EVERY_MS, SAMPLES_MAX, type Sample } from "../../protocol/fleet.ts";
+import { Chart, type Series } from "../parts/chart.tsx";
+import { bytesText, durationText, rateText, timeText } from "../parts/format.ts";
+
+/** Samples that lie further apart are not joined: nobody looked in between, or the store was away. */
+const GAP_MS = 5 * SAMPLE_EVERY_MS;
+
+const TRENDS = [
+  { figure: "linesPerSecond", label: "Lines a second", text: rateText, least: 1 },
+  { figure: "bytesBehind", label: "Behind", text: bytesText, least: 1_000_000 },
+  { figure: "waitMs", label: "Longest wait", text: durationText, least: 10_000 },
+] as const;
+
+export function Trends({ samples }: { readonly samples: readonly Sample[] }) {
+  return (
+    <section class="trends card" aria-label="The whole fleet">
+      {TRENDS.map((trend) => (
+        <Trend key={trend.figure} {...trend} samples={samples} />
+      ))}
+    </section>
+  );
+}
+
+function Trend(props: (typeof TRENDS)[number] & { readonly samples: readonly Sample[] }) {
+  const { figure, label, text, least, samples } = props;
+  const series = useMemo(() => seriesOf(samples, figure), [samples, figure]);
+  const [pointed, setPointed] = useState<number>();
+  const value = series.values.at(pointed ?? -1) ?? undefined;
+  const peak = `peak ${text(Math.max(0, ...series.values.map(Number)))}`;
+  return (
+    <div class="trend">
+      <div>
+        <h2>{label}</h2>
+        <p class="value">{value === undefined ? "–" : text(value)}</p>
+        <p class="muted small">
+          {pointed === undefined ? peak : `at ${timeText(series.timesMs[pointed] ?? 0)}`}
+        </p>
+      </div>
+      <Chart
+        series={series}
+        label={`${label} in the last minutes: ${peak}`}
+        least={least}
+        onPoint={setPointed}
+      />
+    </div>
+  );
+}
+
+function seriesOf(samples: readonly Sample[], figure: keyof Sample): Series {
+  const series: Series = { timesMs: [], values: [] };
+  const fromMs = (samples.at(-1)?.atMs ?? 0) - SAMPLES_MAX * SAMPLE_EVERY_MS;
+  const add = (atMs: number, value: number | null) => {
+    series.timesMs.push(atMs);
+    series.values.push(value);
+  };
+  for (const sample of samples.filter(({ atMs }) => atMs > fromMs)) {
+    if (sample.atMs - (series.timesMs.at(-1) ?? sample.atMs) > GAP_MS) add(sample.atMs - 1, null);
+    add(sample.atMs, sample[figure]);
+  }
+  return series;
+}

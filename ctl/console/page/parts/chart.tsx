@@ -1,0 +1,74 @@
+import "uplot/dist/uPlot.min.css";
+import { useEffect, useRef } from "preact/hooks";
+import Plot from "uplot";
+import { useCell } from "../shell/cell.ts";
+import { theme } from "../shell/theme.ts";
+
+export interface Series {
+  readonly timesMs: number[];
+  /** Null: a gap. */
+  readonly values: (number | null)[];
+}
+
+interface Props {
+  readonly series: Series;
+  /** What it shows, for who cannot see it. */
+  readonly label: string;
+  /** The top of the scale is at least here, so that a trifle stays flat. */
+  readonly least: number;
+  /** Told which point the pointer is at. Undefined: it has left. */
+  readonly onPoint: (index: number | undefined) => void;
+}
+
+/** A young chart grows from the right into this span. */
+const SPAN_MS_MIN = 60_000;
+
+/** A small chart without axes, from zero up. It has the size and the colour that CSS gives to its box. */
+export function Chart(props: Props) {
+  const box = useRef<HTMLDivElement>(null);
+  const plot = useRef<Plot>(undefined);
+  const latest = useRef(props);
+  latest.current = props;
+  const look = useCell(theme);
+  useEffect(() => {
+    const element = box.current!;
+    const drawn = new Plot(optionsOf(element, latest), [[], []], element);
+    const sizes = new ResizeObserver(() => drawn.setSize(sizeOf(element)));
+    sizes.observe(element);
+    plot.current = drawn;
+    return () => {
+      sizes.disconnect();
+      drawn.destroy();
+    };
+  }, []);
+  // A canvas does not follow CSS: it is painted again for another theme.
+  useEffect(() => plot.current?.setData([props.series.timesMs, props.series.values]), [props.series, look]);
+  return <div ref={box} class="chart" role="img" aria-label={props.label} />;
+}
+
+function optionsOf(element: HTMLElement, latest: { readonly current: Props }): Plot.Options {
+  const colour = () => getComputedStyle(element).color;
+  const wash = () => colour().replace(/^rgb\((.*)\)$/, "rgba($1, 0.12)");
+  return {
+    ...sizeOf(element),
+    padding: [4, 0, 1, 0],
+    legend: { show: false },
+    axes: [{ show: false }, { show: false }],
+    cursor: { y: false, drag: { x: false, y: false }, points: { show: false } },
+    scales: {
+      x: { time: false, range: () => spanOf(latest.current.series) },
+      y: { range: (_plot, _min, max) => [0, Math.max(latest.current.least, (max ?? 0) * 1.1)] },
+    },
+    series: [{}, { stroke: colour, fill: wash, width: 1.5, points: { show: false } }],
+    hooks: { setCursor: [({ cursor }) => latest.current.onPoint(cursor.idx ?? undefined)] },
+  };
+}
+
+function spanOf({ timesMs }: Series): [number, number] {
+  const [first = 0, last = 0] = [timesMs[0], timesMs.at(-1)];
+  return [Math.min(first, last - SPAN_MS_MIN), last];
+}
+
+function sizeOf({ clientWidth, clientHeight }: HTMLElement) {
+  return { width: Math.max(1, clientWidth), height: Math.max(1, clientHeight) };
+}
