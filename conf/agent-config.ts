@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { LOG_LEVELS } from "../base/log.ts";
 import { GROUPS_MAX, groupNameField } from "./fleet/group-names.ts";
+import { liveTailSection } from "./live-tail-section.ts";
 import { ownPath } from "./own-path.ts";
 import { readWord } from "./spelled-value.ts";
 import { syslogSection } from "./syslog-section.ts";
@@ -226,6 +227,7 @@ export const agentConfigSchema = z.strictObject({
       `Files held open at one time; others are looked at by name, and take turns when they grow. Absent: what the process may open less ${DESCRIPTORS_SPARED}, at most ${OPEN_FILES_DEFAULT_MAX}.`,
     ),
   syslog: syslogSection.prefault({}),
+  liveTail: liveTailSection.prefault({}),
   http: z
     .string()
     .overwrite((text) => (/^\s*(?:off|no|false)\s*$/i.test(text) ? "off" : text))

@@ -22,7 +22,9 @@ import { MemoryLimit } from "./memory/memory-limit.ts";
 import { openSupervisor } from "./open-supervisor.ts";
 import { dataPath } from "./own/data-files.ts";
 import { WrittenFiles } from "./own/written-files.ts";
+import type { AnswerDeps } from "./questions/answer-of.ts";
 import type { AnswerOf } from "./questions/answerer.ts";
+import { Taps } from "./questions/taps.ts";
 import type { BatchedSink } from "./sink/batched-sink.ts";
 import { openSink } from "./sink/open-sink.ts";
 import type { SinkObserver } from "./sink/options.ts";
@@ -93,7 +95,15 @@ export async function runAgent(
   );
   const chunks = new ChunkPool(Math.min(CHUNK_POOL_BYTES, config.memory.maxInFlightBytes));
   const memory = sharesProcess ? undefined : resources.use(limitMemory(config, { chunks, sink, log }));
-  const supervisor = openSupervisor(config, { sink, checkpoints, chunks, scans, own, log });
+  const taps = new Taps();
+  const supervisor = openSupervisor(config, {
+    sink: taps.before(sink),
+    checkpoints,
+    chunks,
+    scans,
+    own,
+    log,
+  });
   const member: FleetMember = await FleetMember.open({
     config,
     store,
@@ -101,7 +111,7 @@ export async function runAgent(
     supervisor,
     checkpoints,
     buildStatus: () => buildStatus(view),
-    answersAs: (ip) => answersOf(config, { ip, own }),
+    answersAs: (ip) => answersOf(config, { ip, own, supervisor, sink, taps, log }),
     disk,
     clock,
     random,
@@ -195,11 +205,14 @@ function viewOf(
 /** Most agents are never asked, so the code is loaded with the first question. */
 function answersOf(
   config: AgentConfig,
-  { ip, own }: { readonly ip: string; readonly own: WrittenFiles },
+  {
+    ip,
+    ...parts
+  }: { readonly ip: string } & Pick<AnswerDeps, "own" | "supervisor" | "sink" | "taps" | "log">,
 ): AnswerOf {
   return async (question, signal) => {
-    const { matchFiles } = await import("./questions/match-files.ts");
-    return matchFiles(question, { rules: listRules(config, { ip }), own, clock, signal });
+    const { answerOf } = await import("./questions/answer-of.ts");
+    return answerOf(question, { ...parts, config, rules: listRules(config, { ip }), clock, signal });
   };
 }
 

@@ -8,7 +8,6 @@ import type { CheckpointStore } from "./checkpoint/checkpoint-store.ts";
 import { descriptorsOfProcess, openFilesLimit } from "./open-files-limit.ts";
 import { dataPath } from "./own/data-files.ts";
 import type { WrittenFiles } from "./own/written-files.ts";
-import type { Sink } from "./sink/port.ts";
 import { compileAllowList } from "./source/disk/allow-list.ts";
 import { followPaths } from "./source/follow-paths.ts";
 import type { ChunkPool } from "./source/shared/chunk-pool.ts";
@@ -21,12 +20,13 @@ import { startTask } from "./start-task.ts";
 import { SyslogOnDemand } from "./syslog-on-demand.ts";
 import { Pulse } from "./task/pulse.ts";
 import { Supervisor } from "./task/supervisor.ts";
+import type { TailDeps } from "./task/types.ts";
 
 /** The supervisor of an agent's tasks, with all that these share. */
 export function openSupervisor(
   config: AgentConfig,
   parts: {
-    readonly sink: Sink;
+    readonly sink: TailDeps["sink"];
     readonly checkpoints: CheckpointStore;
     readonly chunks: ChunkPool;
     readonly scans: ScanQueue;

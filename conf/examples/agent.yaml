@@ -100,6 +100,12 @@ syslog:
     # PEM file of authorities: each sender must show a certificate that one has signed. Absent: anybody may send. [LOGAGENT_SYSLOG_TLS_CA]
     # ca:
 
+liveTail:
+  # Send the lines of a task to the console while somebody looks at them there. [LOGAGENT_LIVE_TAIL_ENABLED]
+  enabled: true
+  # Hosts on which a console may run, beside those of store.endpoints. [LOGAGENT_LIVE_TAIL_HOSTS]
+  hosts: []
+
 # Where /healthz /readyz /metrics /tasks are served; off: nowhere. [LOGAGENT_HTTP]
 http: 127.0.0.1:2381
 

@@ -49,6 +49,6 @@ export function readAnswer(value: Uint8Array): Answer | undefined {
 }
 
 /** Anybody may have put anything there. */
-function boundedJson(value: Uint8Array): unknown {
+export function boundedJson(value: Uint8Array): unknown {
   return value.length > QUESTION_BYTES_MAX ? undefined : jsonOf(value);
 }

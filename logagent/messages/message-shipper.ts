@@ -124,6 +124,7 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
       topics: [topic],
       state: this.signal.aborted ? "stopped" : source.isStarting ? "starting" : running,
       problems: [...waiting, ...this.problems.list()],
+      ...(this.#rateLimit?.isHolding(nowMs) && { isHeldByRate: true }),
       ...NO_FILES,
       ...this.totals,
       bytesBehind: source.unreadBytes + this.totals.bytesRead - this.totals.bytesAcked,

@@ -1,13 +1,23 @@
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { StoreClient } from "../../store/client/client.ts";
+import type { Compare } from "../../store/client/operations.ts";
 import type { KeyValue } from "../../store/client/types.ts";
 
 /** Questions that wait, the newest ones. Who asked an older one has mostly given up. */
 export const WAITING_MAX = 8;
 
-/** The text of the answer to what a key holds. Undefined: that is no question. */
-export type AnswerOf = (question: Uint8Array, signal: AbortSignal) => Promise<string | undefined>;
+/** An answer that begins some work. */
+export interface LastingAnswer {
+  readonly text: string;
+  /** Runs once the text is in the store. The signal is aborted when the key has gone. What it resolves with is the next answer. */
+  afterwards(signal: AbortSignal): Promise<string | undefined>;
+}
+
+export type Answer = string | LastingAnswer;
+
+/** The answer to what a key holds. Undefined: that is no question. */
+export type AnswerOf = (question: Uint8Array, signal: AbortSignal) => Promise<Answer | undefined>;
 
 export interface AnswererDeps {
   readonly store: Pick<StoreClient, "txn">;
@@ -19,13 +29,17 @@ export interface AnswererDeps {
   readonly log: Logger;
 }
 
-/** Answers the questions of `logctl plan`, one at a time and each once. Nothing waits for it, and no failure leaves it. */
+/** Answers the questions of `logctl plan` and of the console, one at a time and each once. Nothing waits for it, and no failure leaves it. */
 export class Answerer {
   readonly #deps: AnswererDeps;
   #waiting: KeyValue[] = [];
   /** The revisions of the questions of the last read that have had their turn. */
   #taken = new Set<number>();
   #working: Promise<void> | undefined;
+  /** The keys of the last read. */
+  #keys: ReadonlyMap<string, KeyValue> = new Map();
+  /** The work of lasting answers, by their questions. Those who give such answers limit their number. */
+  readonly #lasting = new Map<KeyValue, { readonly gone: AbortController; readonly ended: Promise<void> }>();
 
   constructor(deps: AnswererDeps) {
     this.#deps = deps;
@@ -33,6 +47,8 @@ export class Answerer {
 
   /** `keys`: those of the host as they are now. A question that has gone meanwhile is not answered. */
   notice(keys: ReadonlyMap<string, KeyValue>): void {
+    this.#keys = keys;
+    for (const [question, { gone }] of this.#lasting) if (!this.#stands(question)) gone.abort("gone");
     // The answer is the second version of its key.
     const open = [...keys]
       .flatMap(([key, kv]) => (key.startsWith(this.#deps.folder) && kv.version === 1 ? kv : []))
@@ -46,6 +62,7 @@ export class Answerer {
   /** Resolves when no question is being answered. */
   async settled(): Promise<void> {
     await this.#working;
+    await Promise.all([...this.#lasting.values()].map(({ ended }) => ended));
   }
 
   async #work(): Promise<void> {
@@ -56,18 +73,49 @@ export class Answerer {
     this.#working = undefined;
   }
 
-  async #answer({ key, value: question, modRevision }: KeyValue): Promise<void> {
-    const { store, answerOf, signal, log } = this.#deps;
+  async #answer(question: KeyValue): Promise<void> {
+    const { answerOf, signal } = this.#deps;
+    const { key, modRevision } = question;
     try {
       signal.throwIfAborted();
-      const value = await answerOf(question, signal);
-      if (value === undefined) return;
-      // Without the compare, the answer to a question whose lease has ended would be refused as an error.
-      const compare = [{ key, target: "mod", result: "=", operand: modRevision }] as const;
-      await store.txn({ compare, success: [{ kind: "put", key, value, ignoreLease: true }] }, { signal });
+      const answer = await answerOf(question.value, signal);
+      if (answer === undefined) return;
+      const text = typeof answer === "string" ? answer : answer.text;
+      const isWritten = await this.#write(text, { key, target: "mod", result: "=", operand: modRevision });
+      if (typeof answer === "string" || !isWritten || !this.#stands(question)) return;
+      const gone = new AbortController();
+      const ended = this.#goOn(question, answer, gone.signal).finally(() => this.#lasting.delete(question));
+      this.#lasting.set(question, { gone, ended });
     } catch (error) {
-      if (!signal.aborted)
-        log.warn({ key: key.toString(), reason: errorMessage(error) }, "question not answered");
+      this.#failed(question, error);
     }
+  }
+
+  async #goOn(question: KeyValue, answer: LastingAnswer, gone: AbortSignal): Promise<void> {
+    const { key, createRevision } = question;
+    try {
+      const text = await answer.afterwards(AbortSignal.any([gone, this.#deps.signal]));
+      if (text !== undefined)
+        await this.#write(text, { key, target: "create", result: "=", operand: createRevision });
+    } catch (error) {
+      this.#failed(question, error);
+    }
+  }
+
+  /** Without the compare, the answer to a question whose lease has ended would be refused as an error. */
+  async #write(value: string, compare: Compare): Promise<boolean> {
+    const { store, signal } = this.#deps;
+    const put = { kind: "put", key: compare.key, value, ignoreLease: true } as const;
+    return (await store.txn({ compare: [compare], success: [put] }, { signal })).succeeded;
+  }
+
+  #stands({ key, createRevision }: KeyValue): boolean {
+    return this.#keys.get(key.toString("utf8"))?.createRevision === createRevision;
+  }
+
+  #failed({ key }: KeyValue, error: unknown): void {
+    const { signal, log } = this.#deps;
+    if (!signal.aborted)
+      log.warn({ key: key.toString(), reason: errorMessage(error) }, "question not answered");
   }
 }

@@ -1,5 +1,5 @@
 import type { Entry } from "../../conf/collect-config.ts";
-import { TokenBucket } from "./token-bucket.ts";
+import { TokenBucket, TURN_MS } from "./token-bucket.ts";
 
 /** What may be read now. */
 export interface ReadAllowance {
@@ -13,6 +13,7 @@ export interface ReadAllowance {
 export class RateLimit {
   readonly #bytes: TokenBucket | undefined;
   readonly #lines: TokenBucket | undefined;
+  #waitsUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor({ bytesPerSecond, linesPerSecond }: NonNullable<Entry["rateLimit"]>) {
     this.#bytes = bytesPerSecond === undefined ? undefined : new TokenBucket(bytesPerSecond);
@@ -23,8 +24,14 @@ export class RateLimit {
     const bytes = this.#bytes?.allowance(nowMs) ?? UNLIMITED;
     const lines = this.#lines?.allowance(nowMs) ?? UNLIMITED;
     const waitMs = Math.max(bytes.waitMs, lines.waitMs);
-    if (waitMs > 0) return { bytes: 0, lines: 0, waitMs };
-    return { bytes: bytes.tokens, lines: lines.tokens, waitMs: 0 };
+    if (waitMs === 0) return { bytes: bytes.tokens, lines: lines.tokens, waitMs: 0 };
+    this.#waitsUntilMs = nowMs + waitMs;
+    return { bytes: 0, lines: 0, waitMs };
+  }
+
+  /** Is a reader waiting for it, or between two waits? */
+  isHolding(nowMs: number): boolean {
+    return nowMs < this.#waitsUntilMs + TURN_MS;
   }
 
   /** A line longer than what was allowed is taken whole; the next ones wait the longer. */

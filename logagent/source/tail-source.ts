@@ -1,10 +1,11 @@
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
+import type { FileProgress } from "../../conf/fleet/tasks-question.ts";
 import { FINAL_FLUSH } from "../framing/types.ts";
 import type { SourceContext } from "./context/source-context.ts";
 import type { FolderHints, Hint } from "./disk/folder-hints.ts";
 import type { Backlog } from "./following/backlog.ts";
-import { backlogOf } from "./following/backlog.ts";
+import { backlogOf, progressOf } from "./following/backlog.ts";
 import { closeFile } from "./following/closing.ts";
 import { Following } from "./following/following.ts";
 import { HeldFiles } from "./held/held-files.ts";
@@ -65,6 +66,14 @@ export class TailSource {
 
   get backlog(): Backlog {
     return backlogOf(this.#held);
+  }
+
+  get progress(): readonly FileProgress[] {
+    return progressOf(this.#held);
+  }
+
+  get isHeldByRate(): boolean {
+    return this.#shipping.rateLimit?.isHolding(this.#context.deps.clock.monotonicMs()) === true;
   }
 
   /** The time since which scans have found no file, in monotonic milliseconds. Undefined: there is a file, or no scan has run yet. */

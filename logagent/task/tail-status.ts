@@ -33,6 +33,7 @@ export function tailStatus(
         ? runningState(waiting.length > 0 && waiting.length === topics.length, context, source)
         : state,
     problems: [...shortened(waiting), ...problems],
+    ...(source.isHeldByRate && { isHeldByRate: true }),
     files: source.openFiles + source.closedFiles,
     openFiles: source.openFiles,
     closedFiles: source.closedFiles,

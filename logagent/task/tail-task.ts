@@ -1,5 +1,6 @@
 import { errorMessage } from "../../base/errors.ts";
 import type { FileEntry } from "../../conf/collect-config.ts";
+import type { FileProgress } from "../../conf/fleet/tasks-question.ts";
 import { SourceContext } from "../source/context/source-context.ts";
 import type { Hint, HintTarget } from "../source/disk/folder-hints.ts";
 import { TailSource } from "../source/tail-source.ts";
@@ -38,6 +39,10 @@ class RunningTailTask implements TailTask, PulseMember, HintTarget {
   get status(): TaskStatus {
     const state = this.#stopped !== undefined ? "stopped" : this.#isStarting ? "starting" : "running";
     return tailStatus(state, this.#context, this.#source);
+  }
+
+  files(): readonly FileProgress[] {
+    return this.#source.progress;
   }
 
   stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {

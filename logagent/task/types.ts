@@ -1,5 +1,6 @@
 import type { AgentConfig } from "../../conf/agent-config.ts";
 import type { Entry } from "../../conf/collect-config.ts";
+import type { FileProgress } from "../../conf/fleet/tasks-question.ts";
 import type { TailDeps } from "../source/context/tail-deps.ts";
 
 export type { TailDeps };
@@ -22,6 +23,8 @@ export interface Sender {
 export interface TailTask {
   readonly entry: Entry;
   readonly status: TaskStatus;
+  /** How far each of its files is shipped. Absent: it reads no files. */
+  files?(): readonly FileProgress[];
   /**
    * Stops reading at once. With `drain`, waits for the acknowledgement of what was read until the signal is aborted.
    * Checkpoints of what was acknowledged are written in both cases. Idempotent.
@@ -45,6 +48,8 @@ export interface TaskStatus {
   readonly state: TaskState;
   /** Trouble that a person may want to know, each a sentence that starts with what failed; empty when all is well. */
   readonly problems: readonly string[];
+  /** Reading waits for the entry's `rateLimit`. */
+  readonly isHeldByRate?: true;
   readonly files: number;
   readonly bytesRead: number;
   readonly bytesAcked: number;

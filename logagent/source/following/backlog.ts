@@ -1,3 +1,4 @@
+import type { FileProgress } from "../../../conf/fleet/tasks-question.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import type { ContentLedger } from "../context/content-ledger.ts";
 import type { HeldFiles } from "../held/held-files.ts";
@@ -32,4 +33,16 @@ export function backlogOf({ files, lanes, context }: HeldFiles): Backlog {
     bytesBehind += Math.max(0, record.seen - record.offset);
   }
   return { bytesBehind, heldDeletedBytes, oldestUnackedAgeMs: Math.round(nowMs - oldestReadAtMs) };
+}
+
+/** Of the files at their paths, and of rotated ones that have bytes left to ship. */
+export function progressOf({ files, lanes }: HeldFiles): FileProgress[] {
+  return lanes.generations.flatMap((generation) => {
+    const file = files.get(generation);
+    const record = file?.recordOnDisk ?? generation.record;
+    if (record === undefined || generation.state === "written off") return [];
+    const { path, offset } = record;
+    const size = Math.max(offset, file?.size ?? record.seen);
+    return generation.isLive || offset < size ? [{ path, size, offset, isRotated: !generation.isLive }] : [];
+  });
 }
