@@ -9,19 +9,19 @@ import { boundedJson } from "./question.ts";
 
 /** What one look may take of a task. The rest is skipped, and counted. */
 export const TAIL_LIMITS = { linesPerSecond: 100, bytesPerSecond: 128 * 1024, lineBytes: 8 * 1024 } as const;
-/** Of one row of the request's body: a second's bytes, each escaped to six, and the frames around them. */
-export const TAIL_ROW_BYTES_MAX = 1024 * 1024;
+/** Of one row of the request's body: the bytes of two seconds, each escaped to six, and the frames around them. */
+export const TAIL_ROW_BYTES_MAX = 2 * 1024 * 1024;
 /** An agent sends a row this often at least, so that each side notices when the other has gone. */
 export const TAIL_BEAT_MS = 5_000;
-/** Where on the console an agent posts. The question names only the origin, so it cannot send an agent to any other path. */
-export const TAIL_ROUTE = "/agent/lines";
+/** An agent posts to `agents/lines/ID` below the console's address. No question can send it to a path that ends otherwise. */
+export const TAIL_DOOR = "lines";
 
 const count = z.int().min(0);
 
 const requestSchema = z.object({
   /** Of the task's entry. */
   path: z.string(),
-  /** The console's origin. */
+  /** The console's address. */
   url: z.string(),
   /** Tells the console which look a connection is for. */
   id: z.string().regex(/^[0-9a-f]{1,64}$/),

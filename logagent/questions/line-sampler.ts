@@ -7,14 +7,16 @@ const SECOND_MS = 1_000;
 export class LineSampler {
   #items: TailItem[] = [];
   #skipped = 0;
+  #isFetched = true;
   #secondEndsAtMs = Number.NEGATIVE_INFINITY;
   #linesLeft = 0;
   #bytesLeft = 0;
 
   /** Of a delivery with more lines than are allowed, the last ones are taken. `nowMs` is monotonic. */
   offer({ spans, file, readAtMs }: Pick<Delivery, "spans" | "file" | "readAtMs">, nowMs: number): void {
-    // A second's share is renewed only when the last one was fetched. So a reader that stalls makes nothing grow.
-    if (nowMs >= this.#secondEndsAtMs && this.#items.length === 0) {
+    // A second's share is renewed only after a fetch. So a reader that stalls makes nothing grow.
+    if (nowMs >= this.#secondEndsAtMs && this.#isFetched) {
+      this.#isFetched = false;
       this.#secondEndsAtMs = nowMs + SECOND_MS;
       this.#linesLeft = TAIL_LIMITS.linesPerSecond;
       this.#bytesLeft = TAIL_LIMITS.bytesPerSecond;
@@ -37,6 +39,7 @@ export class LineSampler {
   fetch(): readonly TailItem[] {
     const items = [...this.#items, ...this.#takeSkipped()];
     this.#items = [];
+    this.#isFetched = true;
     return items;
   }
 

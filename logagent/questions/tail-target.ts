@@ -1,5 +1,5 @@
 import type { AgentConfig } from "../../conf/agent-config.ts";
-import { TAIL_ROUTE, type TailRefusal, type TailRequest } from "../../conf/fleet/tail-question.ts";
+import { TAIL_DOOR, type TailRefusal, type TailRequest } from "../../conf/fleet/tail-question.ts";
 
 export interface TailRules {
   readonly liveTail: AgentConfig["liveTail"];
@@ -25,7 +25,7 @@ export function tailTarget({ url, id }: TailRequest, { liveTail, store }: TailRu
     const reason = `The agent speaks TLS to the store, so it sends no lines in plain text to ${asked.origin}`;
     return { why: "plain", reason };
   }
-  return new URL(`${TAIL_ROUTE}?id=${id}`, asked.origin);
+  return new URL(`${asked.origin}${asked.pathname.replace(/\/$/, "")}/agents/${TAIL_DOOR}/${id}`);
 }
 
 function hostOf(address: string): string | undefined {

@@ -1,0 +1,120 @@
+/** The tasks of a host: what its lists, its status and the agent's last answer say of each, put together. */
+
+import { z } from "zod";
+import type { TaskFigures } from "../../../conf/fleet/tasks-question.ts";
+import { isDerivedPath } from "../../../conf/written-entry.ts";
+import { adviceFor, severityRank } from "../../agents/advice.ts";
+import { agentTasks } from "../../agents/agent-tasks.ts";
+import { type Finding, finding, worstFirst } from "../../agents/findings.ts";
+import type { AgentReport } from "../../agents/report.ts";
+import type { ExplainedEntry } from "../../explain/explanation.ts";
+import { formatBytes, formatSeconds } from "../../go-text.ts";
+import type { HostTask } from "../protocol/host.ts";
+import type { Asked } from "./task-figures.ts";
+
+/** A healthy destination acknowledges much sooner. */
+const SLOW_AFTER_MS = 15_000;
+const NO_FILE = "waiting for file";
+
+export interface KnownTask {
+  readonly shown: HostTask;
+  readonly problems: readonly string[];
+  /** Why it is behind or ships nothing, where the status does not tell. */
+  readonly cause: Finding | undefined;
+}
+
+const writtenSchema = z.object({
+  topic: z.string().catch(""),
+  rateLimit: z.object({ linesPerSecond: z.number().optional(), bytesPerSecond: z.number().optional() }).optional().catch(undefined),
+});
+type Written = z.output<typeof writtenSchema>;
+
+/** What a status tells of a task, and perhaps more. */
+type Figures = Pick<TaskFigures, "path" | "topic" | "state"> & {
+  readonly problems: readonly string[];
+} & { readonly [name in Exclude<keyof TaskFigures, "path" | "topic" | "state" | "problems">]?: TaskFigures[name] | undefined };
+
+/** The worst first, and otherwise in the order of their entries. */
+export function knownTasks(
+  { status }: AgentReport,
+  { entries, asked }: { readonly entries: readonly ExplainedEntry[] | undefined; readonly asked: Asked },
+): KnownTask[] {
+  const listed = entries?.map(({ path, group, entry }) => ({ path, group, ...writtenOf(entry) }));
+  const byPath = new Map(listed?.map((entry) => [entry.path, entry]));
+  const told = new Map<string, Figures>(listed?.map(({ path, topic }) => [path, { path, topic, state: "", problems: [] }]));
+  const answered = asked.kind === "answered" ? asked.answer.tasks : [];
+  const ofStatus = agentTasks(status, listed?.map(({ path, topic }) => ({ path, topic })));
+  for (const task of [...ofStatus, ...answered]) told.set(task.path, task);
+  const rates = linesPerSecond(asked);
+  const tasks = [...told.values()].map((figures) => {
+    const entry = byPath.get(figures.path);
+    const { problems, files = [], fileCount = 0 } = figures;
+    const [state, cause] = judge(figures, entry?.rateLimit);
+    const worst = worstFirst([...problems.map((problem) => finding(problem)), ...(cause ? [cause] : [])])[0];
+    const shown: HostTask = {
+      path: figures.path,
+      topic: figures.topic,
+      list: entry && { group: entry.group },
+      state: status === undefined ? "not running" : state,
+      severity: worst?.severity,
+      bytesBehind: figures.bytesBehind,
+      entriesBehind: figures.entriesBehind,
+      linesPerSecond: rates.get(figures.path),
+      linesDropped: figures.linesDropped,
+      files,
+      moreFiles: Math.max(0, fileCount - files.length),
+    };
+    return { shown, problems, cause };
+  });
+  const rank = ({ shown }: KnownTask) => severityRank(shown.severity ?? "note");
+  return tasks.sort((a, b) => rank(a) - rank(b));
+}
+
+function writtenOf(entry: unknown): Written {
+  return writtenSchema.safeParse(entry).data ?? { topic: "" };
+}
+
+/** Its state in plain words, and a cause that is not among its problems. */
+function judge(task: Figures, limit: Written["rateLimit"]): readonly [state: string, cause?: Finding] {
+  const { path, state, problems, bytesBehind = 0, oldestUnackedAgeMs = 0, isHeldByRate } = task;
+  if (state === "waiting") return ["cannot deliver"];
+  if (problems.some((problem) => adviceFor(problem).severity === "error")) return ["in trouble"];
+  // The status waits a minute before it says so. Who has just mistyped a path wants to know now.
+  const hasNoFile = state === NO_FILE || (state === "running" && task.fileCount === 0 && !isDerivedPath(path));
+  if (hasNoFile && problems.length === 0) return ["no file", finding(`${path}: ${NO_FILE}`)];
+  const behind = bytesBehind > 0 ? `${path} is ${formatBytes(bytesBehind)} behind` : `${path} is behind`;
+  const isBehind = bytesBehind > 0 || (task.entriesBehind ?? 0) > 0;
+  if (isBehind && (isHeldByRate ?? limit !== undefined)) {
+    const because = isHeldByRate ? "because of" : "perhaps because of";
+    const next = "raise rateLimit of the entry, or take it out; the lines wait meanwhile";
+    const problem = `${behind}, ${because} its rate limit${limitText(limit)}`;
+    return [isHeldByRate ? "rate limited" : "behind", { severity: "warning", problem, next }];
+  }
+  if (oldestUnackedAgeMs > SLOW_AFTER_MS && problems.length === 0) {
+    const problem = `${behind}: its lines have waited ${formatSeconds(oldestUnackedAgeMs)} for the destination`;
+    return ["behind", { severity: "warning", problem, next: "look at the load of the brokers, and at the network to them" }];
+  }
+  return [state === "well" ? "running" : state];
+}
+
+function limitText({ linesPerSecond: lines, bytesPerSecond: bytes }: Written["rateLimit"] = {}): string {
+  const parts = [
+    ...(lines === undefined ? [] : [`${lines} ${lines === 1 ? "line" : "lines"}`]),
+    ...(bytes === undefined ? [] : [formatBytes(bytes)]),
+  ];
+  return parts.length === 0 ? "" : ` of ${parts.join(" and ")} a second`;
+}
+
+/** By path. A task or an agent that has started anew has no rate yet. */
+function linesPerSecond(asked: Asked): ReadonlyMap<string, number> {
+  if (asked.kind !== "answered" || asked.before === undefined) return new Map();
+  const { answer, before } = asked;
+  const seconds = (answer.atMs - before.atMs) / 1000;
+  const earlier = new Map(before.tasks.map(({ path, linesAcked }) => [path, linesAcked]));
+  return new Map(
+    answer.tasks.flatMap(({ path, linesAcked }) => {
+      const lines = linesAcked - (earlier.get(path) ?? Number.POSITIVE_INFINITY);
+      return lines >= 0 && seconds > 0 ? [[path, lines / seconds] as const] : [];
+    }),
+  );
+}

@@ -1,0 +1,83 @@
+import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { Wakeable } from "../../../base/wakeable.ts";
+import { groupsFolder } from "../../../conf/fleet/keys.ts";
+import { readIdentity, unlessDenied } from "../../agents/read-fleet.ts";
+import { type AgentReport, identityReports, joinedReports } from "../../agents/report.ts";
+import { explain } from "../../explain/explanation.ts";
+import type { FleetKeys, KnownKeys } from "../../fleet/fleet-keys.ts";
+import { fleetHost, fleetHosts } from "../../fleet/hosts.ts";
+import { hostHint, namesOf } from "../../fleet/known-names.ts";
+import type { LiveKeys } from "../../fleet/live-keys.ts";
+import { readRunningLists } from "../../fleet/running-lists.ts";
+import type { ViewParams, Visit } from "../http/part.ts";
+import { Refusal } from "../http/refusal.ts";
+import type { HostMessage } from "../protocol/host.ts";
+import { hostView } from "./host-view.ts";
+import { type Asked, keepAsking } from "./task-figures.ts";
+
+/** Between two looks at the keys: at least, and at most. */
+const PAUSE_MS = { least: 200, most: 5_000 } as const;
+
+/** The topic `host/ID`. The agent is asked for as long as it runs, and a page that is not visible has no stream. */
+export async function* hostTopic(visit: Visit, params: ViewParams): AsyncGenerator<HostMessage> {
+  const { clock, prefix, signal } = visit;
+  const id = hostIdOf(params);
+  // A login that may read only this host has no fleet to follow.
+  const live = await unlessDenied(visit.fleet());
+  const pause = new Wakeable(clock);
+  const folders = [`${prefix}/${id}/`, groupsFolder(prefix)];
+  using _listener = live?.listen((keys) => {
+    if (keys?.some((key) => folders.some((folder) => key.startsWith(folder))) !== false) pause.wake();
+  });
+  const over = new AbortController();
+  let asked: Asked = { kind: "asking" };
+  let asking: Promise<void> | undefined;
+  try {
+    for (let sent = ""; !signal.aborted; await pause.pause(PAUSE_MS.most, signal)) {
+      const message = await readHost(visit, { id, live, asked });
+      if (message.kind === "host" && message.agent !== undefined)
+        asking ??= keepAsking({ ...visit, signal: AbortSignal.any([signal, over.signal]) }, id, (news) => {
+          asked = news;
+          pause.wake();
+        });
+      const text = JSON.stringify(message);
+      if (text !== sent) yield message;
+      sent = text;
+      await sleepUnlessAborted(clock, PAUSE_MS.least, { signal });
+    }
+  } finally {
+    over.abort(new Error("nobody looks at the host"));
+    await asking;
+  }
+}
+
+/** Throws Refusal for what would name another folder than a host's. */
+export function hostIdOf({ path: [id = "", ...rest] }: ViewParams): string {
+  if (id === "" || id.includes("/") || rest.length > 0) throw new Refusal("invalid", "This address names no host.");
+  return id;
+}
+
+async function readHost(
+  visit: Visit,
+  { id, live, asked }: { readonly id: string; readonly live: LiveKeys | undefined; readonly asked: Asked },
+): Promise<HostMessage> {
+  const nowMs = visit.clock.wallMs();
+  const { fleet, reports } = live ? identityIn(live.current, { id, nowMs }) : await readIdentity({ ...visit, nowMs }, id);
+  // Of agents that share the identity, the one that holds its status key.
+  const [report] = reports;
+  if (report === undefined) return { kind: "unknown", hint: (live && hostHint(id, namesOf(live.current))) ?? "" };
+  const { status } = report;
+  const running = status && (await readRunningLists(visit, { host: { ip: id, status }, fleet }));
+  return hostView(report, explain(report, { fleet, running }), asked);
+}
+
+/** As `readIdentity()`, from keys that are known. */
+function identityIn(
+  fleet: FleetKeys,
+  { id, nowMs }: { readonly id: string; readonly nowMs: number },
+): { readonly fleet: KnownKeys; readonly reports: readonly AgentReport[] } {
+  // The machine with this address may go by another identity.
+  const others = fleetHost(fleet, id).status ? [] : fleetHosts(fleet).filter(({ status }) => status?.address === id);
+  const ids = new Set([id, ...others.map(({ ip }) => ip)]);
+  return { fleet, reports: joinedReports(identityReports(fleet, { nowMs, ids })).filter((one) => one.id === id) };
+}

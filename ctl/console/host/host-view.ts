@@ -1,0 +1,121 @@
+/** What the view Host shows. The findings are those of `logctl agents`, and the origins those of `logctl explain`. */
+
+import type { AgentStatus } from "../../../conf/agent-status.ts";
+import { type Finding, worstFirst } from "../../agents/findings.ts";
+import type { AgentReport } from "../../agents/report.ts";
+import type { Explanation } from "../../explain/explanation.ts";
+import type { HostAgent, HostFinding, HostView, ListName } from "../protocol/host.ts";
+import { type KnownTask, knownTasks } from "./host-tasks.ts";
+import type { Asked } from "./task-figures.ts";
+
+const TASKS_SHOWN_MAX = 200;
+const CAUSES_SHOWN_MAX = 10;
+/** Advice that is followed in a list. "The agent's config" is its own file. */
+const IS_ABOUT_A_LIST = /\bthe config\b|\bentr(?:y|ies)\b|\bpatterns?\b|\bpath is right\b/;
+
+export function hostView(report: AgentReport, explanation: Explanation, lastAsked: Asked): HostView {
+  const { id, state, status, configState } = report;
+  // What an agent said before it went is no longer true.
+  const asked: Asked = status === undefined ? { kind: "asking" } : lastAsked;
+  const list = explanation.running ?? explanation.next;
+  const known = list !== undefined && "entries" in list ? list : undefined;
+  const tasks = knownTasks(report, { entries: known?.entries, asked });
+  const unused = [
+    ...(known?.off ?? []).map(({ path, group }) => ({ path, list: { group }, by: undefined })),
+    ...(known?.hidden ?? []).map(({ path, group, by }) => ({ path, list: { group }, by: { group: by.group } })),
+  ];
+  return {
+    kind: "host",
+    id,
+    isAlive: state !== "absent",
+    agent: status && agentOf({ status, ageMs: report.ageMs }, tasks, asked),
+    groups: explanation.groups.map(({ name }) => name),
+    config: configState,
+    findings: findingsOf(report, explanation, tasks),
+    tasks: tasks.slice(0, TASKS_SHOWN_MAX).map(({ shown }) => shown),
+    moreTasks: Math.max(0, tasks.length - TASKS_SHOWN_MAX),
+    unused: unused.slice(0, TASKS_SHOWN_MAX),
+    losses: (status?.losses ?? []).map(({ path, from, to, reason, at }) => {
+      return { path, bytes: to === "unknown" ? undefined : to - from, reason, at };
+    }),
+    figures: asked.kind === "answered" ? "live" : "status",
+    notes: [
+      ...notesOn(asked),
+      ...(list !== undefined && "problem" in list ? [`its entries are not known: ${list.problem}`] : []),
+      ...explanation.notes,
+    ],
+  };
+}
+
+function agentOf(
+  { status, ageMs }: { readonly status: AgentStatus; readonly ageMs: number | undefined },
+  tasks: readonly KnownTask[],
+  asked: Asked,
+): HostAgent {
+  const { instance, version, startedAt, totals } = status;
+  const { bytesBehind, oldestUnackedAgeMs, bytesLost, files } = totals;
+  const agent = { hostname: instance?.host, version, startedAt, bytesBehind, oldestUnackedAgeMs, bytesLost, files };
+  if (asked.kind !== "answered" || asked.answer.leftOut > 0) return { ...agent, ageMs, linesPerSecond: undefined };
+  const live = asked.answer.tasks;
+  const rates = tasks.flatMap(({ shown }) => shown.linesPerSecond ?? []);
+  return {
+    ...agent,
+    ageMs: undefined,
+    linesPerSecond: rates.length === 0 ? undefined : sum(rates),
+    bytesBehind: sum(live.map((task) => task.bytesBehind)),
+    oldestUnackedAgeMs: Math.max(0, ...live.map((task) => task.oldestUnackedAgeMs)),
+    files: sum(live.map((task) => task.fileCount)),
+  };
+}
+
+function sum(figures: readonly number[]): number {
+  return figures.reduce((total, figure) => total + figure, 0);
+}
+
+function findingsOf(report: AgentReport, explanation: Explanation, tasks: readonly KnownTask[]): HostFinding[] {
+  const { findings, status } = report;
+  const toldMissing = new Set(status?.worst.flatMap(({ path, state }) => (state === "waiting for file" ? path : [])));
+  const causes = tasks.flatMap(({ shown, cause }) => (toldMissing.has(shown.path) ? [] : (cause ?? [])));
+  const listsOf = ({ problem, next }: Finding): readonly ListName[] => {
+    if (!IS_ABOUT_A_LIST.test(next)) return [];
+    const refusal = status?.config.failed?.reason;
+    if (refusal !== undefined && problem.endsWith(refusal)) return changedLists(explanation);
+    const concerned = tasks.filter(
+      ({ shown, problems }) => names(problem, shown.path) || problems.some((one) => problem.endsWith(one)),
+    );
+    return [...new Map(concerned.flatMap(({ shown: { list } }) => (list ? [[list.group, list]] : []))).values()];
+  };
+  return worstFirst([...findings, ...causes.slice(0, CAUSES_SHOWN_MAX)]).map((one) => ({ ...one, lists: listsOf(one) }));
+}
+
+/** A path that only begins another one is not named. */
+function names(text: string, path: string): boolean {
+  return [":", ",", " "].some((end) => ` ${text} `.includes(` ${path}${end}`));
+}
+
+/** What the agent has refused lies in a list that is not the one that runs. */
+function changedLists({ running, next }: Explanation): ListName[] {
+  const isRunning = (key: string, revision: number) =>
+    running?.lists.some((list) => list.key === key && list.revision === revision);
+  return (next?.lists ?? []).flatMap(({ key, revision, group }) => (isRunning(key, revision) ? [] : { group }));
+}
+
+function notesOn(asked: Asked): string[] {
+  const instead = "The figures are those of its status, which names no files.";
+  switch (asked.kind) {
+    case "asking":
+      return [];
+    case "answered":
+      return asked.answer.leftOut === 0
+        ? []
+        : [`The agent's answer has no room for ${asked.answer.leftOut} tasks. Its own HTTP has all, under /tasks.`];
+    case "denied":
+      return [`This login may not write the host's keys, so it cannot ask the agent. ${instead}`];
+    case "silent":
+      return [`The agent does not answer. Most likely it is older than this console. ${instead}`];
+    case "failed":
+      return [`Cannot ask the agent: ${asked.reason}. ${instead}`];
+    default:
+      return asked satisfies never;
+  }
+}
