@@ -1,4 +1,5 @@
 import path from "node:path";
+import { ensurePage } from "../../../deploy/build-page.js";
 import type { StoreClient } from "../../../store/client/client.ts";
 import {
   eventually,
@@ -48,6 +49,7 @@ export class Rig implements AsyncDisposable {
   }: {
     readonly store?: () => Promise<SceneStore>;
   } = {}): Promise<Rig> {
+    await ensurePage();
     const rig = new Rig(await store(), `http://127.0.0.1:${await freePort()}`);
     try {
       await rig.startConsole();
