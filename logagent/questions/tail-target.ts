@@ -21,7 +21,7 @@ export function tailTarget({ url, id }: TailRequest, { liveTail, store }: TailRu
     const reason = `The agent sends lines only to ${[...allowed].join(", ")}, and the console is at ${asked.hostname}`;
     return { why: "address", reason };
   }
-  if (asked.protocol === "http:" && usesTls(store)) {
+  if (asked.protocol === "http:" && store.endpoints.some((one) => /^(?:https|unixs):/.test(one))) {
     const reason = `The agent speaks TLS to the store, so it sends no lines in plain text to ${asked.origin}`;
     return { why: "plain", reason };
   }
@@ -32,10 +32,4 @@ function hostOf(address: string): string | undefined {
   if (/^unixs?:/.test(address)) return THIS_MACHINE;
   const host = URL.parse(address.includes("://") ? address : `http://${address}`)?.hostname;
   return host !== undefined && NAMES_OF_THIS_MACHINE.includes(host) ? THIS_MACHINE : host;
-}
-
-/** An endpoint without a scheme counts as one with TLS if there are files for it. */
-function usesTls({ endpoints, tls }: TailRules["store"]): boolean {
-  const hasFiles = (tls.ca ?? tls.cert) !== undefined;
-  return endpoints.some((one) => /^(?:https|unixs):/.test(one) || (hasFiles && !one.includes("://")));
 }

@@ -52,9 +52,13 @@ export class Asker implements AsyncDisposable {
   }
 
   /** An agent answers a key once, so each question has a new one. */
-  async #put(value: string, signal: AbortSignal): Promise<{ readonly key: string; readonly revision: number }> {
+  async #put(
+    value: string,
+    signal: AbortSignal,
+  ): Promise<{ readonly key: string; readonly revision: number }> {
     const { client, random } = this.#visit;
-    const lease = this.#lease.id ?? (await this.#lease.held({ signal: AbortSignal.any([signal, this.#trouble.signal]) }));
+    const lease =
+      this.#lease.id ?? (await this.#lease.held({ signal: AbortSignal.any([signal, this.#trouble.signal]) }));
     const key = this.#folder + random.uint64().toString(16);
     const success: Operation[] = [{ kind: "put", key, value, lease }];
     if (this.#lastKey !== undefined) success.push({ kind: "delete", key: this.#lastKey });

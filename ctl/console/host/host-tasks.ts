@@ -25,14 +25,21 @@ export interface KnownTask {
 
 const writtenSchema = z.object({
   topic: z.string().catch(""),
-  rateLimit: z.object({ linesPerSecond: z.number().optional(), bytesPerSecond: z.number().optional() }).optional().catch(undefined),
+  rateLimit: z
+    .object({ linesPerSecond: z.number().optional(), bytesPerSecond: z.number().optional() })
+    .optional()
+    .catch(undefined),
 });
 type Written = z.output<typeof writtenSchema>;
 
 /** What a status tells of a task, and perhaps more. */
 type Figures = Pick<TaskFigures, "path" | "topic" | "state"> & {
   readonly problems: readonly string[];
-} & { readonly [name in Exclude<keyof TaskFigures, "path" | "topic" | "state" | "problems">]?: TaskFigures[name] | undefined };
+} & {
+  readonly [name in Exclude<keyof TaskFigures, "path" | "topic" | "state" | "problems">]?:
+    | TaskFigures[name]
+    | undefined;
+};
 
 /** The worst first, and otherwise in the order of their entries. */
 export function knownTasks(
@@ -41,9 +48,14 @@ export function knownTasks(
 ): KnownTask[] {
   const listed = entries?.map(({ path, group, entry }) => ({ path, group, ...writtenOf(entry) }));
   const byPath = new Map(listed?.map((entry) => [entry.path, entry]));
-  const told = new Map<string, Figures>(listed?.map(({ path, topic }) => [path, { path, topic, state: "", problems: [] }]));
+  const told = new Map<string, Figures>(
+    listed?.map(({ path, topic }) => [path, { path, topic, state: "", problems: [] }]),
+  );
   const answered = asked.kind === "answered" ? asked.answer.tasks : [];
-  const ofStatus = agentTasks(status, listed?.map(({ path, topic }) => ({ path, topic })));
+  const ofStatus = agentTasks(
+    status,
+    listed?.map(({ path, topic }) => ({ path, topic })),
+  );
   for (const task of [...ofStatus, ...answered]) told.set(task.path, task);
   const rates = linesPerSecond(asked);
   const tasks = [...told.values()].map((figures) => {
@@ -80,7 +92,8 @@ function judge(task: Figures, limit: Written["rateLimit"]): readonly [state: str
   if (state === "waiting") return ["cannot deliver"];
   if (problems.some((problem) => adviceFor(problem).severity === "error")) return ["in trouble"];
   // The status waits a minute before it says so. Who has just mistyped a path wants to know now.
-  const hasNoFile = state === NO_FILE || (state === "running" && task.fileCount === 0 && !isDerivedPath(path));
+  const hasNoFile =
+    state === NO_FILE || (state === "running" && task.fileCount === 0 && !isDerivedPath(path));
   if (hasNoFile && problems.length === 0) return ["no file", finding(`${path}: ${NO_FILE}`)];
   const behind = bytesBehind > 0 ? `${path} is ${formatBytes(bytesBehind)} behind` : `${path} is behind`;
   const isBehind = bytesBehind > 0 || (task.entriesBehind ?? 0) > 0;
@@ -92,7 +105,10 @@ function judge(task: Figures, limit: Written["rateLimit"]): readonly [state: str
   }
   if (oldestUnackedAgeMs > SLOW_AFTER_MS && problems.length === 0) {
     const problem = `${behind}: its lines have waited ${formatSeconds(oldestUnackedAgeMs)} for the destination`;
-    return ["behind", { severity: "warning", problem, next: "look at the load of the brokers, and at the network to them" }];
+    return [
+      "behind",
+      { severity: "warning", problem, next: "look at the load of the brokers, and at the network to them" },
+    ];
   }
   return [state === "well" ? "running" : state];
 }

@@ -53,7 +53,8 @@ export async function* hostTopic(visit: Visit, params: ViewParams): AsyncGenerat
 
 /** Throws Refusal for what would name another folder than a host's. */
 export function hostIdOf({ path: [id = "", ...rest] }: ViewParams): string {
-  if (id === "" || id.includes("/") || rest.length > 0) throw new Refusal("invalid", "This address names no host.");
+  if (id === "" || id.includes("/") || rest.length > 0)
+    throw new Refusal("invalid", "This address names no host.");
   return id;
 }
 
@@ -62,10 +63,13 @@ async function readHost(
   { id, live, asked }: { readonly id: string; readonly live: LiveKeys | undefined; readonly asked: Asked },
 ): Promise<HostMessage> {
   const nowMs = visit.clock.wallMs();
-  const { fleet, reports } = live ? identityIn(live.current, { id, nowMs }) : await readIdentity({ ...visit, nowMs }, id);
+  const { fleet, reports } = live
+    ? identityIn(live.current, { id, nowMs })
+    : await readIdentity({ ...visit, nowMs }, id);
   // Of agents that share the identity, the one that holds its status key.
   const [report] = reports;
-  if (report === undefined) return { kind: "unknown", hint: (live && hostHint(id, namesOf(live.current))) ?? "" };
+  if (report === undefined)
+    return { kind: "unknown", hint: (live && hostHint(id, namesOf(live.current))) ?? "" };
   const { status } = report;
   const running = status && (await readRunningLists(visit, { host: { ip: id, status }, fleet }));
   return hostView(report, explain(report, { fleet, running }), asked);
@@ -77,7 +81,12 @@ function identityIn(
   { id, nowMs }: { readonly id: string; readonly nowMs: number },
 ): { readonly fleet: KnownKeys; readonly reports: readonly AgentReport[] } {
   // The machine with this address may go by another identity.
-  const others = fleetHost(fleet, id).status ? [] : fleetHosts(fleet).filter(({ status }) => status?.address === id);
+  const others = fleetHost(fleet, id).status
+    ? []
+    : fleetHosts(fleet).filter(({ status }) => status?.address === id);
   const ids = new Set([id, ...others.map(({ ip }) => ip)]);
-  return { fleet, reports: joinedReports(identityReports(fleet, { nowMs, ids })).filter((one) => one.id === id) };
+  return {
+    fleet,
+    reports: joinedReports(identityReports(fleet, { nowMs, ids })).filter((one) => one.id === id),
+  };
 }

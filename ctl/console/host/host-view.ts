@@ -22,7 +22,11 @@ export function hostView(report: AgentReport, explanation: Explanation, lastAske
   const tasks = knownTasks(report, { entries: known?.entries, asked });
   const unused = [
     ...(known?.off ?? []).map(({ path, group }) => ({ path, list: { group }, by: undefined })),
-    ...(known?.hidden ?? []).map(({ path, group, by }) => ({ path, list: { group }, by: { group: by.group } })),
+    ...(known?.hidden ?? []).map(({ path, group, by }) => ({
+      path,
+      list: { group },
+      by: { group: by.group },
+    })),
   ];
   return {
     kind: "host",
@@ -54,8 +58,17 @@ function agentOf(
 ): HostAgent {
   const { instance, version, startedAt, totals } = status;
   const { bytesBehind, oldestUnackedAgeMs, bytesLost, files } = totals;
-  const agent = { hostname: instance?.host, version, startedAt, bytesBehind, oldestUnackedAgeMs, bytesLost, files };
-  if (asked.kind !== "answered" || asked.answer.leftOut > 0) return { ...agent, ageMs, linesPerSecond: undefined };
+  const agent = {
+    hostname: instance?.host,
+    version,
+    startedAt,
+    bytesBehind,
+    oldestUnackedAgeMs,
+    bytesLost,
+    files,
+  };
+  if (asked.kind !== "answered" || asked.answer.leftOut > 0)
+    return { ...agent, ageMs, linesPerSecond: undefined };
   const live = asked.answer.tasks;
   const rates = tasks.flatMap(({ shown }) => shown.linesPerSecond ?? []);
   return {
@@ -72,9 +85,15 @@ function sum(figures: readonly number[]): number {
   return figures.reduce((total, figure) => total + figure, 0);
 }
 
-function findingsOf(report: AgentReport, explanation: Explanation, tasks: readonly KnownTask[]): HostFinding[] {
+function findingsOf(
+  report: AgentReport,
+  explanation: Explanation,
+  tasks: readonly KnownTask[],
+): HostFinding[] {
   const { findings, status } = report;
-  const toldMissing = new Set(status?.worst.flatMap(({ path, state }) => (state === "waiting for file" ? path : [])));
+  const toldMissing = new Set(
+    status?.worst.flatMap(({ path, state }) => (state === "waiting for file" ? path : [])),
+  );
   const causes = tasks.flatMap(({ shown, cause }) => (toldMissing.has(shown.path) ? [] : (cause ?? [])));
   const listsOf = ({ problem, next }: Finding): readonly ListName[] => {
     if (!IS_ABOUT_A_LIST.test(next)) return [];
@@ -83,9 +102,14 @@ function findingsOf(report: AgentReport, explanation: Explanation, tasks: readon
     const concerned = tasks.filter(
       ({ shown, problems }) => names(problem, shown.path) || problems.some((one) => problem.endsWith(one)),
     );
-    return [...new Map(concerned.flatMap(({ shown: { list } }) => (list ? [[list.group, list]] : []))).values()];
+    return [
+      ...new Map(concerned.flatMap(({ shown: { list } }) => (list ? [[list.group, list]] : []))).values(),
+    ];
   };
-  return worstFirst([...findings, ...causes.slice(0, CAUSES_SHOWN_MAX)]).map((one) => ({ ...one, lists: listsOf(one) }));
+  return worstFirst([...findings, ...causes.slice(0, CAUSES_SHOWN_MAX)]).map((one) => ({
+    ...one,
+    lists: listsOf(one),
+  }));
 }
 
 /** A path that only begins another one is not named. */
@@ -97,7 +121,9 @@ function names(text: string, path: string): boolean {
 function changedLists({ running, next }: Explanation): ListName[] {
   const isRunning = (key: string, revision: number) =>
     running?.lists.some((list) => list.key === key && list.revision === revision);
-  return (next?.lists ?? []).flatMap(({ key, revision, group }) => (isRunning(key, revision) ? [] : { group }));
+  return (next?.lists ?? []).flatMap(({ key, revision, group }) =>
+    isRunning(key, revision) ? [] : { group },
+  );
 }
 
 function notesOn(asked: Asked): string[] {
@@ -108,7 +134,9 @@ function notesOn(asked: Asked): string[] {
     case "answered":
       return asked.answer.leftOut === 0
         ? []
-        : [`The agent's answer has no room for ${asked.answer.leftOut} tasks. Its own HTTP has all, under /tasks.`];
+        : [
+            `The agent's answer has no room for ${asked.answer.leftOut} tasks. Its own HTTP has all, under /tasks.`,
+          ];
     case "denied":
       return [`This login may not write the host's keys, so it cannot ask the agent. ${instead}`];
     case "silent":

@@ -1,7 +1,12 @@
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { untilAborted } from "../../../base/until-aborted.ts";
-import { readTailRow, TAIL_BEAT_MS, TAIL_ROW_BYTES_MAX, type TailItem } from "../../../conf/fleet/tail-question.ts";
+import {
+  readTailRow,
+  TAIL_BEAT_MS,
+  TAIL_ROW_BYTES_MAX,
+  type TailItem,
+} from "../../../conf/fleet/tail-question.ts";
 
 /** An agent may call before its answer has come from the store. It waits so long for that. */
 const HASH_WAIT_MS = 5_000;

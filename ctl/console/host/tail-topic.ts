@@ -28,10 +28,15 @@ interface Look {
 }
 
 /** The topic `tail/ID?path=`. It goes on over restarts of the agent, and changes of its lists. */
-export async function* tailTopic(door: LinesDoor, visit: Visit, params: ViewParams): AsyncGenerator<TailMessage> {
+export async function* tailTopic(
+  door: LinesDoor,
+  visit: Visit,
+  params: ViewParams,
+): AsyncGenerator<TailMessage> {
   const id = hostIdOf(params);
   const path = params.query.get("path") ?? "";
-  if (path === "" || path.length > PATH_CHARACTERS_MAX) throw new Refusal("invalid", "This address names no task.");
+  if (path === "" || path.length > PATH_CHARACTERS_MAX)
+    throw new Refusal("invalid", "This address names no task.");
   await checkRight(visit, id);
   const over = new AbortController();
   const guarded = { ...visit, signal: AbortSignal.any([visit.signal, over.signal]) };
@@ -66,7 +71,10 @@ async function keepCheckingRight(visit: Visit, id: string): Promise<never> {
 }
 
 /** One question and one call. Returns why the agent does not send; undefined: the call or the question has ended. */
-async function* lookOnce(visit: Visit, { id, path, door }: Look): AsyncGenerator<TailMessage, TailState | undefined> {
+async function* lookOnce(
+  visit: Visit,
+  { id, path, door }: Look,
+): AsyncGenerator<TailMessage, TailState | undefined> {
   await using asker = new Asker(visit, id);
   using expected = door.expect();
   const over = new AbortController();
@@ -110,7 +118,10 @@ function admit({ value }: IteratorResult<Buffer | "silent">, expected: Expected)
 /** An agent that died behind its answer never calls. A proxy that collects a request before it hands it on looks the same. */
 async function lateCall({ clock, advertisedUrl }: Visit, signal: AbortSignal): Promise<TailState> {
   await sleepUnlessAborted(clock, CALL_MS_MAX, { signal });
-  return refusedState({ why: "unreachable", reason: `The agent has agreed, and has not called ${advertisedUrl}` });
+  return refusedState({
+    why: "unreachable",
+    reason: `The agent has agreed, and has not called ${advertisedUrl}`,
+  });
 }
 
 /** A login that may not look takes the agent for alive. */

@@ -22,7 +22,11 @@ const NEXT: ReadonlyMap<string, string> = new Map([
 ]);
 
 export function refusedState({ why, reason }: TailRefusal): TailState {
-  return { kind: "stuck", problem: `${reason}.`, next: NEXT.get(why) ?? "The agent's log has more about it." };
+  return {
+    kind: "stuck",
+    problem: `${reason}.`,
+    next: NEXT.get(why) ?? "The agent's log has more about it.",
+  };
 }
 
 export const UNREADABLE: TailState = {
@@ -38,12 +42,19 @@ export function silentState({ isAlive }: { readonly isAlive: boolean }): TailSta
         problem: "The agent does not answer.",
         next: "Most likely it is too old for live tail: upgrade it. If it has a login, run logctl fleet enroll for it again.",
       }
-    : { kind: "stuck", problem: "No agent runs on this host.", next: "Start it. Its lines then appear here." };
+    : {
+        kind: "stuck",
+        problem: "No agent runs on this host.",
+        next: "Start it. Its lines then appear here.",
+      };
 }
 
 export function noRightToLines({ prefix, id }: { readonly prefix: string; readonly id: string }): Refusal {
   const grant = `logctl role grant-permission ROLE read ${linesRightKey(prefix, id)}`;
-  return new Refusal("denied", `This login may not see the lines of ${id}. An administrator allows it with: ${grant}`);
+  return new Refusal(
+    "denied",
+    `This login may not see the lines of ${id}. An administrator allows it with: ${grant}`,
+  );
 }
 
 export function noRightToAsk(folder: string): Refusal {

@@ -43,7 +43,11 @@ async function askUnderOneLease(visit: Visit, id: string, tell: (asked: Asked) =
         continue;
       }
       const answer = readTasksAnswer(value);
-      tell(answer ? { kind: "answered", answer, before } : { kind: "failed", reason: "its answer cannot be read" });
+      tell(
+        answer
+          ? { kind: "answered", answer, before }
+          : { kind: "failed", reason: "its answer cannot be read" },
+      );
       [before, bytes] = [answer, value.length];
       break;
     }
