@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { freePort } from "../free-port.ts";
 import { leash, unleash } from "../leash.ts";
-import { type Actor, type Cue, start } from "../tour/stage.ts";
+import { type Actor, type Cue, consoleCue, ownEnvironment, start } from "../tour/stage.ts";
 
 const LOGCTL = join(import.meta.dirname, "../../ctl/bin.js");
 /** A process costs as much memory as a hundred agents in it. So there is one more only for a hundred more agents and a free core. */
@@ -15,21 +15,26 @@ const AGENTS_PER_PROCESS_MIN = 100;
 export class LocalFleet implements AsyncDisposable {
   readonly folder: string;
   readonly endpoint: string;
+  /** Of the console. */
+  readonly url: string;
   readonly #stores: Actor[] = [];
+  readonly #consoles: Actor[] = [];
   readonly #crowds: Actor[] = [];
   readonly #failed = new AbortController();
 
-  private constructor({ folder, endpoint }: Pick<LocalFleet, "folder" | "endpoint">) {
+  private constructor({ folder, endpoint, url }: Pick<LocalFleet, "folder" | "endpoint" | "url">) {
     this.folder = folder;
     this.endpoint = endpoint;
+    this.url = url;
   }
 
   /** It starts nothing yet. The store gets a port of its own, so that no agent or `logctl` on this machine takes it for theirs. */
   static async open(folder: string): Promise<LocalFleet> {
-    return new LocalFleet({ folder, endpoint: `http://127.0.0.1:${await freePort()}` });
+    const freeUrl = async () => `http://127.0.0.1:${await freePort()}`;
+    return new LocalFleet({ folder, endpoint: await freeUrl(), url: await freeUrl() });
   }
 
-  /** Aborted when the store or a process of agents has ended. */
+  /** Aborted when the store, the console or a process of agents has ended. */
   get failed(): AbortSignal {
     return this.#failed.signal;
   }
@@ -48,6 +53,10 @@ export class LocalFleet implements AsyncDisposable {
     this.#stores.push(await this.#start({ ...cue, readyText: "ready to serve client requests" }));
   }
 
+  async startConsole(): Promise<void> {
+    this.#consoles.push(await this.#start(consoleCue(this)));
+  }
+
   /** Returns the number of processes. The agents are not ready yet. */
   async startAgents(agents: number): Promise<number> {
     const count = Math.min(availableParallelism(), Math.ceil(agents / AGENTS_PER_PROCESS_MIN));
@@ -60,14 +69,13 @@ export class LocalFleet implements AsyncDisposable {
     return count;
   }
 
-  /** Runs it in the fleet's folder, and resolves with its exit code. It gets none of the caller's `ETCDCTL_*`, which are for another store. */
+  /** Runs it in the fleet's folder, and resolves with its exit code. */
   async logctl(
     args: readonly string[],
     { onLine, signal }: { readonly onLine: (line: string) => void; readonly signal: AbortSignal },
   ): Promise<number> {
     signal.throwIfAborted();
-    const kept = Object.entries(process.env).filter(([name]) => !/^(?:ETCDCTL|LOGCTL)_/.test(name));
-    const env = { ...Object.fromEntries(kept), ETCDCTL_ENDPOINTS: this.endpoint };
+    const env = { ...ownEnvironment(), ETCDCTL_ENDPOINTS: this.endpoint };
     const options = { cwd: this.folder, env, signal, killSignal: "SIGKILL" } as const;
     const child = spawn(process.execPath, [LOGCTL, ...args], {
       ...options,
@@ -86,7 +94,7 @@ export class LocalFleet implements AsyncDisposable {
 
   /** The agents go first, because they take their statuses out of the store. */
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const actors of [this.#crowds, this.#stores])
+    for (const actors of [this.#crowds, this.#consoles, this.#stores])
       await Promise.all(actors.map((actor) => actor.end("SIGTERM")));
   }
 

@@ -1,14 +1,13 @@
 import { once } from "node:events";
-import { mkdir, readdir, rm } from "node:fs/promises";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { errorMessage } from "../../base/errors.ts";
-import { type FolderLock, lockFolder } from "../../base/folder-lock.ts";
 import { stopRequest } from "../stop-request.ts";
+import { takeFolder } from "../tour/own-folder.ts";
 import { type FleetOptions, readFleetOptions, USAGE } from "./fleet-options.ts";
 import { hostsOf } from "./hosts.ts";
 import { LocalFleet } from "./local-fleet.ts";
 import { LogWriter } from "./log-writer.ts";
-import { invite, tellStory } from "./story.ts";
+import { invite, sayEnd, tellStory } from "./story.ts";
 
 /**
  * `npm run fleet`: a store and hundreds of agents on this machine, and the story of three changes to all of them. It leaves no process
@@ -30,7 +29,7 @@ async function main(argv: readonly string[]): Promise<number> {
   }
   const stop = stopRequest().signal;
   try {
-    await using lock = await takeFolder(options.folder);
+    await using lock = await takeFolder({ given: options.folder, usual: DEFAULT_FOLDER });
     await run(options, { folder: lock.folder, stop });
     return 0;
   } catch (error) {
@@ -56,22 +55,9 @@ async function run(
       cause: error,
     });
   }
-  if (!options.keeps) return;
+  if (!options.keeps) return sayEnd();
   writer.start();
   invite(stage);
   if (!signal.aborted) await once(signal, "abort");
   if (!stop.aborted) signal.throwIfAborted();
-}
-
-/** Only the default folder is ever emptied, and not while another run has it. */
-async function takeFolder(given: string | undefined): Promise<FolderLock> {
-  const folder = resolve(given ?? DEFAULT_FOLDER);
-  if (given === undefined) {
-    await using _unused = await lockFolder(folder);
-    await rm(folder, { recursive: true, force: true });
-  }
-  await mkdir(folder, { recursive: true });
-  if ((await readdir(folder)).length > 0)
-    throw new Error(`${folder} has files, expected a new or empty folder`);
-  return lockFolder(folder);
 }

@@ -1,14 +1,15 @@
 import { mkdir, writeFile } from "node:fs/promises";
-import { join, relative } from "node:path";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stringify } from "yaml";
 import { fleetHosts, listsOf, outcomeOf } from "../../ctl/fleet/hosts.ts";
 import { LiveKeys } from "../../ctl/fleet/live-keys.ts";
 import { StoreClient } from "../../store/client/client.ts";
+import { heading, say, showAccounts, showCommand, showConsole, showOutput } from "../tour/narrator.ts";
+import { shown } from "../tour/own-folder.ts";
 import { type Host, logOnEachHost } from "./hosts.ts";
 import type { LocalFleet } from "./local-fleet.ts";
 import { LOGS, type LogName, type LogWriter } from "./log-writer.ts";
-import { heading, say, showAccounts, showCommand, showOutput } from "./narrator.ts";
 
 export interface Stage {
   readonly fleet: LocalFleet;
@@ -32,6 +33,8 @@ export async function tellStory(stage: Stage): Promise<void> {
   const { fleet, hosts, signal } = stage;
   heading(`1. A store and ${hosts.length} agents start`);
   await fleet.startStore();
+  await fleet.startConsole();
+  showConsole("Watch the story in the console:", fleet.url);
   using client = StoreClient.create({ endpoints: [fleet.endpoint] });
   await using live = await LiveKeys.open({ client, prefix: "/logagent", signal });
   stage.writer.start();
@@ -40,7 +43,7 @@ export async function tellStory(stage: Stage): Promise<void> {
     `The store is at ${fleet.endpoint}. The agents share ${processes === 1 ? "one process" : `${processes} processes`}.`,
   );
   say(
-    `Each has its own connection, and a folder in ${shown(fleet)}/hosts with two logs that grow. Its sink writes files there.`,
+    `Each has its own connection, and a folder in ${shown(fleet.folder)}/hosts with two logs that grow. Its sink writes files there.`,
   );
   await until(stage, "All agents show themselves", () => fleetHosts(live.current).length === hosts.length);
 
@@ -58,7 +61,7 @@ export async function tellStory(stage: Stage): Promise<void> {
 /** What a person may try while the fleet stays up. */
 export function invite({ fleet, hosts }: Stage): void {
   heading("All of it stays up until Ctrl-C. In another terminal:");
-  const file = join(shown(fleet), FILE);
+  const file = join(shown(fleet.folder), FILE);
   showCommand(["export", `ETCDCTL_ENDPOINTS=${fleet.endpoint}`]);
   for (const words of [
     ["agents", "--watch"],
@@ -68,6 +71,11 @@ export function invite({ fleet, hosts }: Stage): void {
     ["apply", "-f", file, "--steps", STEPS, "--bake", BAKE.bad],
   ])
     showCommand(["npx", "logctl", ...words]);
+  showConsole("The console is at", fleet.url);
+}
+
+export function sayEnd(): void {
+  say("All of it ends now, the console too. To keep it up: npm run fleet -- --keep");
 }
 
 async function makeGroup(stage: Stage): Promise<void> {
@@ -154,9 +162,4 @@ async function until({ signal }: Stage, what: string, holds: () => boolean): Pro
       throw new Error(`This did not come true in ${WAIT_LIMIT_MS / 1000} s: ${what}.`);
     await sleep(POLL_MS, undefined, { signal });
   }
-}
-
-function shown({ folder }: LocalFleet): string {
-  const near = relative(process.cwd(), folder);
-  return near === "" || near.startsWith("..") ? folder : near;
 }

@@ -13,8 +13,8 @@ const STOP_LIMIT_MS = 20_000;
 /** A process of the tour. Its log goes to a file of its own; what it prints on stdout is kept. */
 export interface Actor {
   readonly pid: number;
-  /** Resolves when the process has ended. */
-  readonly ended: Promise<unknown>;
+  /** Resolves with its exit code when the process has ended, and all that it printed is read. Null: a signal ended it. */
+  readonly ended: Promise<number | null>;
   readonly stdout: () => string;
   /** Sends the signal and resolves when the process has ended; SIGKILL follows after a limit. */
   end(signal: NodeJS.Signals): Promise<void>;
@@ -29,15 +29,18 @@ export interface Cue {
   readonly args: readonly string[];
   /** File that takes its stderr. */
   readonly log: string;
-  /** The process is ready when its log holds this text; absent: at once. */
+  /** The process is ready when its log or its stdout holds this text; absent: at once. */
   readonly readyText?: string;
 }
 
 /** Starts a program of this project, and waits until it is ready. Throws with the end of its log if it does not get there. */
 export async function start(cue: Cue): Promise<Actor> {
   const args = cue.installed === undefined ? [join(root, cue.script), ...cue.args] : cue.args;
-  const child = spawn(cue.installed ?? process.execPath, args, { stdio: ["ignore", "pipe", "pipe"] });
-  const ended = once(child, "exit");
+  const child = spawn(cue.installed ?? process.execPath, args, {
+    env: ownEnvironment(),
+    stdio: ["ignore", "pipe", "pipe"],
+  });
+  const ended = once(child, "close").then(([code]) => code);
   const { pid } = child;
   if (pid !== undefined) {
     leash(pid);
@@ -53,7 +56,7 @@ export async function start(cue: Cue): Promise<Actor> {
     log = (log + text).slice(-8192);
     logFile.write(text);
   });
-  if (cue.readyText !== undefined) await ready(child, cue, () => log);
+  if (cue.readyText !== undefined) await ready(child, cue, () => log + stdout);
   return {
     pid: child.pid ?? 0,
     ended,
@@ -69,6 +72,23 @@ export async function start(cue: Cue): Promise<Actor> {
   };
 }
 
+/** Without the caller's `ETCDCTL_*` and `LOGCTL_*`, which are for another store. */
+export function ownEnvironment(): NodeJS.ProcessEnv {
+  return Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => !/^(?:ETCDCTL|LOGCTL)_/.test(name)),
+  );
+}
+
+/** What starts `logctl console` at `url`, for the store at `endpoint`. */
+export function consoleCue({
+  endpoint,
+  url,
+  folder,
+}: Readonly<Record<"endpoint" | "url" | "folder", string>>): Cue {
+  const args = ["--endpoints", endpoint, "console", "--listen", url];
+  return { script: "ctl/bin.js", args, log: join(folder, "console.log"), readyText: url };
+}
+
 async function ready(child: ChildProcess, cue: Cue, log: () => string): Promise<void> {
   const { readyText = "" } = cue;
   const { promise, resolve, reject } = Promise.withResolvers<void>();
@@ -79,9 +99,8 @@ async function ready(child: ChildProcess, cue: Cue, log: () => string): Promise<
     READY_LIMIT_MS,
   );
   child.once("exit", (code, signal) => fail(`ended (${signal ?? `exit code ${code}`}) before it was ready`));
-  child.stderr?.on("data", () => {
-    if (log().includes(readyText)) resolve();
-  });
+  for (const output of [child.stdout, child.stderr])
+    output?.on("data", () => log().includes(readyText) && resolve());
   try {
     await promise;
   } catch (error) {

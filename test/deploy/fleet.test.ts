@@ -33,9 +33,13 @@ suite("npm run fleet", () => {
     assert.match(tool.output(), /^ +access +([1-9]\d*) +\1 +0 /m);
     assert.match(tool.output(), /^ +error +([1-9]\d*) +\1 +0 /m);
     assert.equal(processesIn(folder).length, 3);
+    const url =
+      /^ +Watch the story in the console: (\S+)$/m.exec(tool.output())?.[1] ?? assert.fail(tool.output());
+    assert.match(await (await fetch(url)).text(), /<html/);
     process.kill(tool.pid, "SIGINT");
     assert.equal((await tool.stop()).code, 0);
     assert.deepEqual(processesIn(folder), []);
+    await assert.rejects(fetch(url));
   });
 
   test("leaves a folder with files alone", async () => {

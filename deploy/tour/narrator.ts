@@ -1,5 +1,5 @@
 import { styleText } from "node:util";
-import type { Account } from "../tour/account.ts";
+import type { Account } from "./account.ts";
 
 export function heading(text: string): void {
   print(`\n${styleText(["bold", "cyan"], text)}`);
@@ -9,11 +9,19 @@ export function say(text: string): void {
   print(`  ${text}`);
 }
 
-/** A command line as a person would type it. */
+/** A command line as a person would type it. A word with a space gets quotes. */
 export function showCommand(words: readonly string[]): void {
-  print(
-    styleText("green", `  $ ${words.map((word) => (word.includes(" ") ? `"${word}"` : word)).join(" ")}`),
-  );
+  showLine(words.map((word) => (word.includes(" ") ? `"${word}"` : word)).join(" "));
+}
+
+/** A command line that is quoted already. */
+export function showLine(line: string): void {
+  print(styleText("green", `  $ ${line}`));
+}
+
+/** The address ends its line, so a terminal makes a link of it. */
+export function showConsole(text: string, url: string): void {
+  say(`${text} ${styleText(["bold", "underline"], url)}`);
 }
 
 /** A line that a command has printed. */

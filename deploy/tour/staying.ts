@@ -1,0 +1,29 @@
+import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+
+/** For what was typed during the story to be read and dropped. */
+const TYPED_AHEAD_MS = 250;
+
+/** False under a script that reads the output, also where the script has a terminal. */
+export function isAtTerminal(): boolean {
+  return process.stdin.isTTY === true && process.stdout.isTTY === true;
+}
+
+/**
+ * Resolves when `signal` is aborted, or at a terminal when the person presses Enter. An impatient Enter from before does not count.
+ * `invite` gets the keys that end it, in words.
+ */
+export async function stay(invite: (keys: string) => void, signal: AbortSignal): Promise<void> {
+  const entered = new AbortController();
+  const ended = AbortSignal.any([signal, entered.signal]);
+  if (isAtTerminal()) {
+    process.stdin.on("error", () => entered.abort()).resume();
+    await sleep(TYPED_AHEAD_MS);
+    process.stdin.once("data", () => entered.abort());
+  }
+  if (!ended.aborted) {
+    invite(isAtTerminal() ? "Enter or Ctrl-C" : "Ctrl-C");
+    await once(ended, "abort");
+  }
+  if (isAtTerminal()) process.stdin.destroy();
+}
