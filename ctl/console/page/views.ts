@@ -1,6 +1,10 @@
+import { Host } from "./host/host.tsx";
+import { Tail } from "./host/tail.tsx";
 import type { View } from "./shell/app.tsx";
 
 /** By the first part of their address. A view imports its own style sheet. */
 export const VIEWS = new Map<string, View>([
   // One line for each view.
+  ["host", { component: Host, tab: "fleet" }],
+  ["tail", { component: Tail, tab: "fleet" }],
 ]);
