@@ -37,7 +37,7 @@ export function backlogOf({ files, lanes, context }: HeldFiles): Backlog {
 
 /** Of the files at their paths, and of rotated ones that have bytes left to ship. */
 export function progressOf({ files, lanes }: HeldFiles): FileProgress[] {
-  return lanes.generations.flatMap((generation) => {
+  return [...lanes.generations].flatMap((generation) => {
     const file = files.get(generation);
     const record = file?.recordOnDisk ?? generation.record;
     if (record === undefined || generation.state === "written off") return [];
