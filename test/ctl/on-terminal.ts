@@ -1,5 +1,5 @@
 import path from "node:path";
-import { run } from "../support/process.ts";
+import { type RunOptions, run } from "../support/process.ts";
 
 export interface TerminalResult {
   /** As a shell shows it: 128 and the signal's number where a signal ended it. */
@@ -31,20 +31,33 @@ code = 128 + os.WTERMSIG(status) if os.WIFSIGNALED(status) else os.WEXITSTATUS(s
 print(json.dumps({"code": code, "output": output.decode()}))
 `;
 
+interface Turn {
+  readonly ready: string;
+  readonly keys: string;
+}
+
 /** Runs logctl on a terminal of its own, with a person at it who types `keys` (`"\x03"`: Ctrl-C) when they see `ready`. */
-export async function logctlOnTerminal(
+export function logctlOnTerminal(
   args: readonly string[],
-  ...turns: readonly { readonly ready: string; readonly keys: string }[]
+  ...turns: readonly Turn[]
 ): Promise<TerminalResult> {
-  const bin = path.resolve(import.meta.dirname, "../../ctl/bin.js");
-  const { code, stdout, stderr } = await run("python3", [
-    "-c",
-    PROGRAM,
-    JSON.stringify(turns),
-    process.execPath,
-    bin,
-    ...args,
-  ]);
+  return onTerminal(
+    [process.execPath, path.resolve(import.meta.dirname, "../../ctl/bin.js"), ...args],
+    turns,
+  );
+}
+
+/** The same for any command. */
+export async function onTerminal(
+  command: readonly string[],
+  turns: readonly Turn[],
+  options: RunOptions = {},
+): Promise<TerminalResult> {
+  const { code, stdout, stderr } = await run(
+    "python3",
+    ["-c", PROGRAM, JSON.stringify(turns), ...command],
+    options,
+  );
   if (code !== 0) throw new Error(`python3 (for a pseudo-terminal) ended with ${code}: ${stderr}`);
   return JSON.parse(stdout) as TerminalResult;
 }

@@ -1,0 +1,17 @@
+import { existsSync } from "node:fs";
+import path from "node:path";
+import { PROGRAMS, PROGRAMS_VARIABLE, temporaryFolder } from "../../support/process.ts";
+
+export const TOUR_LIMIT_MS = 240_000;
+
+/** What `npm start` runs, in a folder of its own. In a run of test/run.ts it has the programs of the packages, which cost less. */
+export function tourCommand(...more: readonly string[]) {
+  const main = path.resolve(import.meta.dirname, "../../../deploy/tour/main.ts");
+  const installed = path.join(PROGRAMS, "usr", "bin");
+  const isBuilt = process.env[PROGRAMS_VARIABLE] !== undefined && existsSync(installed);
+  return {
+    args: [main, "--folder", temporaryFolder("tour"), ...(isBuilt ? ["--installed"] : []), ...more],
+    // The login is for another store, and must not reach the tour's commands.
+    env: { PATH: `${installed}${path.delimiter}${process.env.PATH}`, ETCDCTL_USER: "other:secret" },
+  };
+}

@@ -1,0 +1,51 @@
+import assert from "node:assert/strict";
+import path from "node:path";
+import { suite, test } from "node:test";
+import { readTourOptions } from "../../../deploy/tour/tour-options.ts";
+import { onTerminal } from "../../ctl/on-terminal.ts";
+import { run } from "../../support/process.ts";
+import { TOUR_LIMIT_MS, tourCommand } from "./tour-command.ts";
+
+const STAYING = path.resolve(import.meta.dirname, "../../../deploy/tour/staying.ts");
+/** A story of one line, which goes on when something is typed, and leaves that unread. */
+const STAYER = `
+  import { execFileSync } from "node:child_process";
+  import { stay } from ${JSON.stringify(STAYING)};
+  const stop = new AbortController();
+  process.on("SIGINT", () => stop.abort());
+  console.log("a story");
+  execFileSync("python3", ["-c", "import select; select.select([0], [], [])"], { stdio: "inherit" });
+  await stay((keys) => console.log("until", keys), stop.signal);
+  console.log("ended by", stop.signal.aborted ? "a signal" : "a line");`;
+
+suite("npm start", () => {
+  test("ends by itself under a script, and prints no address of a console", async () => {
+    const { args, env } = tourCommand();
+    const { code, stdout, stderr } = await run(process.execPath, args, { env, timeoutMs: TOUR_LIMIT_MS });
+    assert.equal(code, 0, stderr);
+    assert.match(stdout, /Nothing was lost.*npm start -- --keep\n$/s);
+    assert.doesNotMatch(stdout, /console.*http:/);
+  });
+
+  for (const [keys, cause] of [
+    ["\r", "a line"],
+    ["\x03", "a signal"],
+  ] as const)
+    test(`stays at a terminal until ${cause}, also after an Enter during the story`, async () => {
+      const turns = [
+        { ready: "a story", keys: "\r" },
+        { ready: "until Enter or Ctrl-C", keys },
+      ];
+      const { code, output } = await onTerminal(
+        [process.execPath, "--input-type=module", "-e", STAYER],
+        turns,
+      );
+      assert.match(output, new RegExp(`until Enter or Ctrl-C.*ended by ${cause}`, "s"));
+      assert.equal(code, 0);
+    });
+
+  test("readTourOptions() refuses what it does not know", () => {
+    assert.match(JSON.stringify(readTourOptions(["--stay"])), /"problem":"Unknown option '--stay'/);
+    assert.deepEqual(readTourOptions(["--folder="]), { problem: "--folder is empty, expected a path" });
+  });
+});
