@@ -1,0 +1,112 @@
+import assert from "node:assert/strict";
+import { Browser } from "../test/console/rig/browser.ts";
+import { SimulatedHosts } from "../test/console/rig/simulated-hosts.ts";
+import { etcdProgram } from "../test/support/etcd.ts";
+import { freePort, run, startProcess } from "../test/support/process.ts";
+import { openClient } from "../test/support/scene.ts";
+import { firstViewMs, heapMb, scrolling } from "./console/in-page.ts";
+import { endpointOf, entriesOf, PREFIX } from "./fleet/crowds.ts";
+import type { Benchmark } from "./runner/row.ts";
+import { inTurns } from "./runner/turns.ts";
+import { usageOf } from "./runner/usage.ts";
+import { Cluster } from "./store/cluster.ts";
+import { SHARED_KEY } from "./store/simulated-agent.ts";
+
+type Command = readonly [string, ...string[]];
+
+const HOSTS = { full: 10_000, quick: 500 } as const;
+const TIME = { unit: "ms", better: "less" } as const;
+const MEMORY = { unit: "MB", better: "less" } as const;
+/** For `logctl agents --watch` to read the fleet and print it. */
+const WATCH_LIMIT_MS = 120_000;
+
+/** The first view of a large fleet in a real browser, beside the commands that read the same keys. All share the machine's cores. */
+export const benchmark: Benchmark = async (setting) => {
+  const size = setting.isQuick ? HOSTS.quick : HOSTS.full;
+  await using cluster = await Cluster.start(await setting.command("logstore"), { members: 1 });
+  const endpoints = ["--endpoints", endpointOf(cluster)];
+  await fill(cluster, size);
+  const logctl: Command = [...(await setting.command("logctl")), ...endpoints];
+  const etcdctl: Command = [await etcdProgram("etcdctl"), ...endpoints, "get", "--prefix", `${PREFIX}/`];
+  await using browser = await Browser.start();
+  const { ours } = await inTurns(
+    {
+      ours: async () => ({
+        ...(await lookAtFleet(browser, logctl)),
+        agentsMs: await timeOf([...logctl, "agents"], size),
+        etcdctlMs: await timeOf(etcdctl, size),
+        watchMb: await watcherMb(logctl),
+      }),
+    },
+    setting,
+  );
+  const agents = { name: "`logctl agents`", figure: ours.agentsMs };
+  const wall = { name: "`etcdctl get --prefix`", figure: ours.etcdctlMs };
+  const view = { ...TIME, peer: agents, goal: { figure: 1_000 } };
+  return [
+    {
+      work: `${size.toLocaleString("en-US")} hosts: first view, from a console that has just started`,
+      ...view,
+      ours: ours.coldMs,
+      wall,
+    },
+    { work: "the same in a second browser, when the console follows the fleet", ...view, ours: ours.warmMs },
+    {
+      work: "frames while the list scrolls",
+      unit: "a second",
+      better: "more",
+      ours: ours.framesPerSecond,
+      wall: { name: "while it stands still", figure: ours.stillFramesPerSecond },
+    },
+    { work: "the slowest of these frames", ...TIME, ours: ours.slowestFrameMs },
+    {
+      work: "memory of the console, with two pages",
+      ...MEMORY,
+      ours: ours.consoleMb,
+      peer: { name: "`logctl agents --watch`", figure: ours.watchMb },
+    },
+    { work: "JavaScript heap of a page", ...MEMORY, ours: ours.pageMb },
+  ];
+};
+
+/** One host in a hundred is behind. The statuses stay when their hosts have ended, so that the hosts cost no CPU later. */
+async function fill(cluster: Cluster, size: number): Promise<void> {
+  using client = openClient(endpointOf(cluster));
+  await client.put(SHARED_KEY, JSON.stringify(entriesOf(cluster, "light")), {
+    signal: new AbortController().signal,
+  });
+  await using hosts = await SimulatedHosts.open({ client, prefix: PREFIX });
+  const behind = (number: number) => ({ bytesBehind: 1_000 * number, oldestUnackedAgeMs: 10 * number });
+  await hosts.add(size, { status: (number) => (number % 100 === 99 ? { totals: behind(number) } : {}) });
+}
+
+async function lookAtFleet(browser: Browser, [program, ...args]: Command) {
+  const url = `http://127.0.0.1:${await freePort()}`;
+  await using served = await startProcess(program, [...args, "console", "--listen", url], { readyLine: url });
+  await using first = await browser.open(url);
+  const coldMs = await firstViewMs(first.page);
+  await using second = await browser.open(url);
+  const warmMs = await firstViewMs(second.page);
+  const frames = await scrolling(second.page);
+  return {
+    coldMs,
+    warmMs,
+    ...frames,
+    pageMb: await heapMb(second.page),
+    consoleMb: usageOf(served.pid).residentMb,
+  };
+}
+
+async function timeOf([program, ...args]: Command, linesMin: number): Promise<number> {
+  const startMs = performance.now();
+  const { stdout, stderr } = await run(program, args);
+  const ms = performance.now() - startMs;
+  assert.ok(stdout.split("\n").length > linesMin, `${program} has printed too little: ${stderr}`);
+  return ms;
+}
+
+async function watcherMb([program, ...args]: Command): Promise<number> {
+  const options = { readyLine: "10.0.0.1", readyTimeoutMs: WATCH_LIMIT_MS };
+  await using watcher = await startProcess(program, [...args, "agents", "--watch"], options);
+  return usageOf(watcher.pid).residentMb;
+}
