@@ -79,7 +79,9 @@ export function knownTasks(
     return { shown, problems, cause };
   });
   const rank = ({ shown }: KnownTask) => severityRank(shown.severity ?? "note");
-  return tasks.sort((a, b) => rank(a) - rank(b));
+  // Not by the number of bytes: the rows would change places all the time.
+  const lags = ({ shown }: KnownTask) => shown.severity !== undefined && (shown.bytesBehind ?? 0) > 0;
+  return tasks.sort((a, b) => rank(a) - rank(b) || Number(lags(b)) - Number(lags(a)));
 }
 
 function writtenOf(entry: unknown): Written {

@@ -86,11 +86,12 @@ async function* lookOnce(
       yield { state: silentState({ isAlive: await isAlive(visit, id) }), items: [] };
       first = await answers.next();
     }
-    const refusal = admit(first, expected);
+    const refusal = admit(first, { expected, visit });
     if (first.done || refusal !== undefined) return refusal;
     // The agent answers once more if it cannot connect, or its task has gone.
-    const last = answers.next().then((answer) => admit(answer, expected));
+    const last = answers.next().then((answer) => admit(answer, { expected, visit }));
     const rows = await Promise.race([expected.call, last, lateCall(visit, signal)]);
+    signal.throwIfAborted();
     if (rows === undefined || "kind" in rows) return rows;
     yield { state: { kind: "live" }, items: [] };
     const reader = rows[Symbol.asyncIterator]();
@@ -106,11 +107,14 @@ async function* lookOnce(
 }
 
 /** Opens the door for an agent that has agreed. Otherwise it returns why no lines come. */
-function admit({ value }: IteratorResult<Buffer | "silent">, expected: Expected): TailState | undefined {
+function admit(
+  { value }: IteratorResult<Buffer | "silent">,
+  { expected, visit }: { readonly expected: Expected; readonly visit: Visit },
+): TailState | undefined {
   if (!Buffer.isBuffer(value)) return undefined;
   const answer = readTailAnswer(value);
   if (answer === undefined) return UNREADABLE;
-  if ("why" in answer) return refusedState(answer);
+  if ("why" in answer) return refusedState(answer, visit);
   expected.admit(answer.secretHash);
   return undefined;
 }
@@ -118,10 +122,13 @@ function admit({ value }: IteratorResult<Buffer | "silent">, expected: Expected)
 /** An agent that died behind its answer never calls. A proxy that collects a request before it hands it on looks the same. */
 async function lateCall({ clock, advertisedUrl }: Visit, signal: AbortSignal): Promise<TailState> {
   await sleepUnlessAborted(clock, CALL_MS_MAX, { signal });
-  return refusedState({
-    why: "unreachable",
-    reason: `The agent has agreed, and has not called ${advertisedUrl}`,
-  });
+  return refusedState(
+    {
+      why: "unreachable",
+      reason: `The agent has agreed, and has not called ${advertisedUrl}`,
+    },
+    { advertisedUrl },
+  );
 }
 
 /** A login that may not look takes the agent for alive. */

@@ -1,6 +1,7 @@
 /** Why no lines come, and what to do about it. */
 
 import { linesRightKey, type TailRefusal } from "../../../conf/fleet/tail-question.ts";
+import type { Visit } from "../http/part.ts";
 import { Refusal } from "../http/refusal.ts";
 import type { TailState } from "../protocol/tail.ts";
 
@@ -21,12 +22,14 @@ const NEXT: ReadonlyMap<string, string> = new Map([
   ],
 ]);
 
-export function refusedState({ why, reason }: TailRefusal): TailState {
-  return {
-    kind: "stuck",
-    problem: `${reason}.`,
-    next: NEXT.get(why) ?? "The agent's log has more about it.",
-  };
+export function refusedState(
+  { why, reason }: TailRefusal,
+  { advertisedUrl }: Pick<Visit, "advertisedUrl">,
+): TailState {
+  // No list of hosts helps an agent to reach the loopback of another machine.
+  const isLocal = /^https?:\/\/(?:localhost\b|127\.|0\.0\.0\.0|\[::1?\])/.test(advertisedUrl);
+  const next = NEXT.get(why === "address" && isLocal ? "unreachable" : why);
+  return { kind: "stuck", problem: `${reason}.`, next: next ?? "The agent's log has more about it." };
 }
 
 export const UNREADABLE: TailState = {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import path from "node:path";
 import { after, suite, test } from "node:test";
@@ -119,13 +119,13 @@ suite("hostTopic()", { concurrency: true }, () => {
     await viewer.until(({ findings, tasks, figures }) => {
       assert.equal(figures, "live");
       assert.deepEqual(
-        findings.map(({ problem, lists }) => [problem.replace(/[\d.]+ MB/, "SOME"), lists]),
+        findings.map(({ problem, lists }) => [problem.replace(/[\d.]+ MB/, "SOME"), lists]).sort(),
         [
-          [`${typo}: waiting for file`, [{ group: undefined }]],
           [`${slow} is SOME behind, because of its rate limit of 2 lines a second`, [{ group: "shop" }]],
+          [`${typo}: waiting for file`, [{ group: undefined }]],
         ],
       );
-      const { state, files: [file] = [], linesPerSecond = 0 } = tasks[1] ?? assert.fail();
+      const { state, files: [file] = [], linesPerSecond = 0 } = tasks[0] ?? assert.fail();
       assert.deepEqual([state, file?.path, file?.size], ["rate limited", slow, numbered(100_000).length]);
       assert.ok(file !== undefined && file.offset > 0 && linesPerSecond > 0);
     });
@@ -234,7 +234,7 @@ suite("tailTopic()", () => {
     assert.deepEqual(await questions(), []);
   });
 
-  test("goes on when a new list replaces the task, and when the agent starts again", async () => {
+  test("goes on when a new list replaces the task, the file is rotated, and the agent starts again", async () => {
     await using viewer = tail("web", app);
     await viewer.until(isLive);
     await put("web/collect_config", [{ path: app, topic: "app", redact: [{ pattern: "new" }] }]);
@@ -244,6 +244,8 @@ suite("tailTopic()", () => {
         assert.ok(textsOf(viewer).includes(`${text} ***`));
       });
     await shows("replaced");
+    renameSync(app, `${app}.1`);
+    await shows("rotated");
     await web.restart();
     await shows("started");
   });

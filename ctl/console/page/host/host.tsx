@@ -29,8 +29,9 @@ export function Host({ route }: ViewProps) {
       {problem?.code !== "store-away" && <ProblemNotice problem={problem} />}
       {host.findings.length > 0 && (
         <section class="stack findings" aria-label="What is the matter">
-          {host.findings.map((finding) => (
-            <Finding key={finding.problem} id={id} finding={finding} />
+          {/* By place, and not by text: a figure in it changes, and a link in it may have the focus. */}
+          {host.findings.map((finding, place) => (
+            <Finding key={place} id={id} finding={finding} />
           ))}
         </section>
       )}
@@ -65,7 +66,7 @@ function Heading({ host }: { readonly host: HostView }) {
     </>
   );
   return (
-    <div>
+    <div class="host-heading">
       <Title text={printable(id)} actions={actions}>
         <Standing host={host} />
       </Title>

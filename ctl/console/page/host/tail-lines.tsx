@@ -27,9 +27,16 @@ export function Lines({ rows, pattern, path, isPaused, onScrollBack, children }:
   /** Where this component has scrolled to last. */
   const ownTop = useRef(0);
   useLayoutEffect(() => {
-    if (isPaused || box.current === null) return;
-    box.current.scrollTop = box.current.scrollHeight;
-    ownTop.current = box.current.scrollTop;
+    const element = box.current;
+    if (isPaused || element === null) return;
+    const toEnd = () => {
+      element.scrollTop = element.scrollHeight;
+      ownTop.current = element.scrollTop;
+    };
+    toEnd();
+    // Lines wrap anew when a phone is turned.
+    addEventListener("resize", toEnd);
+    return () => removeEventListener("resize", toEnd);
   }, [rows, isPaused]);
   const onScroll = ({
     currentTarget: { scrollTop, scrollHeight, clientHeight },

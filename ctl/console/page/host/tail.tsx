@@ -118,7 +118,7 @@ function NoLines({ isLive, isSearch }: { readonly isLive: boolean; readonly isSe
   return (
     <Empty title={isLive ? "Waiting for the next line" : "No lines yet"}>
       Lines appear here as the agent ships them, after redaction. Those that were shipped before are in their
-      topic.
+      topic. If the task cannot deliver, the page of the host says why.
     </Empty>
   );
 }

@@ -68,7 +68,7 @@ function Task({ host: { id, isAlive }, task }: { readonly host: HostView; readon
       </div>
       <p class="amount">
         <Backlog task={task} />
-        {linesPerSecond !== undefined && (
+        {linesPerSecond !== undefined && state !== "no file" && (
           <span class="muted small">{rateText(linesPerSecond)} lines a second</span>
         )}
       </p>
