@@ -23,14 +23,16 @@ export function Host({ route }: ViewProps) {
         {host === undefined ? <Pending what="the host" problem={problem} /> : <Unknown hint={host.hint} />}
       </>
     );
+  const toDo = host.findings.filter(({ severity }) => severity !== "note");
+  const notes = host.findings.filter(({ severity }) => severity === "note");
   return (
     <>
       <Heading host={host} />
       {problem?.code !== "store-away" && <ProblemNotice problem={problem} />}
-      {host.findings.length > 0 && (
+      {toDo.length > 0 && (
         <section class="stack findings" aria-label="What is the matter">
           {/* By place, and not by text: a figure in it changes, and a link in it may have the focus. */}
-          {host.findings.map((finding, place) => (
+          {toDo.map((finding, place) => (
             <Finding key={place} id={id} finding={finding} />
           ))}
         </section>
@@ -38,6 +40,7 @@ export function Host({ route }: ViewProps) {
       {host.agent && <AgentFigures agent={host.agent} />}
       <Tasks host={host} />
       {host.losses.length > 0 && <Losses losses={host.losses} />}
+      {notes.length > 0 && <Notes notes={notes} />}
     </>
   );
 }
@@ -144,6 +147,22 @@ function AgentFigures({ agent }: { readonly agent: HostAgent }) {
         </Figure>
       </Figures>
     </section>
+  );
+}
+
+/** Nobody has to act on these, so they stand last. */
+function Notes({ notes }: { readonly notes: readonly HostFinding[] }) {
+  return (
+    <Card title="Good to know">
+      <dl class="host-notes">
+        {notes.map(({ problem, next }) => (
+          <div key={problem}>
+            <dt>{printable(problem)}</dt>
+            <dd class="muted">{printable(sentence(next))}</dd>
+          </div>
+        ))}
+      </dl>
+    </Card>
   );
 }
 
