@@ -16,23 +16,29 @@ const MAX_LINE_BYTES_DEFAULT = 512 * 1024;
  * `excludePaths`, `topic`, `key` and `fields` a variable stands for what the agent knows by that name.
  */
 const entryFields = {
-  /** A file or a glob, absolute. `*` and `?` stay within a folder name, `**` crosses folders. */
-  path: pathField,
-  /** Kafka topic (a file name, for the file sink). */
-  topic: topicField,
-  /** Patterns of files that are left out of `path`, by the same rules; dot files are included. */
-  excludePaths: excludePathsField,
-  /** Finds parts of a file's path; its named groups are variables in `topic`, `key` and `fields`. */
-  pathPattern: pathPatternField.optional(),
-  /** Where a file that is present when the entry is first applied is read from; later files are read from 0. */
-  from: z.enum(["beginning", "end"]).default("beginning"),
-  /** Kafka headers `ip`, `path` and `pos` on each record. */
-  headers: z.boolean().default(true),
+  path: pathField.describe(
+    "A file or a glob, absolute. * and ? stay within a folder name, ** crosses folders.",
+  ),
+  topic: topicField.describe("Kafka topic (a file name, for the file sink)."),
+  excludePaths: excludePathsField.describe(
+    "Patterns of files that are left out of path, by the same rules; dot files are included.",
+  ),
+  pathPattern: pathPatternField
+    .optional()
+    .describe("Finds parts of a file's path; its named groups are variables in topic, key and fields."),
+  from: z
+    .enum(["beginning", "end"])
+    .default("beginning")
+    .describe(
+      "Where a file that is present when the entry is first applied is read from; later files are read from 0.",
+    ),
+  headers: z.boolean().default(true).describe("Kafka headers ip, path and pos on each record."),
   maxLineBytes: z
     .int()
     .min(1024)
     .max(16 * 1024 * 1024)
-    .default(MAX_LINE_BYTES_DEFAULT),
+    .default(MAX_LINE_BYTES_DEFAULT)
+    .describe("The longest line that is shipped as one record."),
   ...containerFields,
   ...lineRuleFields,
   ...recordFields,
@@ -56,14 +62,16 @@ const ONLY_FOR_FILES = {
 const messageFields = z.strictObject(entryFields).omit(ONLY_FOR_FILES);
 
 export const journalEntrySchema = messageFields
-  .extend({ journal: journalField })
+  .extend({
+    journal: journalField.describe("In place of path: messages of the systemd journal. {} is all of it."),
+  })
   .superRefine(checkRecordFields)
   .overwrite(withFormat);
 
 /** A port has no past to begin in. */
 export const syslogEntrySchema = messageFields
   .omit({ from: true })
-  .extend({ syslog: syslogField })
+  .extend({ syslog: syslogField.describe("In place of path: syslog messages that arrive at a port.") })
   .superRefine(checkRecordFields)
   .overwrite(withFormat);
 

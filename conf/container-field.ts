@@ -11,8 +11,12 @@ const WILDCARD = /[*?[{\\]/;
 
 /** The fields of an entry about the logs that container runtimes write. */
 export const containerFields = {
-  /** Docker's json-file, CRI's format, or whichever a line has. Absent: `auto` for files in a runtime's folders, `none` elsewhere. */
-  container: z.enum(FORMATS).optional(),
+  container: z
+    .enum(FORMATS)
+    .optional()
+    .describe(
+      "Docker's json-file, CRI's format, or whichever a line has. Absent: auto for files in a runtime's folders, none elsewhere.",
+    ),
 };
 
 /** Of the file at `path`, for an entry with this field. */

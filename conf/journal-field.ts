@@ -23,20 +23,20 @@ const filterField = (field: typeof nameField) => z.array(field).min(1).max(FILTE
 
 /** Which messages of the systemd journal an entry ships. A message has to pass each filter that is given; `{}` is the whole journal. */
 export const journalField = z.strictObject({
-  /** As for `journalctl --unit`. */
-  units: filterField(unitField),
-  /** This priority and the graver ones. */
-  priority: z.enum(PRIORITIES).optional(),
-  /** As for `journalctl --identifier`. */
-  identifiers: filterField(nameField),
-  /** The folder with the journal's files. Absent: the journal of this machine. */
+  units: filterField(unitField).describe("As for journalctl --unit."),
+  priority: z.enum(PRIORITIES).optional().describe("This priority and the graver ones."),
+  identifiers: filterField(nameField).describe("As for journalctl --identifier."),
   directory: z
     .string()
     .max(4096)
     .regex(/^(?:\/|\$\{)\P{Cc}*$/u, "an absolute path")
-    .optional(),
-  /** What the entry is known by. Absent: its filters, so that other filters make another entry, with a place of its own in the journal. */
-  name: nameField.optional(),
+    .optional()
+    .describe("The folder with the journal's files. Absent: the journal of this machine."),
+  name: nameField
+    .optional()
+    .describe(
+      "What the entry is known by. Absent: its filters, so that other filters make another entry, with a place of its own in the journal.",
+    ),
 });
 
 export type Journal = z.output<typeof journalField>;

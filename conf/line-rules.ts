@@ -36,51 +36,79 @@ const staticFields = z.record(z.string(), z.string().max(4096)).superRefine((fie
 
 /** The fields of an entry that say how lines are found and what becomes of them. All optional; without them lines are not looked at. */
 export const lineRuleFields = {
-  /** What becomes of a line longer than `maxLineBytes`: parts with the header `part`, or its beginning with "[truncated]" behind. */
-  longLines: z.enum(["cut", "truncate"]).default("cut"),
-  /** A last line without its newline is shipped when nothing was written for so long; without it when its file is finished. */
-  partialLineTimeoutMs: z.int().min(100).max(DAY_MS).optional(),
-  encoding: encodingField,
-  /** Lines that make up one record. */
-  multiline: multilineField.optional(),
-  /** Only records that match one of them are shipped. */
-  include: z.array(patternField).max(RULES_MAX).default([]),
-  /** Records that match one of them are not shipped. */
-  exclude: z.array(patternField).max(RULES_MAX).default([]),
-  /** What is replaced in each record. */
-  redact: z.array(redactionSchema).max(RULES_MAX).default([]),
-  /** `json`: an object with time, ip, path, offset, line, and the entry's `fields`. Absent: see `withFormat`. */
-  format: z.enum(["raw", "json"]).optional(),
-  /** Written into each JSON record. */
-  fields: staticFields.default({}),
-  /** The key of a record, which chooses its partition; a text with variables is the key of all records of a file. */
+  longLines: z
+    .enum(["cut", "truncate"])
+    .default("cut")
+    .describe(
+      'What becomes of a line longer than maxLineBytes: parts with the header part, or its beginning with "[truncated]" behind.',
+    ),
+  partialLineTimeoutMs: z
+    .int()
+    .min(100)
+    .max(DAY_MS)
+    .optional()
+    .describe(
+      "A last line without its newline is shipped when nothing was written for so long; without it when its file is finished.",
+    ),
+  encoding: encodingField.describe("Of the file, such as utf-16le, gbk or latin1. Records are in UTF-8."),
+  multiline: multilineField.optional().describe("Lines that make up one record."),
+  include: z
+    .array(patternField)
+    .max(RULES_MAX)
+    .default([])
+    .describe("Regular expressions. Only records that match one of them are shipped."),
+  exclude: z
+    .array(patternField)
+    .max(RULES_MAX)
+    .default([])
+    .describe("Regular expressions. Records that match one of them are not shipped."),
+  redact: z
+    .array(redactionSchema)
+    .max(RULES_MAX)
+    .default([])
+    .describe("What is replaced in each record: [{pattern: …, replacement: …}]."),
+  format: z
+    .enum(["raw", "json"])
+    .optional()
+    .describe(
+      "json: an object with time, ip, path, offset, line, and the entry's fields. Absent: raw, or json beside schema or jsonField.",
+    ),
+  fields: staticFields
+    .default({})
+    .describe("Names and texts that are written into each JSON record: {env: prod}."),
   key: z
     .string()
     // No program writes a name with a blank in front, and people write one behind the colon.
     .overwrite((key) => key.replace(/^field:(.*)$/s, (_, name: string) => `field:${name.trim()}`))
     .refine(isKey, '"none", "path", "field:<name>", or a text with variables')
-    .default("none"),
-  /** Files that were last written longer ago when they are first seen are left alone until something is written to them. */
+    .default("none")
+    .describe(
+      "The key of a record, which chooses its partition: none, path, field:<name>, or a text with variables for all records of a file.",
+    ),
   ignoreOlderThanSeconds: z
     .int()
     .min(1)
     .max(10 * YEAR_SECONDS)
-    .optional(),
-  /** Reading is slowed down to this; nothing is dropped. */
+    .optional()
+    .describe(
+      "Files that were last written longer ago when they are first seen are left alone until something is written to them.",
+    ),
   rateLimit: z
     .strictObject({
       bytesPerSecond: z
         .int()
         .min(1024)
         .max(1024 ** 4)
-        .optional(),
-      linesPerSecond: z.int().min(1).max(1_000_000_000).optional(),
+        .optional()
+        .describe("Over all files of the entry."),
+      linesPerSecond: z.int().min(1).max(1_000_000_000).optional().describe("Over all files of the entry."),
     })
     .refine(
       ({ bytesPerSecond, linesPerSecond }) => bytesPerSecond !== undefined || linesPerSecond !== undefined,
       '"bytesPerSecond", "linesPerSecond" or both in it',
     )
-    .optional(),
+    .optional()
+    .describe("Reading is slowed down to this; nothing is dropped."),
 };
 
 /** A text without a variable would be the same key for the whole fleet: most likely it is a name that was mistyped. */

@@ -39,35 +39,42 @@ const timePatternField = patternField.superRefine((text, context) => {
 
 /** The fields of an entry that say what a reader finds in a record. */
 export const recordFields = {
-  /** The names in a JSON record. Absent: the agent's own. */
-  schema: z.enum(["logagent", "ecs", "otel"]).optional(),
-  /** A line that is a JSON object stands under this name, and not as a text. */
+  schema: z
+    .enum(["logagent", "ecs", "otel"])
+    .optional()
+    .describe("The names in a JSON record. Absent: the agent's own."),
   jsonField: z
     .string()
     .regex(/^[\w@-]{1,64}$/, "a name of 1 to 64 characters of a-z A-Z 0-9 _ - @")
-    .optional(),
-  /** False: a JSON record does not get the time that stands in its line. */
-  lineTime: z.boolean().optional(),
-  /** The field with the time, in lines that are JSON objects. */
+    .optional()
+    .describe("A line that is a JSON object stands under this name, and not as a text."),
+  lineTime: z
+    .boolean()
+    .optional()
+    .describe("False: a JSON record does not get the time that stands in its line."),
   timeField: z
     .string()
     .trim()
     .min(1)
     .max(256)
     .refine((name) => !/^\$?\./.test(name), 'a name such as "ts" or "meta.time", with nothing in front')
-    .optional(),
-  /** Finds the time in a line. */
-  timePattern: timePatternField.optional(),
-  /** Of times without a zone. Absent: the server's. */
+    .optional()
+    .describe("The field with the time, in lines that are JSON objects."),
+  timePattern: timePatternField.optional().describe("Finds the time in a line."),
   timeZone: z
     .string()
     .trim()
     .refine(isTimeZone, 'a zone such as "UTC", "Europe/Berlin" or "+08:00"')
-    .optional(),
-  /** `replace`: bytes that are no UTF-8 become U+FFFD in raw records too. */
-  invalidUtf8: z.enum(["keep", "replace"]).optional(),
-  /** Absent: `sink.compression` of the agent. */
-  compression: z.enum(["none", "gzip", "zstd"]).optional(),
+    .optional()
+    .describe("The zone of times that name none, such as UTC or Europe/Berlin. Absent: the server's."),
+  invalidUtf8: z
+    .enum(["keep", "replace"])
+    .optional()
+    .describe("replace: bytes that are no UTF-8 become U+FFFD in raw records too."),
+  compression: z
+    .enum(["none", "gzip", "zstd"])
+    .optional()
+    .describe("How batches are compressed. Absent: sink.compression of the agent."),
 };
 
 type Shape = z.output<z.ZodObject<typeof recordFields>> & {

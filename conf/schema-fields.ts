@@ -12,14 +12,35 @@ export interface LeafField {
   readonly defaultValue: unknown;
 }
 
+export interface TreeField extends Omit<LeafField, "path" | "kind"> {
+  readonly name: string;
+  readonly kind: LeafField["kind"] | "section";
+  readonly isRequired: boolean;
+  readonly fields: readonly TreeField[];
+}
+
 /** Every option of a schema, in its order, objects of options walked through. */
 export function leafFields(schema: z.ZodType, path: readonly string[] = []): LeafField[] {
   const { inner, defaultValue, description } = unwrap(schema);
   if (inner instanceof z.ZodObject) {
     return Object.entries(inner.shape).flatMap(([name, field]) => leafFields(field, [...path, name]));
   }
-  const words = inner instanceof z.ZodEnum ? inner.options.map(String) : undefined;
-  return [{ path, kind: leafKind(inner), words, description: description ?? "", defaultValue }];
+  return [
+    { path, kind: leafKind(inner), words: wordsOf(inner), description: description ?? "", defaultValue },
+  ];
+}
+
+/** The options of an object, each with those that it holds itself. */
+export function fieldTree(schema: z.ZodType): readonly TreeField[] {
+  const { inner } = unwrap(schema);
+  if (!(inner instanceof z.ZodObject)) return [];
+  return Object.entries<z.ZodType>(inner.shape).map(([name, field]) => {
+    const { inner: own, defaultValue, description = "" } = unwrap(field);
+    const isSection = own instanceof z.ZodObject || own instanceof z.ZodRecord;
+    const kind = isSection ? "section" : leafKind(own);
+    const isRequired = own === field;
+    return { name, kind, words: wordsOf(own), description, defaultValue, isRequired, fields: fieldTree(own) };
+  });
 }
 
 /** The field names of the object at `path` (list positions are numbers); none when there is no object. */
@@ -38,6 +59,10 @@ function childSchema(schema: z.ZodType, step: PropertyKey): z.ZodType | undefine
   if (schema instanceof z.ZodArray) return schema.element as z.ZodType;
   if (schema instanceof z.ZodRecord) return schema.valueType as z.ZodType;
   return undefined;
+}
+
+function wordsOf(schema: z.ZodType): LeafField["words"] {
+  return schema instanceof z.ZodEnum ? schema.options.map(String) : undefined;
 }
 
 function leafKind(schema: z.ZodType): LeafField["kind"] {

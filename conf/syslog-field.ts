@@ -5,14 +5,13 @@ const MIB = 1024 * 1024;
 
 /** Where an entry takes syslog messages. Certificates stand in the agent's own file, never in the store. */
 export const syslogField = z.strictObject({
-  /** `tcp://HOST:PORT`, `udp://…` or `tls://…` */
-  listen: listenField,
-  /** Disk for messages that have arrived and are not acknowledged yet. */
+  listen: listenField.describe("tcp://HOST:PORT, udp://… or tls://…"),
   bufferBytes: z
     .int()
     .min(MIB)
     .max(1024 * 1024 * MIB)
-    .default(256 * MIB),
+    .default(256 * MIB)
+    .describe("Disk for messages that have arrived and are not acknowledged yet."),
 });
 
 export type Syslog = z.output<typeof syslogField>;
