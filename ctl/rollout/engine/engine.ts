@@ -84,9 +84,9 @@ export async function applyChanges(given: Ports, request: ChangeRequest): Promis
 }
 
 /** Ends a pause, and steers to the end. Undefined: the pause is ended, and the terminal that has steered so far goes on. */
-export async function resumeRollout(given: Ports): Promise<Ending | undefined> {
+export async function resumeRollout(given: Ports, meant?: string): Promise<Ending | undefined> {
   const first = await readStanding(given);
-  const { change, paused } = standingRollout(first);
+  const { change, paused } = standingRollout(first, meant);
   const ports = patiently(given);
   if (paused !== undefined) await rewriteState(ports, change.id, ({ paused: _, ...state }) => state);
   const seen = await waitForLock(ports, first);
@@ -97,8 +97,8 @@ export async function resumeRollout(given: Ports): Promise<Ending | undefined> {
 }
 
 /** No further step is taken until {@link resumeRollout}. Who steers still asks the gates. */
-export async function pauseRollout(given: Ports): Promise<RolloutState> {
-  const { id } = standingRollout(await readStanding(given)).change;
+export async function pauseRollout(given: Ports, meant?: string): Promise<RolloutState> {
+  const { id } = standingRollout(await readStanding(given), meant).change;
   const paused = { user: given.user, at: timeNow(given) };
   return rewriteState(patiently(given), id, (state) => {
     if (state.pace !== undefined && (state.phase === "staging" || state.phase === "stepping"))
@@ -108,9 +108,9 @@ export async function pauseRollout(given: Ports): Promise<RolloutState> {
 }
 
 /** Takes the lock from whoever steers, and the rollout back. One that counts for all hosts already is finished instead. */
-export async function undoRollout(given: Ports, message: string): Promise<Ending> {
+export async function undoRollout(given: Ports, message: string, meant?: string): Promise<Ending> {
   let seen = await readStanding(given);
-  const { id } = standingRollout(seen).change;
+  const { id } = standingRollout(seen, meant).change;
   const ports = patiently(given);
   const why = `undone by ${ports.user}${message && `: ${message}`}`;
   for (let tries = 0; tries < TRIES_MAX; tries += 1, seen = await readStanding(ports)) {
@@ -202,7 +202,10 @@ async function endingOf(ports: Ports, id: string): Promise<Ending> {
   return record;
 }
 
-function standingRollout({ state }: Standing): RolloutState {
+/** `meant`: the id that the person has seen. A page may show a rollout that another one has followed since. */
+function standingRollout({ state }: Standing, meant: string | undefined): RolloutState {
+  if (meant !== undefined && state?.change.id !== meant)
+    throw new CodedError("ETOOLATE", `rollout ${meant} has ended: the history says how`);
   if (state === undefined)
     throw new CodedError(
       "ENOROLLOUT",
