@@ -78,11 +78,15 @@ function misspelled(unknown: readonly string[], fleet: FleetKeys): readonly stri
   return pairs.length === 0 ? [] : [`a host counts only as its agent spells it: write ${someOf(pairs)}`];
 }
 
-/** Among the groups of a host, a typo makes a group. */
-function groupsOfNoList({ file, fleet, settings, prune }: Comparison): readonly string[] {
-  const named = new Set([...file.hosts.values()].flatMap(({ groups = [] }) => groups));
-  const stays = (name: string) => !prune && settings.has(groupListKey(fleet.prefix, name));
-  const unknown = [...named].filter((name) => name !== ALL && !file.groups.has(name) && !stays(name));
+function groupsOfNoList(comparison: Comparison): readonly string[] {
+  const unknown = namedWithoutList(comparison);
   if (unknown.length === 0) return [];
   return [`hosts of the file name ${counted(unknown.length, "group")} without a list: ${someOf(unknown)}`];
+}
+
+/** Among the groups of a host, a typo makes a group. */
+export function namedWithoutList({ file, fleet, settings, prune }: Comparison): readonly string[] {
+  const named = new Set([...file.hosts.values()].flatMap(({ groups = [] }) => groups));
+  const stays = (name: string) => !prune && settings.has(groupListKey(fleet.prefix, name));
+  return [...named].filter((name) => name !== ALL && !file.groups.has(name) && !stays(name));
 }

@@ -2,7 +2,7 @@ import { counted } from "../../base/counted.ts";
 import { printable } from "../../base/printable.ts";
 import { someOf } from "../../base/some-of.ts";
 import type { EntryDiff, FieldDiff } from "../lists/diff-entries.ts";
-import type { GroupsDiff } from "./changes.ts";
+import type { Change, GroupsDiff } from "./changes.ts";
 import { nameOf } from "./check-changes.ts";
 import type { Reach } from "./effects.ts";
 import type { Plan, PlannedChange } from "./make-plan.ts";
@@ -52,7 +52,7 @@ function heading(first: PlannedChange, same: readonly PlannedChange[]): string {
   return `${SIGNS[actionOf(first)]} ${subject[first.setting.kind]} ${someOf(same.map(nameOf))} (${keys}), on ${reach}`;
 }
 
-function diffLines({ diff, unreadable }: PlannedChange): readonly string[] {
+export function diffLines({ diff, unreadable }: Pick<Change, "diff" | "unreadable">): readonly string[] {
   const lost = unreadable === undefined ? [] : [`- a value that cannot be read: ${unreadable}`];
   if ("groupsAfter" in diff) return [...lost, ...groupLines(diff)];
   const order = diff.isReordered ? ["~ the order of the entries"] : [];

@@ -75,7 +75,7 @@ export function differenceText(prefix: string, differences: readonly Difference[
     .join("");
 }
 
-function factsOf(prefix: string, moment: Moment) {
+export function factsOf(prefix: string, moment: Moment) {
   const record = moment.outcome === "by hand" ? undefined : moment;
   return {
     revision: moment.revision ?? null,

@@ -17,6 +17,8 @@ import {
 export const HISTORY_CHANGES_MAX = 200;
 /** Of the edits of all changes. The newest change stays, whatever its size. */
 export const HISTORY_BYTES_MAX = 32 * 1024 * 1024;
+/** Of the reason that a person gives. */
+export const MESSAGE_CHARACTERS_MAX = 500;
 const PART_BYTES = 256 * 1024;
 
 /** How a change has ended. */

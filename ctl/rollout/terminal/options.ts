@@ -1,17 +1,22 @@
 /** The options that `plan`, `apply` and `rollout` share. */
 
 import { type Command, InvalidArgumentError } from "commander";
-import { parseGoDuration } from "../../../conf/go-duration.ts";
 import { formatDuration } from "../../go-text.ts";
 import { addPrefixOption } from "../../prefix-option.ts";
 import { UsageError } from "../../usage-error.ts";
 import { DEFAULT_GATES, type GateName } from "../gates/gates.ts";
+import {
+  BAKE_DEFAULT_MS,
+  EXPECTED_DURATION,
+  EXPECTED_STEPS,
+  percentOf,
+  readDuration,
+  readSteps,
+} from "../gates/pace.ts";
+import { MESSAGE_CHARACTERS_MAX } from "../history/history.ts";
 import type { HostLimit, Pace } from "../keys/records.ts";
 
 export const WAIT_TIMEOUT_DEFAULT_MS = 60_000;
-const BAKE_DEFAULT_MS = 120_000;
-const STEPS_MAX = 20;
-const MESSAGE_CHARACTERS_MAX = 500;
 
 export interface FileFlags {
   readonly file: string;
@@ -110,14 +115,12 @@ function fileOption(text: string, earlier: string | undefined): string {
   return text;
 }
 
-/** A last step of 100% goes without saying. */
 function stepsOption(text: string, earlier: readonly number[] | undefined): readonly number[] {
   if (earlier !== undefined)
     throw new InvalidArgumentError("expected all steps in one list, such as 1%,10%,50%,100%");
-  const steps = text.split(",").map((step) => percentOf(step.trim()) ?? Number.NaN);
-  if (steps.length <= STEPS_MAX && steps.every((step, index) => step > (steps[index - 1] ?? 0)))
-    return steps.at(-1) === 100 ? steps : [...steps, 100];
-  throw new InvalidArgumentError(`expected up to ${STEPS_MAX} rising percentages, such as 1%,10%,50%,100%`);
+  const steps = readSteps(text);
+  if (steps === undefined) throw new InvalidArgumentError(EXPECTED_STEPS);
+  return steps;
 }
 
 function limitOption(text: string): HostLimit {
@@ -128,14 +131,9 @@ function limitOption(text: string): HostLimit {
   return { percent };
 }
 
-function percentOf(text: string): number | undefined {
-  const percent = Number.parseFloat(text);
-  return /^\d+(?:\.\d+)?%$/.test(text) && percent <= 100 ? percent : undefined;
-}
-
 function durationOption(text: string): number {
-  const ms = parseGoDuration(text);
-  if (ms === undefined || ms < 0) throw new InvalidArgumentError("expected a duration such as 90s or 2m");
+  const ms = readDuration(text);
+  if (ms === undefined) throw new InvalidArgumentError(EXPECTED_DURATION);
   return ms;
 }
 

@@ -6,21 +6,12 @@ import { someOf } from "../../../base/some-of.ts";
 import { readFleetKeys } from "../../fleet/fleet-keys.ts";
 import { formatSeconds } from "../../go-text.ts";
 import { stepName } from "../engine/stepping.ts";
+import { type HostsByState, hostsByState } from "../gates/hosts-by-state.ts";
 import { Lookout } from "../gates/lookout.ts";
 import { type Ending, readEdits, readRecords } from "../history/history.ts";
 import type { Ports } from "../keys/ports.ts";
 import type { RolloutState, Steerer } from "../keys/records.ts";
 import { readStanding } from "../keys/seat.ts";
-
-/** The living hosts whose lists change. */
-interface HostsByState {
-  readonly applied: readonly string[];
-  readonly waiting: readonly string[];
-  readonly refused: readonly string[];
-  readonly notReached: readonly string[];
-  /** Too old for steps. */
-  readonly atTheEnd: readonly string[];
-}
 
 export interface RolloutStatus {
   readonly state: RolloutState | undefined;
@@ -31,7 +22,9 @@ export interface RolloutStatus {
   readonly last: Ending | undefined;
 }
 
-const PHASES: Readonly<Record<RolloutState["phase"], { readonly now: string; readonly next: string }>> = {
+export const PHASES: Readonly<
+  Record<RolloutState["phase"], { readonly now: string; readonly next: string }>
+> = {
   staging: {
     now: "Its values are being staged. No host runs them.",
     next: "The next logctl apply, or logctl rollout undo, clears it away.",
@@ -94,16 +87,7 @@ export function statusJson({ state, steerer, hosts, last }: RolloutStatus): stri
 async function readHosts(ports: Ports, { change, reaches }: RolloutState): Promise<HostsByState> {
   const lookout = new Lookout(change.id, await readEdits(ports, change));
   const { hosts } = lookout.look(await readFleetKeys(ports), { reaches, nowMs: 0 });
-  const byState = Map.groupBy(hosts, ({ outcome, kind }) => outcome ?? kind);
-  const ips = (...names: Parameters<typeof byState.get>[0][]) =>
-    names.flatMap((name) => byState.get(name) ?? []).map(({ ip }) => ip);
-  return {
-    applied: ips("applied"),
-    waiting: ips("waiting"),
-    refused: ips("refused"),
-    notReached: ips("entries", "text"),
-    atTheEnd: ips("at the end"),
-  };
+  return hostsByState(hosts);
 }
 
 function changeFacts({ id, at, user, what, message }: RolloutState["change"]) {

@@ -4,21 +4,17 @@ import { printable } from "../../../base/printable.ts";
 import { Wakeable } from "../../../base/wakeable.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import { isReadOnly } from "../../../store/client/encode-operations.ts";
-import { FLEET_TTL_SECONDS_MAX } from "../../../store/proto/fleet-lease.ts";
 import type { FleetKeys } from "../../fleet/fleet-keys.ts";
 import { LiveKeys } from "../../fleet/live-keys.ts";
-import { formatSeconds } from "../../go-text.ts";
 import { CommandFailed } from "../../usage-error.ts";
 import { applyChanges, type ChangeRequest, finishLeftovers } from "../engine/engine.ts";
 import { hostsChangedBy } from "../gates/audience.ts";
+import { bakeWarning } from "../gates/pace.ts";
 import { type Ending, readEdits } from "../history/history.ts";
 import type { Ports, RolloutClient } from "../keys/ports.ts";
 import { WAIT_TIMEOUT_DEFAULT_MS, type WaitFlags } from "./options.ts";
 import type { Run } from "./run.ts";
 import { waitForHosts } from "./wait.ts";
-
-/** The key of a dead agent stays for up to the longest lease, and a busy one may write its figures only once a minute. */
-const SHORT_BAKE_MS = FLEET_TTL_SECONDS_MAX * 1_000;
 
 /** After this the keys are read anew. */
 const CATCH_UP_MS_MAX = 5_000;
@@ -81,13 +77,8 @@ export async function clearLeftovers(ports: Ports): Promise<void> {
 
 /** Throws CommandFailed unless it is applied. */
 export async function makeChange(run: Run, request: ChangeRequest): Promise<Ending> {
-  const bakeMs = request.pace?.bakeMs ?? SHORT_BAKE_MS;
-  if (bakeMs < SHORT_BAKE_MS) {
-    const blind = "may end before a dead agent, a loss or a growing lag shows";
-    run.io.err(
-      `Warning: a bake of ${formatSeconds(bakeMs)} ${blind}; ${FLEET_TTL_SECONDS_MAX}s or more sees them\n`,
-    );
-  }
+  const warning = request.pace && bakeWarning(request.pace.bakeMs);
+  if (warning !== undefined) run.io.err(`Warning: ${warning}\n`);
   return expectApplied(run, await writing(run, (ports) => applyChanges(ports, request)));
 }
 

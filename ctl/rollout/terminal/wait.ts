@@ -1,14 +1,10 @@
 import type { Clock } from "../../../base/clock.ts";
-import type { AgentStatus } from "../../../conf/agent-status.ts";
-import type { HostLists } from "../../../conf/fleet/host-lists.ts";
-import type { FleetKeys } from "../../fleet/fleet-keys.ts";
 import { HostChanges } from "../../fleet/host-changes.ts";
-import { fleetHost, listsMeantFor, listsOf, outcomeOf } from "../../fleet/hosts.ts";
+import { type HostStanding, standingOf } from "../../fleet/host-standing.ts";
 import type { LiveKeys } from "../../fleet/live-keys.ts";
-import { unfollowedGroups } from "../../fleet/unfollowed-groups.ts";
 import type { Io } from "../../io.ts";
 import type { ScreenIo } from "../../screen.ts";
-import { type Refusal, type WaitResult, WaitView } from "./wait-view.ts";
+import { type WaitResult, WaitView } from "./wait-view.ts";
 
 export type { WaitResult } from "./wait-view.ts";
 
@@ -21,8 +17,6 @@ export interface WaitOptions {
   readonly clock: Clock;
 }
 
-type Standing = "applied" | "away" | "late" | Omit<Refusal, "ip">;
-
 /** How often the progress is shown at most. */
 const LOOK_EVERY_MS = 250;
 
@@ -33,7 +27,7 @@ const LOOK_EVERY_MS = 250;
 export async function waitForHosts(options: WaitOptions): Promise<WaitResult> {
   const { live, ips, timeoutMs, io, clock } = options;
   const startMs = clock.monotonicMs();
-  const standings = new Map<string, Standing>(ips.map((ip) => [ip, "late"]));
+  const standings = new Map<string, HostStanding>(ips.map((ip) => [ip, "late"]));
   const late = new Set(ips);
   const view = new WaitView(io);
   using changes = new HostChanges(live, clock);
@@ -62,27 +56,7 @@ export async function waitForHosts(options: WaitOptions): Promise<WaitResult> {
   }
 }
 
-function standingOf(ip: string, fleet: FleetKeys): Standing {
-  const host = fleetHost(fleet, ip);
-  const { status } = host;
-  if (status === undefined) return "away";
-  const wanted = listsOf(host, fleet);
-  const outcome = outcomeOf(host, wanted);
-  if (outcome === "refused") return { reason: status.config.failed?.reason ?? "" };
-  if (outcome === "waiting" || (outcome === "none" && !runsNothing(status, wanted))) return "late";
-  if (status.groups !== undefined) return "applied";
-  const missed = listsMeantFor(host, fleet).lists.flatMap(({ group }) => group ?? []);
-  return missed.length === 0
-    ? "applied"
-    : { reason: unfollowedGroups(status, missed), followsNoGroups: true };
-}
-
-/** A deleted key has no revision left that a status could name. */
-function runsNothing({ config, totals }: AgentStatus, wanted: HostLists): boolean {
-  return config.digest === undefined ? totals.tasks === 0 : config.digest === wanted.digest;
-}
-
-function resultOf(standings: ReadonlyMap<string, Standing>): WaitResult {
+function resultOf(standings: ReadonlyMap<string, HostStanding>): WaitResult {
   const result: WaitResult = { applied: [], refused: [], away: [], late: [] };
   for (const [ip, standing] of standings) {
     if (typeof standing === "string") result[standing].push(ip);
