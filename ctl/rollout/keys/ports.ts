@@ -82,6 +82,18 @@ export function patiently(ports: Ports): PatientPorts {
   };
 }
 
+/** The same client, for who wants to hear of its transactions. */
+export function withTxn(client: RolloutClient, txn: RolloutClient["txn"]): RolloutClient {
+  return {
+    txn,
+    range: (key, options) => client.range(key, options),
+    watch: (options) => client.watch(options),
+    leaseGrant: (ttlSeconds, options) => client.leaseGrant(ttlSeconds, options),
+    leaseKeepAlive: (id, options) => client.leaseKeepAlive(id, options),
+    leaseRevoke: (id, options) => client.leaseRevoke(id, options),
+  };
+}
+
 export function isUnanswered(error: ClientError): boolean {
   return error.retryable || NO_ANSWER.includes(error.code);
 }

@@ -11,7 +11,7 @@ import { applyChanges, type ChangeRequest, finishLeftovers } from "../engine/eng
 import { hostsChangedBy } from "../gates/audience.ts";
 import { bakeWarning } from "../gates/pace.ts";
 import { type Ending, readEdits } from "../history/history.ts";
-import type { Ports, RolloutClient } from "../keys/ports.ts";
+import { type Ports, type RolloutClient, withTxn } from "../keys/ports.ts";
 import { WAIT_TIMEOUT_DEFAULT_MS, type WaitFlags } from "./options.ts";
 import type { Run } from "./run.ts";
 import { waitForHosts } from "./wait.ts";
@@ -43,16 +43,8 @@ export async function writing<Value>(
       throw error;
     }
   };
-  const client: RolloutClient = {
-    txn,
-    range: (key, options) => ports.client.range(key, options),
-    watch: (options) => ports.client.watch(options),
-    leaseGrant: (ttlSeconds, options) => ports.client.leaseGrant(ttlSeconds, options),
-    leaseKeepAlive: (id, options) => ports.client.leaseKeepAlive(id, options),
-    leaseRevoke: (id, options) => ports.client.leaseRevoke(id, options),
-  };
   try {
-    return await call({ ...ports, client });
+    return await call({ ...ports, client: withTxn(ports.client, txn) });
   } catch (error) {
     if (writes > 0) result.outcome = "unknown";
     if (error instanceof ClientError || io.signal.aborted) {
