@@ -33,7 +33,9 @@ export function checkSetting(wish: SettingWish, fleet: FleetKeys): CheckedSettin
   // Among these keys alone, to prune is to take away what the editor does not say.
   const comparison = { file: fileOf(wish), fleet, settings, prune: true };
   const changes = changesOf(comparison);
-  const { refusals, warnings } = checkChanges(changes, comparison);
+  // The store may have a list with a mistake. Who opens it is told of that too.
+  const written = changes.length > 0 ? changes : changesOf({ ...comparison, settings: new Map() });
+  const { refusals, warnings } = checkChanges(written, comparison);
   return { change: changes[0], refusals, warnings };
 }
 

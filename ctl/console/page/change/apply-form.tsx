@@ -1,0 +1,88 @@
+import { useState } from "preact/hooks";
+import type { Applied, Apply } from "../../protocol/change.ts";
+import { countedText, sentence } from "../parts/format.ts";
+import { Notice } from "../parts/parts.tsx";
+import { ProblemNotice } from "../parts/problem.tsx";
+import { useAction } from "../shell/hooks.ts";
+
+/** From so many living hosts on, steps are chosen unless the person says otherwise. */
+const STEPS_FROM_HOSTS = 10;
+const USUAL_PACE = { steps: "1%, 10%, 50%, 100%", bake: "2m" };
+
+interface Props {
+  readonly draft: Omit<Apply, "pace">;
+  /** Changes when the store has, so that the same draft may be sent again. */
+  readonly against: string;
+  readonly livingHosts: number;
+  /** Why it cannot be applied now. */
+  readonly obstacle: string | undefined;
+  readonly onReason: (reason: string) => void;
+}
+
+export function ApplyForm({ draft, against, livingHosts, obstacle, onReason }: Props) {
+  const apply = useAction<Apply, Applied>("change/apply");
+  const [choice, choose] = useState<boolean>();
+  const [pace, setPace] = useState(USUAL_PACE);
+  const [sent, setSent] = useState<Applied & { readonly mark: string }>();
+  const isInSteps = choice ?? livingHosts >= STEPS_FROM_HOSTS;
+  const mark = `${against} ${draft.text}`;
+  const isBlocked = obstacle !== undefined || apply.isBusy || sent?.mark === mark;
+  const submit = async (event: Event) => {
+    event.preventDefault();
+    if (isBlocked) return;
+    const applied = await apply.run({ ...draft, pace: isInSteps ? pace : null });
+    setSent(applied && { ...applied, mark });
+    if (applied) scrollTo(0, 0);
+  };
+  const paceField = (name: keyof typeof pace, label: string) => (
+    <label class="field">
+      {label}
+      <input
+        value={pace[name]}
+        required
+        onInput={({ currentTarget }) => setPace({ ...pace, [name]: currentTarget.value })}
+      />
+    </label>
+  );
+  const way = (label: string, inSteps: boolean) => (
+    <label class="row">
+      <input type="radio" name="way" checked={isInSteps === inSteps} onChange={() => choose(inSteps)} />
+      {label}
+    </label>
+  );
+  return (
+    <form class="apply stack" onSubmit={submit}>
+      <label class="field">
+        Reason, for the history
+        <input
+          value={draft.reason}
+          maxLength={500}
+          onInput={(event) => onReason(event.currentTarget.value)}
+        />
+      </label>
+      <div class="ways" role="radiogroup" aria-label="How it reaches the hosts">
+        {way("All at once", false)}
+        {way("In steps", true)}
+      </div>
+      {isInSteps && (
+        <div class="pace">
+          {paceField("steps", "Steps")}
+          {paceField("bake", "Watch each for")}
+          <p class="muted small">
+            It takes itself back if the reached hosts refuse it, fail, lose lines, fall behind or die.
+          </p>
+        </div>
+      )}
+      {sent?.warning && <Notice tone="warn" title={sentence(sent.warning)} />}
+      <ProblemNotice problem={apply.problem} />
+      <div class="row">
+        <button type="submit" class="primary" disabled={isBlocked}>
+          {isInSteps
+            ? "Start the rollout"
+            : `Apply${livingHosts > 0 ? ` to ${countedText(livingHosts, "host")}` : ""}`}
+        </button>
+        <span class="muted">{apply.isBusy ? "Applying…" : obstacle}</span>
+      </div>
+    </form>
+  );
+}

@@ -1,0 +1,151 @@
+import { useRef, useState } from "preact/hooks";
+import { printable } from "../../../../base/printable.ts";
+import type { ChangeMessage, Rollout } from "../../protocol/change.ts";
+import { countText, dateText, sentence } from "../parts/format.ts";
+import { Icon } from "../parts/icon.tsx";
+import { Badge, Card, Notice } from "../parts/parts.tsx";
+import { ProblemNotice } from "../parts/problem.tsx";
+import { useAction } from "../shell/hooks.ts";
+import { Difference } from "./difference.tsx";
+import { HostLinks } from "./links.tsx";
+
+const STATES = [
+  { state: "applied", words: "run it", tone: "good" },
+  { state: "refused", words: "refuse it", tone: "bad" },
+  { state: "waiting", words: "reached, not yet running it", tone: "busy" },
+  { state: "notReached", words: "not reached", tone: "plain" },
+  { state: "atTheEnd", words: "too old for steps", tone: "plain" },
+] as const;
+
+/** The rollout that runs, or else how a change has ended while the person was looking. */
+export function Progress({ rollout, history }: ChangeMessage) {
+  const newest = history?.moments[0];
+  const known = useRef(newest?.id);
+  if (rollout) return <RolloutCard key={rollout.id} {...rollout} />;
+  if (!newest?.id || newest.id === known.current) return null;
+  const isApplied = newest.outcome === "applied";
+  const title = isApplied
+    ? `The change of ${newest.what} is applied`
+    : `The change of ${newest.what} is taken back`;
+  return (
+    <Notice key={newest.id} tone={isApplied ? "good" : "bad"} title={printable(title)} isAlert>
+      {newest.why && <p>{printable(sentence(newest.why))}</p>}
+      <p class="muted">
+        Revision {newest.revision}, by {printable(newest.user ?? "")}.{" "}
+        {!isApplied && "The hosts go back to the lists from before."}
+      </p>
+    </Notice>
+  );
+}
+
+function RolloutCard(rollout: Rollout) {
+  const { what, user, at, reason, steps, begun, hosts, isOpen } = rollout;
+  return (
+    <Card title={printable(`Rollout of ${what}`)} actions={isOpen && <Controls {...rollout} />}>
+      <div class="rollout">
+        <div class="stack">
+          <Standing {...rollout} />
+          {steps.length > 0 && (
+            <ol class="steps" aria-label="Steps">
+              {steps.map((percent, index) => (
+                <li
+                  key={percent}
+                  class={index + 1 < begun ? "good" : index + 1 === begun ? "busy" : "plain"}
+                  aria-current={index + 1 === begun ? "step" : undefined}
+                >
+                  {index < begun && <Icon name={index + 1 < begun ? "good" : "busy"} />}
+                  {percent}%
+                </li>
+              ))}
+            </ol>
+          )}
+          {hosts && <HostStates hosts={hosts} />}
+        </div>
+        <div class="passage">
+          {reason && <h3>{printable(reason)}</h3>}
+          <p class="muted">
+            {printable(user)}, {dateText(Date.parse(at))}
+          </p>
+          <Difference lines={rollout.difference} />
+        </div>
+      </div>
+    </Card>
+  );
+}
+
+function Standing({ pausedBy, steerer, note }: Rollout) {
+  const paused = `${pausedBy} has paused it. The hosts that it has reached keep the new list.`;
+  const [tone, word, text] =
+    steerer === null
+      ? ([
+          "bad",
+          "Nobody steers it",
+          "It stays where it is, and nothing watches the hosts. Resume it, or take it back.",
+        ] as const)
+      : pausedBy === null
+        ? (["busy", "Running", note && sentence(note)] as const)
+        : (["warn", "Paused", paused] as const);
+  return (
+    <p role="status">
+      <Badge tone={tone}>{word}</Badge> {printable(text)}
+    </p>
+  );
+}
+
+function HostStates({ hosts }: { readonly hosts: NonNullable<Rollout["hosts"]> }) {
+  const shown = STATES.filter(({ state }) => hosts[state].count > 0);
+  return (
+    <div class="passage">
+      <div class="shares" aria-hidden="true">
+        {STATES.map(({ state, tone }) => (
+          <div key={state} class={tone} style={{ flexGrow: hosts[state].count }} />
+        ))}
+      </div>
+      {shown.map(({ state, words, tone }) => (
+        <p key={state} class={`share ${tone}`}>
+          <Icon name={tone} />
+          <span>
+            <strong>{countText(hosts[state].count)}</strong> {words}
+            {state !== "notReached" && (
+              <span class="muted">
+                : <HostLinks hosts={hosts[state]} />
+              </span>
+            )}
+          </span>
+        </p>
+      ))}
+    </div>
+  );
+}
+
+/** Each names the rollout that the person sees. */
+function Controls({ id, pausedBy, steerer, steps }: Rollout) {
+  const stands = pausedBy !== null || steerer === null;
+  const toggle = useAction<{ id: string }, object>(stands ? "change/resume" : "change/pause");
+  const undo = useAction<{ id: string; reason: string }, object>("change/undo");
+  const [reason, setReason] = useState("");
+  return (
+    <>
+      {(stands || steps.length > 0) && (
+        <button
+          type="button"
+          class={stands ? "primary" : undefined}
+          onClick={() => toggle.isBusy || toggle.run({ id })}
+        >
+          {stands ? "Resume" : "Pause"}
+        </button>
+      )}
+      <input
+        aria-label="Why it is taken back"
+        placeholder="Why take it back?"
+        maxLength={500}
+        value={reason}
+        onInput={(event) => setReason(event.currentTarget.value)}
+      />
+      <button type="button" class="danger" disabled={undo.isBusy} onClick={() => undo.run({ id, reason })}>
+        Take it back
+      </button>
+      <ProblemNotice problem={undo.problem ?? toggle.problem} />
+    </>
+  );
+}

@@ -1,0 +1,47 @@
+/** What the editor's buttons do to its text area. */
+
+/** The browser's own undo takes it back. `setRangeText()` would clear that. */
+export function type(area: HTMLTextAreaElement, text: string): void {
+  area.focus();
+  document.execCommand("insertText", false, text);
+}
+
+export function replaceAll(area: HTMLTextAreaElement, text: string): void {
+  area.select();
+  type(area, text);
+}
+
+/** The cursor is left behind `path:`. */
+export function addEntry(area: HTMLTextAreaElement): void {
+  const kept = area.value.trim() === "[]" ? 0 : area.value.trimEnd().length;
+  const [head, tail] = [`${kept === 0 ? "" : "\n"}- path: `, "\n  topic: \n"];
+  area.setSelectionRange(kept, area.value.length);
+  type(area, head + tail);
+  area.setSelectionRange(kept + head.length, kept + head.length);
+}
+
+/** Into the entry in which the cursor is. */
+export function addField(area: HTMLTextAreaElement, name: string): void {
+  const { value, selectionEnd } = area;
+  const lineEnd = `${value}\n`.indexOf("\n", selectionEnd);
+  const at = value.slice(0, lineEnd).trimEnd().length;
+  area.setSelectionRange(at, at);
+  type(area, `${at === 0 ? "- " : "\n  "}${name}: `);
+}
+
+/** A new line begins below the fields of its entry. After an empty one it begins at the left, for the next entry. */
+export function breakLine(area: HTMLTextAreaElement): void {
+  const { value, selectionStart, selectionEnd } = area;
+  const line = value.slice(0, selectionStart).split("\n").at(-1) ?? "";
+  if (line !== "" && line.trim() === "") {
+    area.setSelectionRange(selectionStart - line.length, selectionEnd);
+    document.execCommand("delete");
+  } else type(area, `\n${" ".repeat(/^ *(?:- )?/.exec(line)?.[0].length ?? 0)}`);
+}
+
+/** `line`: from 1. The cursor goes to its end. */
+export function goToLine(area: HTMLTextAreaElement, line: number): void {
+  const at = area.value.split("\n", line).join("\n").length;
+  area.setSelectionRange(at, at);
+  area.focus();
+}
