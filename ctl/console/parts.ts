@@ -1,3 +1,4 @@
+import { changePart } from "./change/change.ts";
 import { hostPart } from "./host/host-part.ts";
 import type { Part } from "./http/part.ts";
 
@@ -6,5 +7,6 @@ export function consoleParts(): Part[] {
   return [
     // One line for each folder.
     hostPart(),
+    changePart(),
   ];
 }
