@@ -1,18 +1,12 @@
-<<<<<<< HEAD
+import { ChangeView } from "./change/change-view.tsx";
 import { Host } from "./host/host.tsx";
 import { Tail } from "./host/tail.tsx";
-=======
-import { ChangeView } from "./change/change-view.tsx";
->>>>>>> w-change
 import type { View } from "./shell/app.tsx";
 
 /** By the first part of their address. A view imports its own style sheet. */
 export const VIEWS = new Map<string, View>([
   // One line for each view.
-<<<<<<< HEAD
   ["host", { component: Host, tab: "fleet" }],
   ["tail", { component: Tail, tab: "fleet" }],
-=======
   ["change", { component: ChangeView, tab: "change" }],
->>>>>>> w-change
 ]);
