@@ -1,6 +1,8 @@
 import { changePart } from "./change/change.ts";
+import { fleetPart } from "./fleet/fleet-part.ts";
 import { hostPart } from "./host/host-part.ts";
 import type { Part } from "./http/part.ts";
+import { storePart } from "./store/store-part.ts";
 
 /** What the console serves. Each console gets parts of its own, because a part may have state. */
 export function consoleParts(): Part[] {
@@ -8,5 +10,7 @@ export function consoleParts(): Part[] {
     // One line for each folder.
     hostPart(),
     changePart(),
+    fleetPart(),
+    storePart(),
   ];
 }

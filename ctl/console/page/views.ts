@@ -1,7 +1,9 @@
 import { ChangeView } from "./change/change-view.tsx";
+import { FleetView } from "./fleet/fleet-view.tsx";
 import { Host } from "./host/host.tsx";
 import { Tail } from "./host/tail.tsx";
 import type { View } from "./shell/app.tsx";
+import { StoreView } from "./store/store-view.tsx";
 
 /** By the first part of their address. A view imports its own style sheet. */
 export const VIEWS = new Map<string, View>([
@@ -9,4 +11,6 @@ export const VIEWS = new Map<string, View>([
   ["host", { component: Host, tab: "fleet" }],
   ["tail", { component: Tail, tab: "fleet" }],
   ["change", { component: ChangeView, tab: "change" }],
+  ["fleet", { component: FleetView, tab: "fleet" }],
+  ["store", { component: StoreView, tab: "store" }],
 ]);
