@@ -49,6 +49,8 @@ export const statusTaskSchema = z.object({
   bytesBehind: count,
   /** Of its oldest byte that was read and not acknowledged; 0 when there is none. Absent: an older agent. */
   oldestUnackedAgeMs: z.number().min(0).optional(),
+  /** Reading waits for the entry's `rateLimit`. */
+  isHeldByRate: z.boolean().optional(),
   /** Sentences that start with what failed. */
   problems: z.array(z.string()),
 });

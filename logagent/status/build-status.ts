@@ -165,6 +165,7 @@ function worstOf(tasks: readonly TaskStatus[], view: AgentView): StatusTask[] {
         state,
         bytesBehind,
         oldestUnackedAgeMs: Math.round(task.oldestUnackedAgeMs),
+        ...(task.isHeldByRate && { isHeldByRate: true }),
         problems: problems.slice(0, PROBLEMS_OF_TASK_MAX).map(clipped),
       };
     });

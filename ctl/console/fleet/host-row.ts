@@ -63,9 +63,14 @@ function lagOf({ totals, worst, linesPerSecond = 0 }: AgentStatus): Reason | und
   const bytesPerMs = ((linesPerSecond / 1000) * totals.bytesAcked) / Math.max(1, totals.linesAcked);
   if (totals.bytesBehind <= Math.max(BACKLOG_BYTES_MIN, bytesPerMs * LAG_MS_MAX)) return undefined;
   const bytes = formatBytes(furthest?.bytesBehind ?? totals.bytesBehind);
+  if (furthest?.isHeldByRate)
+    return {
+      problem: `its rateLimit holds back ${bytes} of ${furthest.path}`,
+      next: "raise the rateLimit of that entry, or take it out",
+    };
   return {
     problem: `${bytes} of ${furthest?.path ?? "its files"} are not read yet, and the destination keeps up`,
-    next: "wait, if that shrinks; if not, raise the entry's rateLimit, or give the agent more CPU",
+    next: "wait, if that shrinks; if not, see whether the agent lacks CPU, or its disk is slow",
   };
 }
 

@@ -105,8 +105,8 @@ function alarmTroubles(alarms: readonly Alarm[], members: readonly MemberRow[]):
       type === "NOSPACE"
         ? ["the store is full, and takes no writes", MAKE_ROOM]
         : [
-            "its data differs from that of the others",
-            "Remove that member, and add it anew with an empty folder.",
+            "members hold different data",
+            "Keep the data folder of the member that differs, and replace that member.",
           ];
     return {
       isUrgent: true,
@@ -129,7 +129,7 @@ function memberTroubles({ id, name, url, role, figures }: MemberRow): StoreTroub
   const share = sizeBytes / quotaBytes;
   const troubles: StoreTrouble[] = [];
   if (share >= QUOTA_SHARE_MAX) {
-    const problem = `Member ${name} has used ${Math.floor(share * 100)}% of its quota`;
+    const problem = `The file of member ${name} has grown to ${Math.floor(share * 100)}% of its quota`;
     troubles.push({ isUrgent: false, problem, next: MAKE_ROOM });
   }
   if (lag > LAG_MAX) {
