@@ -49,6 +49,8 @@ export const statusTaskSchema = z.object({
   bytesBehind: count,
   /** Of its oldest byte that was read and not acknowledged; 0 when there is none. Absent: an older agent. */
   oldestUnackedAgeMs: z.number().min(0).optional(),
+  /** Reading waits for the entry's `rateLimit`. */
+  isHeldByRate: z.boolean().optional(),
   /** Sentences that start with what failed. */
   problems: z.array(z.string()),
 });
@@ -133,6 +135,8 @@ export const agentStatusSchema = z.object({
     /** Of the oldest byte in the agent that was read and not acknowledged; 0 when there is none. */
     oldestUnackedAgeMs: z.number().min(0),
   }),
+  /** Lines acknowledged in a second, over the last ten to twenty. Absent: an older agent, or one that has just started. */
+  linesPerSecond: z.number().min(0).optional(),
   /** The tasks with problems first, then those furthest behind, then those without a file. */
   worst: z.array(statusTaskSchema).max(STATUS_WORST_TASKS_MAX),
   /** The newest first, those of earlier runs among them. Absent: an agent older than this field. */

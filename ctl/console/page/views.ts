@@ -1,6 +1,16 @@
+import { ChangeView } from "./change/change-view.tsx";
+import { FleetView } from "./fleet/fleet-view.tsx";
+import { Host } from "./host/host.tsx";
+import { Tail } from "./host/tail.tsx";
 import type { View } from "./shell/app.tsx";
+import { StoreView } from "./store/store-view.tsx";
 
 /** By the first part of their address. A view imports its own style sheet. */
 export const VIEWS = new Map<string, View>([
   // One line for each view.
+  ["host", { component: Host, tab: "fleet" }],
+  ["tail", { component: Tail, tab: "fleet" }],
+  ["change", { component: ChangeView, tab: "change" }],
+  ["fleet", { component: FleetView, tab: "fleet" }],
+  ["store", { component: StoreView, tab: "store" }],
 ]);
