@@ -29,6 +29,6 @@ ENV LOGAGENT_CONFIG=/etc/logagent/agent.yaml
 # By its number, so that Kubernetes can tell that it is not root.
 USER 999:999
 VOLUME ["/var/lib/logagent", "/var/lib/logstore"]
-# Client API and peers of the store; health and metrics of the agent.
-EXPOSE 2379 2380 2381
+# Client API and peers of the store; health and metrics of the agent; the console.
+EXPOSE 2379 2380 2381 2382
 CMD ["logagent", "run", "--config", "/etc/logagent/agent.yaml"]

@@ -21,7 +21,7 @@ const LEFT_OUT = ["node_modules", "dist", ".git", ".cache", ".tour", ".fleet"];
 
 const files = walk("");
 const sources = files
-  .filter((file) => SOURCE_FOLDERS.includes(file.split("/")[0] ?? "") && /\.[tj]s$/.test(file))
+  .filter((file) => SOURCE_FOLDERS.includes(file.split("/")[0] ?? "") && /\.(?:tsx?|js)$/.test(file))
   .map((file) => sourceText(file, read(file)));
 const documents = files.filter((file) => file.endsWith(".md"));
 
@@ -82,7 +82,7 @@ suite("the project", () => {
       .filter(
         (file) =>
           !isGenerated(file) &&
-          /\.(?:[tj]s|md|json|ya?ml|proto|service|sh|xml)$|^\.ci\/|Dockerfile$/.test(file),
+          /\.(?:tsx?|js|css|html|md|json|ya?ml|proto|service|sh|xml)$|^\.ci\/|Dockerfile$/.test(file),
       )
       .filter((file) => file !== "package-lock.json")
       .flatMap((file) => machinePaths(read(file), folders).map((folder) => `${file} names ${folder}`));
@@ -106,6 +106,11 @@ suite("the rules find what they forbid", () => {
       ["f(() => { return /a}/ })", "f(() => { return /  / })"],
     ];
     for (const [text, code] of cases) assert.equal(sourceText("base/a.ts", text).code, code, text);
+  });
+
+  test("sourceText() takes tags and the words between them for code", () => {
+    const text = "x = <p>{a && <b c={d} />}The host's list {e}/{f}</p>;";
+    assert.equal(sourceText("base/a.tsx", text).code, text);
   });
 
   test("importsOf() finds every form of import", () => {
@@ -201,6 +206,11 @@ suite("the rules find what they forbid", () => {
       ["logagent/source/a.ts", "tail"],
       ["store/mvcc/a.ts", "lmdb"],
       ["ctl/main.ts", "@grpc/grpc-js"],
+      ["ctl/console/http/a.ts", "../fleet/b.ts"],
+      ["ctl/console/fleet/a.ts", "../page/b.ts"],
+      ["ctl/console/fleet/a.ts", "preact"],
+      ["ctl/console/page/a.tsx", "../http/b.ts"],
+      ["ctl/console/page/a.tsx", "zod"],
     ];
     for (const [file, name] of refused) {
       assert.equal(found(importViolations, file, `import { x } from "${name}";`), 1, `${file} → ${name}`);

@@ -12,7 +12,7 @@ interface Habit {
 }
 
 const isTest = (file: string): boolean => file.startsWith("test/");
-const isTypeScript = (file: string): boolean => file.endsWith(".ts");
+const isTypeScript = (file: string): boolean => /\.tsx?$/.test(file);
 
 const HABITS: readonly Habit[] = [
   { what: "a default export", pattern: /\bexport\s+default\b|\bas\s+default\b/g, within: "code" },

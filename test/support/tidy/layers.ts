@@ -71,6 +71,16 @@ const ROLLOUT_STEPS: readonly (readonly string[])[] = [
   ["terminal"],
 ];
 
+/** The folders of ctl/console/, and the files above them. The page stands beside them all: see refusedInBrowser(). */
+const CONSOLE_STEPS: readonly (readonly string[])[] = [
+  ["protocol"],
+  ["http"],
+  ["fleet", "host", "change", "store"],
+  ["."],
+];
+const PAGE = "ctl/console/page/";
+const PROTOCOL = "ctl/console/protocol/";
+
 /** The store's folders that may know an option's schema; those below are given what they need. */
 const STORE_FOLDERS_WITH_OPTIONS = ["discovery", "server", "proxy", "."];
 /** These may use everything, and nothing may use them. */
@@ -82,6 +92,7 @@ const PACKAGE_OWNERS: readonly { readonly packages: RegExp; readonly folders: re
   { packages: /^@grpc\/grpc-js(?:\/|$)/, folders: ["store/server", "store/client"] },
   { packages: /^(?:@peculiar\/x509|reflect-metadata)$/, folders: ["store/tls"] },
   { packages: /^lmdb(?:\/|$)/, folders: ["store/backend"] },
+  { packages: /^(?:preact|uplot)(?:\/|$)/, folders: ["ctl/console/page"] },
   { packages: /^tail(?:\/|$)/, folders: [] },
 ];
 
@@ -91,6 +102,7 @@ const PURE = [
   "base/generation-name.ts",
   "conf/fleet/",
   "conf/list-checks.ts",
+  "ctl/console/protocol/",
   "ctl/rollout/gates/gates.ts",
   "ctl/rollout/gates/next-move.ts",
   "store/http2/connection.ts",
@@ -178,9 +190,12 @@ export function importViolations(source: SourceText): string[] {
   const folder = place(source.path);
   if (OUTSIDE.includes(folder.top)) return [];
   return importsOf(source).flatMap((name) => {
-    const reason = name.startsWith(".")
-      ? refused(folder, place(path.posix.join(path.posix.dirname(source.path), name)))
-      : refusedPackage(source.path, name);
+    const file = name.startsWith(".") ? path.posix.join(path.posix.dirname(source.path), name) : undefined;
+    const reason = source.path.startsWith(PAGE)
+      ? refusedInBrowser(file ?? name)
+      : file === undefined
+        ? refusedPackage(source.path, name)
+        : refused(folder, place(file));
     return reason === undefined ? [] : [`${source.path} imports ${name}: ${reason}`];
   });
 }
@@ -267,6 +282,14 @@ function refused(from: Place, to: Place): string | undefined {
   }
 }
 
+/** `name`: a path from the root, or a package. The page's own type check finds a file of base/ that needs Node. */
+function refusedInBrowser(name: string): string | undefined {
+  const isAllowed =
+    [PAGE, PROTOCOL, "base/"].some((folder) => name.startsWith(folder)) ||
+    /^(?:preact|uplot)(?:\/|$)/.test(name);
+  return isAllowed ? undefined : "the page imports only protocol/, base/, Preact and uPlot";
+}
+
 function refusedFromStore(from: Place, to: Place): string | undefined {
   if (to.top !== "conf") return "store/ imports neither the agent nor ctl/";
   if (from.inner === "client" || STORE_FOLDERS_WITH_OPTIONS.includes(from.inner)) return undefined;
@@ -276,6 +299,7 @@ function refusedFromStore(from: Place, to: Place): string | undefined {
 function refusedWithin(from: Place, to: Place): string | undefined {
   if (from.inner === to.inner) {
     if (from.inner === "source") return upwardInside(SOURCE_STEPS, from, to);
+    if (from.inner === "console") return upwardInside(CONSOLE_STEPS, from, to);
     return from.inner === "rollout" ? upwardInside(ROLLOUT_STEPS, from, to) : undefined;
   }
   if (from.top === "store") {

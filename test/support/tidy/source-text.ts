@@ -43,7 +43,9 @@ export function sourceText(path: string, text: string): SourceText {
       continue;
     }
 
-    if (char === "/" && text[at + 1] === "/") {
+    if (path.endsWith(".tsx") && isOfMarkup(text, at)) {
+      at += 1;
+    } else if (char === "/" && text[at + 1] === "/") {
       const end = lineEnd(text, at);
       blank(at, end);
       at = end;
@@ -97,6 +99,11 @@ export function runtimeImportsOf(source: SourceText): string[] {
 /** The line, counted from 1, that an offset is on. */
 export function lineAt(source: SourceText, offset: number): number {
   return source.text.slice(0, offset).split("\n").length;
+}
+
+/** The slash of a tag or of a URL, or the apostrophe of a word between tags. None of them begins a literal or a comment. */
+function isOfMarkup(text: string, at: number): boolean {
+  return /^(?:<\/.|.\/>|:\/\/|\}\/[^/*]|[\w}]'.)$/s.test(text.slice(at - 1, at + 2));
 }
 
 /** What stands before an offset on the way back to the last thing that is not a blank. */
