@@ -23,6 +23,8 @@ export function consoleArguments(settings: StoreSettings, bound: readonly BoundA
     prefix: flags["console-prefix"],
     endpoints: endpoint.url,
     cacert: endpoint.isSecure ? tls?.authorities?.path : undefined,
+    // Nobody can verify the certificates that the other members have made for themselves.
+    "insecure-skip-tls-verify": endpoint.isSecure && tls?.selfSigned !== undefined ? true : undefined,
     cert: shown?.cert.path,
     key: shown?.key.path,
   };

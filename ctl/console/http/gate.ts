@@ -119,7 +119,7 @@ export class Gate {
     const hasCertificate = certificateName !== undefined;
     // Only the store can say that it has no users. Who gets in here needs no such word: it has no rights to lend.
     if (!hasCertificate && isLocal && (await nobody.stillCounts())) return;
-    if (await hasUsers(nobody))
+    if (await hasUsers(nobody, hasCertificate))
       throw isPrivate ? new Refusal("login", WORDS.login) : new Refusal("refused", WORDS.plain);
     if (this.secret !== undefined) throw new Refusal("secret", WORDS.secret);
     throw new Refusal("refused", hasCertificate ? WORDS.noUsers : WORDS.notLocal);
@@ -156,13 +156,15 @@ export class Gate {
   }
 }
 
-async function hasUsers(nobody: StoreUser): Promise<boolean> {
+/** Rejects if the store is away. */
+async function hasUsers(nobody: StoreUser, hasCertificate: boolean): Promise<boolean> {
   try {
     await nobody.check();
-    // The name of a certificate passes that check. etcd 3.4 does not know this call, and etcd 3.5 keeps it for root.
-    return (await nobody.client.auth.status(nobody)).enabled;
+    // The name of a certificate passes that check, so the store is asked outright.
+    return hasCertificate && (await nobody.client.auth.status(nobody)).enabled;
   } catch (error) {
     if (isStoreAway(error) && !nobody.signal.aborted) throw error;
-    return nobody.signal.aborted || isLoginRefused(error) || isDenied(error);
+    // It wants a login, or is an older etcd that does not tell. Then a login shows how it is.
+    return true;
   }
 }

@@ -71,6 +71,25 @@ export function units(kafka: KafkaServer): void {
       assert.match(await system.show("logstore", "StatusText"), /leads$/);
     });
 
+    test("the store serves its console, and goes on when that is killed", async () => {
+      system.write("/etc/logagent/logstore.env", "ETCD_LISTEN_CONSOLE_URLS=http://127.0.0.1:2382\n");
+      await system.sh("systemctl restart logstore");
+      const follow = `exec 3<>/dev/tcp/127.0.0.1/2382
+        printf 'GET /api/stream/store HTTP/1.0\\r\\nHost: localhost\\r\\n\\r\\n' >&3
+        timeout 60 grep -m1 '"kind":"message","topic":"store"' <&3`;
+      await system.sh(follow);
+      const store = await system.show("logstore", "MainPID");
+      await system.sh(`kill -9 $(ss -Hltnp 'sport = 2382' | grep -Po '(?<=pid=)\\d+')`);
+      await eventually(() => system.sh(follow), PATIENCE);
+      assert.equal(await system.show("logstore", "MainPID"), store);
+      system.write("/etc/logagent/logstore.env", "");
+      await system.sh("systemctl restart logstore");
+      assert.equal(
+        await system.sh("ss -Hltn 'sport = 2382'; ls -A /var/lib/logstore | grep cache || true"),
+        "",
+      );
+    });
+
     test("it ships files of any owner from /home, /tmp, /var/tmp, /dev/shm and a disk that is mounted later", async () => {
       const folders = ["/home/ann", "/tmp/app", "/var/tmp/app", "/dev/shm/app", "/mnt/app"];
       await configure({ allow: folders.map((folder) => `${folder}/**`) });
