@@ -1,0 +1,197 @@
+/** The view Change in a real browser. The tests share a store, and each has a group and hosts of its own. */
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import path from "node:path";
+import { after, test } from "node:test";
+import type { Page } from "playwright-core";
+import { digestOf } from "../../../conf/fleet/staging.ts";
+import { eventually, runBin, temporaryFolder } from "../../support/process.ts";
+import { Browser } from "../rig/browser.ts";
+import { PATIENT, Rig } from "../rig/rig.ts";
+import type { HostOptions } from "../rig/simulated-hosts.ts";
+
+const LIST = [{ path: "/var/log/nginx/access.log", topic: "web" }];
+const TEXT = "- path: /var/log/nginx/access.log\n  topic: web\n";
+
+const [rig, browser] = await Promise.all([Rig.start(), Browser.start()]);
+const hosts = await rig.simulate(0);
+after(async () => {
+  await browser[Symbol.asyncDispose]();
+  await rig[Symbol.asyncDispose]();
+});
+
+async function addGroup(name: string, count: number, options: HostOptions = {}): Promise<void> {
+  await rig.put(`groups/${name}/collect_config`, LIST);
+  await hosts.add(count, { ...options, status: () => ({ groups: [name] }) });
+}
+
+const open = (place: string) => browser.open(`${rig.url}/#/change${place}`);
+const editor = (page: Page) => page.locator("textarea");
+const button = (page: Page, name: string | RegExp) => page.getByRole("button", { name });
+const shows = (page: Page, text: string | RegExp) => page.getByText(text).first().waitFor();
+const listOf = async (group: string) =>
+  JSON.parse((await rig.get(`groups/${group}/collect_config`)) ?? "null");
+const logctl = (...args: string[]) => runBin("logctl", ["--endpoints", rig.store.endpoint, ...args]);
+
+async function post(action: string, body: object): Promise<{ code?: string; message?: string }> {
+  const headers = { "content-type": "application/json", origin: rig.url };
+  const answer = await fetch(`${rig.url}/api/actions/change/${action}`, {
+    method: "POST",
+    headers,
+    body: JSON.stringify(body),
+  });
+  return answer.json() as Promise<object>;
+}
+
+test("a refused change names its lines, and is mended with the help of the page alone", async () => {
+  await addGroup("web", 3);
+  await using tab = await open("");
+  const { page } = tab;
+  await page.getByRole("link", { name: "web", exact: true }).click();
+  await shows(page, "3 hosts up to date");
+  assert.equal(await editor(page).inputValue(), TEXT);
+
+  await editor(page).fill(`${TEXT}- path: /etc/<b>shadow\n  topik: audit\n`);
+  await shows(page, /Line 4 .*did you mean "topic"/);
+  await editor(page).fill(`${TEXT}- path: /etc/<b>shadow\n  topic: audit\n`);
+  await shows(page, /Line 3 .*3 hosts .*would refuse.*<b>shadow/);
+  assert.ok(await button(page, /^Apply/).isDisabled());
+  await tab.assertAccessible();
+  await tab.screenshots("change-refused");
+  const forced = {
+    target: { kind: "group", name: "web" },
+    seen: digestOf(JSON.stringify(LIST)),
+    reason: "",
+    pace: null,
+  };
+  assert.match(
+    (await post("apply", { ...forced, text: await editor(page).inputValue() })).message ?? "",
+    /would refuse/,
+  );
+  assert.deepEqual(await listOf("web"), LIST);
+
+  await button(page, "Discard").click();
+  await button(page, "Add an entry").click();
+  await page.keyboard.type("/var/log/audit.log");
+  await page.keyboard.press("ArrowDown");
+  await page.keyboard.type("audit");
+  await page.getByLabel("Find a field").fill("stack trace");
+  await button(page, "Add multiline").click();
+  await page.keyboard.type("{preset: java}\nfrom: end");
+  await page.getByLabel("Reason").fill("ship the audit log");
+  await button(page, "Apply to 3 hosts").click();
+  await shows(page, "The change of group web is applied");
+  await button(page, "Discard").waitFor({ state: "detached" });
+  const added = { path: "/var/log/audit.log", topic: "audit", multiline: { preset: "java" }, from: "end" };
+  assert.deepEqual(await listOf("web"), [...LIST, added]);
+
+  const past = page.locator("summary", { hasText: "ship the audit log" });
+  assert.match((await past.textContent()) ?? "", /console@.*, \d+ \w+ \d{4}, \d\d:\d\d/);
+  await past.click();
+  await button(page, "Go back to before this").click();
+  await button(page, "Apply to 3 hosts").click();
+  await eventually(async () => assert.deepEqual(await listOf("web"), LIST), PATIENT);
+});
+
+test("a rollout takes itself back, says why, and leaves the draft to be mended", async () => {
+  const refuses = (lists: string) => (lists.includes("secret") ? "the topic is not allowed here" : undefined);
+  await addGroup("shop", 12, { refuses });
+  await using tab = await open("/group/shop");
+  const { page } = tab;
+  const draft = TEXT.replace("web", "secret");
+  await editor(page).fill(draft);
+  await button(page, "Start the rollout").click();
+  await page
+    .getByRole("alert")
+    .getByText(/At 1%.*the topic is not allowed here/)
+    .waitFor();
+  await shows(page, "12 hosts up to date");
+  assert.deepEqual([await listOf("shop"), await editor(page).inputValue()], [LIST, draft]);
+  await tab.screenshot("change-taken-back", { fullPage: true });
+});
+
+test("a rollout outlives its page and its console, and a page and a terminal steer the same one", async () => {
+  await addGroup("api", 40);
+  {
+    await using first = await open("/group/api");
+    await editor(first.page).fill(`${TEXT}  from: end\n`);
+    await first.page.getByLabel("Steps").fill("30%, 60%");
+    await first.page.getByLabel("Watch each for").fill("1h");
+    await first.page.getByLabel("Reason").fill("skip what is old");
+    await button(first.page, "Start the rollout").click();
+    await shows(first.page, "A rollout is changing this");
+  }
+  await using tab = await open("");
+  const { page } = tab;
+  await shows(page, "Step 1 of 3 (30%): baking");
+  await shows(page, /\d+ runs? it/);
+  await tab.assertAccessible();
+  await tab.screenshots("change-rollout");
+  assert.equal((await post("undo", { id: "an-earlier-one", reason: "" })).code, "conflict");
+
+  await button(page, "Pause").click();
+  await shows(page, "has paused it");
+  assert.match((await logctl("rollout", "resume")).stdout, /The pause is over/);
+  await button(page, "Pause").waitFor();
+
+  await rig.startConsole();
+  await shows(page, "Nobody steers it");
+  await button(page, "Resume").click();
+  await shows(page, "Step 1 of 3 (30%): baking");
+  await page.getByLabel("Why it is taken back").fill("not tonight");
+  await button(page, "Take it back").click();
+  await page
+    .getByRole("alert")
+    .getByText(/undone by .*not tonight/i)
+    .waitFor();
+  assert.deepEqual(await listOf("api"), LIST);
+});
+
+test("two operators never overwrite each other unseen, and a draft outlives a reload", async () => {
+  await addGroup("db", 2);
+  await using ann = await open("/group/db");
+  await using bob = await open("/group/db");
+  const draft = `${TEXT}  from: end\n`;
+  await editor(ann.page).fill(draft);
+  await editor(bob.page).fill(TEXT.replace("web", "db"));
+  await bob.page.getByLabel("Reason").fill("a topic of its own");
+  await button(bob.page, "Apply to 2 hosts").click();
+
+  const { page } = ann;
+  await page.getByRole("alert").getByText("a topic of its own").waitFor();
+  await page.reload();
+  await shows(page, "Somebody has changed this while you were editing");
+  assert.equal(await editor(page).inputValue(), draft);
+  assert.ok(await button(page, /^Apply/).isDisabled());
+  const stale = { target: { kind: "group", name: "db" }, text: draft, seen: digestOf(JSON.stringify(LIST)) };
+  assert.equal((await post("apply", { ...stale, reason: "", pace: null })).code, "conflict");
+  await shows(page, '~ topic: "db" → "web"');
+  await ann.screenshot("change-overtaken");
+
+  await button(page, "Go on with my draft").click();
+  await editor(page).fill(draft.replace("web", "db"));
+  await button(page, "Apply to 2 hosts").click();
+  await eventually(
+    async () => assert.equal(await editor(bob.page).inputValue(), draft.replace("web", "db")),
+    PATIENT,
+  );
+});
+
+test("a real agent tells which files match, and a draft that is typed without a connection is checked afterwards", async () => {
+  const logs = temporaryFolder("logs");
+  writeFileSync(path.join(logs, "app.log"), "one line\n");
+  await rig.startAgent("10.9.0.1", { allow: [`${logs}/**`] });
+  await using tab = await open("/host/10.9.0.1");
+  const { page } = tab;
+  await editor(page).fill(`- path: ${logs}/*.txt\n  topic: app\n`);
+  await shows(page, "no file");
+  await page.route("**/api/**", (route) => route.abort());
+  await editor(page).fill(`- path: ${logs}/*.log\n  topic: app\n`);
+  await shows(page, "It cannot be checked now");
+  await page.unrouteAll();
+  await shows(page, /1 file, 9 B.*app\.log/);
+  await tab.screenshots("change-host");
+  await button(page, "Apply to 1 host").click();
+  await shows(page, "The change of host 10.9.0.1 is applied");
+  await shows(page, "1 host up to date");
+});
