@@ -11,7 +11,9 @@ const DENIED_AGAIN_MS = 60_000;
 /** Each put reaches all agents. So it asks for this much less often than a large fleet may report, and is not put again for each new host. */
 const GROWTH = 1.1;
 
-type Asker = Pick<Visit, "client" | "clock" | "signal">;
+interface Asker extends Pick<Visit, "clock" | "signal"> {
+  readonly client: Pick<Visit["client"], "put" | "leaseGrant" | "leaseKeepAlive">;
+}
 
 /** Keeps the key that asks the agents for fresh statuses, for as long as pages call it. A key of another console serves as well. */
 export class WishKeeper {
@@ -44,6 +46,6 @@ export class WishKeeper {
     }
     const { id: lease } = await client.leaseGrant(LEASE_SECONDS, { signal });
     this.#lease = lease;
-    await client.put(key, encodeWish(figuresEveryMs(hosts * GROWTH)), { lease, signal });
+    await client.put(key, encodeWish(figuresEveryMs(Math.floor(hosts * GROWTH))), { lease, signal });
   }
 }

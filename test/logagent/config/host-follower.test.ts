@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { EventEmitter, on } from "node:events";
 import { suite, test } from "node:test";
 import { seededRandom } from "../../../base/random.ts";
-import { groupListKey, hostKeys, stagedKey, switchKey } from "../../../conf/fleet/keys.ts";
+import { figuresKey, groupListKey, hostKeys, stagedKey, switchKey } from "../../../conf/fleet/keys.ts";
 import { placeOf } from "../../../conf/fleet/staging.ts";
 import { HostFollower, type HostRead } from "../../../logagent/config/host-follower.ts";
 import { LastGoodWriter } from "../../../logagent/config/last-good-writer.ts";
@@ -31,7 +31,7 @@ class LateStore {
   change(key: string, value?: string): WatchEvent {
     this.#revision += 1;
     const revisions = { createRevision: 1, modRevision: this.#revision, version: 1 };
-    const kv = { key: Buffer.from(key), value: Buffer.from(value ?? ""), lease: 0n, ...revisions };
+    const kv = { key: Buffer.from(key), value: Buffer.from(value ?? ""), lease: 1n, ...revisions };
     if (value === undefined) this.#keys.delete(key);
     else this.#keys.set(key, kv);
     return { type: value === undefined ? "delete" : "put", kv, prevKv: undefined };
@@ -61,13 +61,17 @@ class LateStore {
 }
 
 /** `reads`: those after the first. */
-async function withFollower(act: (store: LateStore, reads: readonly HostRead[]) => Promise<void>) {
+async function withFollower(
+  act: (store: LateStore, reads: readonly HostRead[], wishes: readonly unknown[]) => Promise<void>,
+) {
+  const wishes: unknown[] = [];
   const store = new LateStore();
   const reads: HostRead[] = [];
   const follower = new HostFollower({
     store,
     host: HOST,
     onRead: async (read) => void (read.isFirst || reads.push(read)),
+    onWish: (everyMs) => void wishes.push(everyMs),
     onFailure: assert.ifError,
     clock: store.clock,
     random: seededRandom(1),
@@ -76,7 +80,7 @@ async function withFollower(act: (store: LateStore, reads: readonly HostRead[]) 
   const running = follower.run(stop.signal);
   try {
     await store.clock.advance(0);
-    await act(store, reads);
+    await act(store, reads, wishes);
   } finally {
     stop.abort(new Error("the test is over"));
     await running;
@@ -84,6 +88,20 @@ async function withFollower(act: (store: LateStore, reads: readonly HostRead[]) 
 }
 
 suite("HostFollower", () => {
+  test("tells of a console's wish without a read, and passes over an event that a read has overtaken", () =>
+    withFollower(async (store, reads, wishes) => {
+      const key = figuresKey("/logagent");
+      await store.tell(store.change(key, '{"everyMs":1}'));
+      await store.tell(store.change(key));
+      assert.deepEqual([wishes, reads.length, store.transactions], [[undefined, 10_000, undefined], 0, 1]);
+
+      const late = store.change(key);
+      store.change(key, '{"everyMs":30000}');
+      await store.tell(store.change(LIST, "[]"));
+      await store.tell(late);
+      assert.deepEqual(wishes.slice(3), [30_000]);
+    }));
+
   test("asks for nothing when the stream has told all, and knows the events that it had passed over", () =>
     withFollower(async (store, reads) => {
       await store.tell(store.change(stagedKey(LIST), "{}"));

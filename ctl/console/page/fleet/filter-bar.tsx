@@ -44,7 +44,7 @@ export function FilterBar({ filters: { state, group, q }, counts, groups, onChan
         type="search"
         aria-label="Search hosts"
         aria-keyshortcuts="/"
-        placeholder="Search hosts and problems"
+        placeholder="Host or problem"
         spellcheck={false}
         autocapitalize="none"
         value={q}

@@ -59,7 +59,9 @@ export function selectHosts(
   { state, group, q, sort }: Filters,
 ): { readonly rows: readonly HostRow[]; readonly counts: HealthCounts } {
   const words = q.toLowerCase().split(/\s+/).filter(Boolean);
-  const found = hosts
+  // Who is about to forget 10.0.0.1 does not mean 10.0.0.10 too.
+  const named = state === "down" ? hosts.filter(({ row }) => row.id === q) : [];
+  const found = (named.length > 0 ? named : hosts)
     .map(({ row }) => row)
     .filter((row) => (group === "" || group === "all" || row.groups.includes(group)) && hasWords(row, words));
   const rows = isHealth(state) ? found.filter(({ health }) => health === state) : found;

@@ -22,11 +22,13 @@ export function HostCells({ row, nowMs, bytesMax, isCurrent }: Props) {
   const { id, name, health, linesPerSecond, bytesBehind, waitMs = 0, asOfMs, lags } = row;
   const { word, tone } = HEALTH_LOOKS[health];
   const groups = printable(row.groups.join(", "));
-  const lagLook = lags ? "lags" : "muted";
+  const lagLook = lags ? "muted lags" : "muted";
+  // The store can tell nothing more of a host that is gone. What is left to do is to forget it.
+  const href = row.isGone ? hrefOf(["fleet"], { state: "down", q: id }) : hrefOf(["host", id]);
   return (
     <>
       <th scope="row" class="host">
-        <a href={hrefOf(["host", id])} tabIndex={isCurrent ? 0 : -1}>
+        <a href={href} tabIndex={isCurrent ? 0 : -1} title={row.next && printable(row.why ?? "")}>
           {printable(id)}
         </a>{" "}
         {name !== undefined && name !== id && <span class="muted">{printable(name)}</span>}
@@ -59,11 +61,12 @@ function Why({ why, next, more }: HostRow) {
   const advice = next && printable(sentence(next));
   return (
     <td class="why">
-      <div class={advice ? "problem" : "muted"}>
-        <span>{problem}</span>
-        {more && <span class="tag">+{more} more</span>}
-      </div>
-      {advice && <div class="next muted small">{advice}</div>}
+      <div class={advice ? "problem" : "problem muted"}>{problem}</div>
+      {advice && (
+        <div class="next muted small">
+          {advice} {more && <span class="tag">+{more} more</span>}
+        </div>
+      )}
     </td>
   );
 }

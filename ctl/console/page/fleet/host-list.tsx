@@ -7,7 +7,7 @@ import { HostCells } from "./host-cells.tsx";
 import { drawnRows, offsetsOf } from "./row-window.ts";
 
 /** In rem, so that they grow with the reader's letters. A row that needs a person has a second line, for what to do. */
-const HEIGHTS = { wide: { calm: 2.25, troubled: 3.375 }, narrow: { calm: 3.5, troubled: 7.75 } } as const;
+const HEIGHTS = { wide: { calm: 2.25, troubled: 3.375 }, narrow: { calm: 3.5, troubled: 8 } } as const;
 /** As in fleet.css. */
 const NARROW = matchMedia("(max-width: 900px)");
 /** Rows are drawn so far beyond the screen, in rem. The list is drawn anew after half of that. */

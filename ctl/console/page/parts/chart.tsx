@@ -21,7 +21,7 @@ interface Props {
 }
 
 /** A young chart grows from the right into this span. */
-const SPAN_MS_MIN = 60_000;
+const SPAN_MS_MIN = 20_000;
 
 /** A small chart without axes, from zero up. It has the size and the colour that CSS gives to its box. */
 export function Chart(props: Props) {
