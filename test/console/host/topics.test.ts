@@ -166,6 +166,15 @@ suite("hostTopic()", { concurrency: true }, () => {
   });
 });
 
+test("hostTopic() links a refusal to the list that has changed, and goes on showing what runs", async () => {
+  await using viewer = host("web");
+  await put("groups/all/collect_config", [{ path: "/not/allowed.log", topic: "app" }]);
+  await viewer.until(({ config, findings, tasks }) =>
+    assert.deepEqual([config, findings[0]?.lists, tasks.length], ["refused", [{ group: "all" }], 5]),
+  );
+  await root.delete(`${PREFIX}/groups/all/collect_config`, call);
+});
+
 suite("tailTopic()", () => {
   test("shows the records of a file, a journal and a port after their rules, and none goes through the store", async () => {
     await using ofFile = tail("web", app);
