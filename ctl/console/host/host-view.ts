@@ -68,13 +68,13 @@ function agentOf(
     files,
   };
   if (asked.kind !== "answered" || asked.answer.leftOut > 0)
-    return { ...agent, ageMs, linesPerSecond: undefined };
+    return { ...agent, ageMs, linesPerSecond: status.linesPerSecond };
   const live = asked.answer.tasks;
   const rates = tasks.flatMap(({ shown }) => shown.linesPerSecond ?? []);
   return {
     ...agent,
     ageMs: undefined,
-    linesPerSecond: rates.length === 0 ? undefined : sum(rates),
+    linesPerSecond: rates.length === 0 ? status.linesPerSecond : sum(rates),
     bytesBehind: sum(live.map((task) => task.bytesBehind)),
     oldestUnackedAgeMs: Math.max(0, ...live.map((task) => task.oldestUnackedAgeMs)),
     files: sum(live.map((task) => task.fileCount)),
