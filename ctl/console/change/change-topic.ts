@@ -20,6 +20,8 @@ import { settingOf, someHosts, targetSchema } from "./target.ts";
 /** Between two looks. */
 const LOOK_MS_MIN = 250;
 const LOOK_MS_PER_HOST = 0.1;
+/** A change and its record come by two watches. Between them it would look like a put by hand. */
+const SETTLE_MS = 50;
 const IDLE_MS = 60_000;
 
 export async function* changeTopic(
@@ -40,7 +42,7 @@ export async function* changeTopic(
   stack.use(live.listen(() => news.wake()));
   const hosts = new Members();
   const fields = target !== undefined && target.kind !== "groups" ? entryFields() : [];
-  for (let told: ChangeMessage = {}; !signal.aborted; await news.pause(IDLE_MS, signal)) {
+  for (let told: ChangeMessage = {}; !signal.aborted; await sleepUnlessAborted(clock, SETTLE_MS, { signal })) {
     const ofLedger = await ledger.read();
     let members: readonly Member[] = [];
     const look = (): ChangeMessage => {
@@ -56,6 +58,7 @@ export async function* changeTopic(
     told = now;
     if (fresh.length > 0) yield Object.fromEntries(fresh);
     await sleepUnlessAborted(clock, Math.max(LOOK_MS_MIN, members.length * LOOK_MS_PER_HOST), { signal });
+    await news.pause(IDLE_MS, signal);
   }
 }
 

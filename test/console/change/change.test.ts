@@ -52,9 +52,9 @@ test("a refused change names its lines, and is mended with the help of the page 
   assert.equal(await editor(page).inputValue(), TEXT);
 
   await editor(page).fill(`${TEXT}- path: /etc/<b>shadow\n  topik: audit\n`);
-  await shows(page, /Line 4 .*did you mean "topic"/);
+  await shows(page, /Line 4: .*did you mean "topic"/);
   await editor(page).fill(`${TEXT}- path: /etc/<b>shadow\n  topic: audit\n`);
-  await shows(page, /Line 3 .*3 hosts .*would refuse.*<b>shadow/);
+  await shows(page, /Line 3: .*3 hosts .*would refuse.*<b>shadow/);
   assert.ok(await button(page, /^Apply/).isDisabled());
   await tab.assertAccessible();
   await tab.screenshots("change-refused");
@@ -115,7 +115,7 @@ test("a rollout outlives its page and its console, and a page and a terminal ste
   {
     await using first = await open("/group/api");
     await editor(first.page).fill(`${TEXT}  from: end\n`);
-    await first.page.getByLabel("Steps").fill("30%, 60%");
+    await first.page.getByLabel("Steps", { exact: true }).fill("30%, 60%");
     await first.page.getByLabel("Watch each for").fill("1h");
     await first.page.getByLabel("Reason").fill("skip what is old");
     await button(first.page, "Start the rollout").click();
@@ -194,4 +194,44 @@ test("a real agent tells which files match, and a draft that is typed without a 
   await button(page, "Apply to 1 host").click();
   await shows(page, "The change of host 10.9.0.1 is applied");
   await shows(page, "1 host up to date");
+});
+
+test("a draft outlives a session, belongs to its user, and is applied with that user's rights and name", async () => {
+  await using own = await Rig.start();
+  await own.put("groups/web/collect_config", LIST);
+  const call = { signal: AbortSignal.timeout(PATIENT.timeoutMs) };
+  const { client } = own;
+  for (const name of ["root", "guest"]) {
+    await client.roleAdd(name, call);
+    await client.userAdd(name, { password: "a password", ...call });
+    await client.userGrantRole({ user: name, role: name }, call);
+  }
+  await client.roleGrantPermission("guest", { type: "read", key: "/logagent/", prefix: true }, call);
+  await client.authEnable(call);
+  await using tab = await browser.open(`${own.url}/#/change/group/web`);
+  const { page } = tab;
+  const logIn = async (user: string) => {
+    await page.getByLabel("User", { exact: true }).fill(user);
+    await page.getByLabel("Password").fill("a password");
+    await button(page, "Log in").click();
+  };
+  const draft = `${TEXT}  from: end\n`;
+  await logIn("root");
+  await editor(page).fill(draft);
+  await button(page, "Log out").click();
+
+  await logIn("guest");
+  await shows(page, "This login may not read the history");
+  assert.equal(await editor(page).inputValue(), TEXT);
+  await editor(page).fill("[]");
+  await button(page, /^Apply/).click();
+  await shows(page, "This needs a login that may read and write /logagent/ and /.logagent/rollouts/logagent/");
+  await button(page, "Log out").click();
+
+  await logIn("root");
+  await own.startConsole();
+  await logIn("root");
+  assert.equal(await editor(page).inputValue(), draft);
+  await button(page, /^Apply/).click();
+  await page.locator("summary", { hasText: "root, " }).waitFor();
 });

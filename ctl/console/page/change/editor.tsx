@@ -18,7 +18,7 @@ import { type Judgement, useJudgement } from "./use-judgement.ts";
 const LIST = {
   title: "Entries",
   placeholder: "- path: /var/log/nginx/*.log\n  topic: web",
-  rowsMin: 12,
+  rowsMin: 10,
   hint: "YAML or JSON. The store keeps no comments.",
 };
 const GROUPS = {
@@ -73,11 +73,6 @@ export function Editor(props: Props) {
   const buttons = !isLocked && (
     <>
       {isKept && (
-        <Badge tone={isSaved ? "plain" : "warn"}>
-          {isSaved ? "draft, kept in this browser" : "draft: this browser cannot keep it"}
-        </Badge>
-      )}
-      {isKept && (
         <button type="button" class="quiet" onClick={drop}>
           Discard
         </button>
@@ -107,7 +102,10 @@ export function Editor(props: Props) {
             isLocked={isLocked}
             onText={(text) => change({ text })}
           />
-          <p class="hint muted small">{words.hint}</p>
+          <p class="hint muted small">
+{words.hint} {isKept && isSaved && "This browser keeps your draft."}
+{!isSaved && <Badge tone="warn">This browser cannot keep your draft</Badge>}
+</p>
         </Card>
         <Card title="What would change" actions={<Verdict {...judgement} />}>
           <div class="stack">

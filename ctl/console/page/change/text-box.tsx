@@ -75,7 +75,7 @@ export function TextBox({
             <span>
               {line !== null && (
                 <button type="button" onClick={() => area.current && goToLine(area.current, line)}>
-                  Line {line}
+                  Line {line}:
                 </button>
               )}{" "}
               {printable(sentence(text))}
