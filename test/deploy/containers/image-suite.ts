@@ -27,6 +27,19 @@ export function testImage(rig: () => Rig): void {
     assert.equal(stderr.match(/Permission denied/g)?.length, 2, stderr);
   });
 
+  test("has a store that serves the console", async () => {
+    const command = [
+      "logstore",
+      "--data-dir=/var/lib/logstore",
+      "--listen-console-urls=http://127.0.0.1:2382",
+    ];
+    const store = await startContainer(specOf("console", { command }));
+    await eventually(() => assert.match(store.output(), /ready to serve/), PATIENCE);
+    const script = "fetch('http://127.0.0.1:2382/page.js').then((answer) => process.exit(answer.ok ? 0 : 1))";
+    await succeeds(store, ["node", "-e", script]);
+    assert.deepEqual(await store.end("SIGTERM"), STOPPED);
+  });
+
   test("is built by docker-compose.yml, which asks no registry for it", () => {
     const services = Object.values(compose.services).filter(({ image }) => image === "logagent");
     assert.equal(services.filter(({ build }) => build !== undefined).length, 1);
