@@ -30,7 +30,7 @@ export type Staged = Readonly<z.output<typeof stagedSchema>>;
 
 /** Undefined: there is none, or it cannot be read. The plain keys count then. */
 export function readSwitch(value: Uint8Array | undefined): Switch | undefined {
-  return switchSchema.safeParse(jsonOf(value)).data;
+  return value && switchSchema.safeParse(jsonOf(value)).data;
 }
 
 /** Undefined: as for {@link readSwitch}. */

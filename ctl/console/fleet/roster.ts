@@ -56,8 +56,9 @@ export class Roster {
     const fresh = told.health === "down" && before ? { ...told, ...remembered(before, told) } : told;
     const row = before !== undefined && isDeepStrictEqual(fresh, before) ? before : fresh;
     this.#made.set(agent, row);
-    if (agent.state === "alive" && agent.status)
-      this.#instances.set(row.key, agent.status.instance?.id ?? "");
+    // An agent whose status cannot be read lives too. A machine that is only shown under a second address has neither.
+    if (agent.state === "alive" && (agent.status !== undefined || agent.configState === "unknown"))
+      this.#instances.set(row.key, agent.status?.instance?.id ?? "");
     else this.#instances.delete(row.key);
     return row;
   }

@@ -159,6 +159,15 @@ test("of 10,000 hosts the worst come first, few are drawn, and the keyboard reac
   await rowOf(hosts.ips.at(-5) ?? "").waitFor();
   assert.ok((await page.locator("tbody tr").count()) < 100);
 
+  // The stream ends and starts again, as it does for a tab that was hidden.
+  const place = await page.evaluate("scrollY");
+  const answer = page.waitForResponse(/api\/stream/);
+  await page.evaluate("stop()");
+  await answer;
+  await hosts.tell(last, { linesPerSecond: 777 });
+  await rowOf(last).getByText("777").waitFor();
+  assert.equal(await page.evaluate("scrollY"), place);
+
   await hosts.kill(last);
   await rowOf(last).getByText("Down", { exact: true }).waitFor();
   await focused(last);

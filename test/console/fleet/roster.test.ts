@@ -76,6 +76,12 @@ suite("Roster", () => {
     assert.deepEqual(after(roster, {}), []);
   });
 
+  test("misses an agent whose status it could not read", () => {
+    const roster = new Roster();
+    after(roster, { "a/status": "{" });
+    assert.deepEqual(after(roster, {}), ["a undefined  true"]);
+  });
+
   test("takes neither a new identity nor the end of a duplicate for a death", () => {
     const roster = new Roster();
     const rival = statusOf({ instance: { id: "b2", host: "clone", pid: 1 } });

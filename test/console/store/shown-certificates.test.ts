@@ -15,6 +15,6 @@ test("shownCertificates() names a certificate once for its addresses, also where
   );
   const urls = [...ports, await freePort()].map((port) => `https://127.0.0.1:${port}`);
   const [own, authority, ...more] = await shownCertificates(urls, new AbortController().signal);
-  assert.deepEqual([own?.name, own?.urls, more], ["CN=m1", urls.slice(0, 2), []]);
+  assert.deepEqual([own?.name, own?.urls, more], ["CN=logstore-member", urls.slice(0, 2), []]);
   assert.ok(authority !== undefined && authority.toMs > Date.now());
 });

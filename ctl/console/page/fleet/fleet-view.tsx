@@ -1,5 +1,5 @@
 import "./fleet.css";
-import { useMemo } from "preact/hooks";
+import { useMemo, useRef } from "preact/hooks";
 import { type FleetMessage, FORGET_ACTION, type ForgetHosts, type HostRow } from "../../protocol/fleet.ts";
 import { countedText, durationText } from "../parts/format.ts";
 import { Empty, Loading, Title } from "../parts/parts.tsx";
@@ -36,7 +36,11 @@ export function FleetView({ route: { query } }: ViewProps) {
 }
 
 function Hosts({ fleet, filters }: { readonly fleet: FleetState; readonly filters: Filters }) {
-  const { hosts, hasMore } = fleet;
+  const { hasMore } = fleet;
+  // A stream that starts again begins with a few rows. The list must not shrink to those, or it would lose its place.
+  const whole = useRef<FleetState["hosts"]>(undefined);
+  if (!hasMore) whole.current = fleet.hosts;
+  const hosts = whole.current ?? fleet.hosts;
   const nowMs = useNow() + fleet.skewMs;
   const { rows, counts } = useMemo(() => selectHosts(hosts, filters), [hosts, filters]);
   const groups = useMemo(() => groupsOf(hosts), [hosts]);

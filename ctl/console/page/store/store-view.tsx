@@ -38,7 +38,7 @@ export function StoreView() {
     <>
       <Title text="Store">{isWell && <Badge tone="good">Healthy, no alarms</Badge>}</Title>
       {troubles.map(({ isUrgent, problem: what, next }) => (
-        <Notice key={what} tone={isUrgent ? "bad" : "warn"} title={printable(what)}>
+        <Notice key={what + next} tone={isUrgent ? "bad" : "warn"} title={printable(what)}>
           {printable(next)}
         </Notice>
       ))}
@@ -66,8 +66,12 @@ function Summary({ members }: Pick<StoreMessage, "members">) {
     <div class="card">
       <div class="padded">
         <Figures>
-          <Figure label="Members that answer" value={`${told.length} of ${members.length}`}>
-            {spare > 0 ? `${countText(spare)} may fail without harm` : "none may fail"}
+          <Figure
+            label="Members that answer"
+            value={`${told.length} of ${members.length}`}
+            tone={told.length < members.length ? "bad" : undefined}
+          >
+            {spareText(spare)}
           </Figure>
           <Figure label="Leader" value={leader ? printable(leader.name) : "–"}>
             {leader?.figures && `version ${printable(leader.figures.version)}`}
@@ -158,7 +162,12 @@ function Certificate({ name, urls, expiresAtMs, state, nowMs }: CertificateRow &
   );
 }
 
+function spareText(spare: number): string {
+  if (spare < 0) return "too few for a majority";
+  return spare === 0 ? "none may fail" : `${countText(spare)} may fail without harm`;
+}
+
 function lagText(lag: number | undefined): string {
-  if (lag === undefined) return "–";
+  if (lag === undefined) return "";
   return lag === 0 ? "Up to date" : `${countedText(lag, "change")} behind`;
 }
