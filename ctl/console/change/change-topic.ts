@@ -42,7 +42,11 @@ export async function* changeTopic(
   stack.use(live.listen(() => news.wake()));
   const hosts = new Members();
   const fields = target !== undefined && target.kind !== "groups" ? entryFields() : [];
-  for (let told: ChangeMessage = {}; !signal.aborted; await sleepUnlessAborted(clock, SETTLE_MS, { signal })) {
+  for (
+    let told: ChangeMessage = {};
+    !signal.aborted;
+    await sleepUnlessAborted(clock, SETTLE_MS, { signal })
+  ) {
     const ofLedger = await ledger.read();
     let members: readonly Member[] = [];
     const look = (): ChangeMessage => {

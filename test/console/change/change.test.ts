@@ -200,14 +200,15 @@ test("a draft outlives a session, belongs to its user, and is applied with that 
   await using own = await Rig.start();
   await own.put("groups/web/collect_config", LIST);
   const call = { signal: AbortSignal.timeout(PATIENT.timeoutMs) };
-  const { client } = own;
+  const { auth } = own.client;
   for (const name of ["root", "guest"]) {
-    await client.roleAdd(name, call);
-    await client.userAdd(name, { password: "a password", ...call });
-    await client.userGrantRole({ user: name, role: name }, call);
+    await auth.roleAdd(name, call);
+    await auth.userAdd(name, { password: "a password", ...call });
+    await auth.userGrantRole({ user: name, role: name }, call);
   }
-  await client.roleGrantPermission("guest", { type: "read", key: "/logagent/", prefix: true }, call);
-  await client.authEnable(call);
+  const fleet = { key: Buffer.from("/logagent/"), rangeEnd: Buffer.from("/logagent0") };
+  await auth.roleGrantPermission("guest", { type: "READ", ...fleet }, call);
+  await auth.enable(call);
   await using tab = await browser.open(`${own.url}/#/change/group/web`);
   const { page } = tab;
   const logIn = async (user: string) => {
@@ -225,7 +226,10 @@ test("a draft outlives a session, belongs to its user, and is applied with that 
   assert.equal(await editor(page).inputValue(), TEXT);
   await editor(page).fill("[]");
   await button(page, /^Apply/).click();
-  await shows(page, "This needs a login that may read and write /logagent/ and /.logagent/rollouts/logagent/");
+  await shows(
+    page,
+    "This needs a login that may read and write /logagent/ and /.logagent/rollouts/logagent/",
+  );
   await button(page, "Log out").click();
 
   await logIn("root");

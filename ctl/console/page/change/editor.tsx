@@ -103,9 +103,9 @@ export function Editor(props: Props) {
             onText={(text) => change({ text })}
           />
           <p class="hint muted small">
-{words.hint} {isKept && isSaved && "This browser keeps your draft."}
-{!isSaved && <Badge tone="warn">This browser cannot keep your draft</Badge>}
-</p>
+            {words.hint} {isKept && isSaved && "This browser keeps your draft."}
+            {!isSaved && <Badge tone="warn">This browser cannot keep your draft</Badge>}
+          </p>
         </Card>
         <Card title="What would change" actions={<Verdict {...judgement} />}>
           <div class="stack">
