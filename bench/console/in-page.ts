@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
 
-const HOST_LINK = `document.querySelector('main a[href^="#/host/"]')`;
+/** The last one that is drawn. */
+const HOST_LINK = `[...document.querySelectorAll('main a[href^="#/host/"]')].at(-1)`;
 const SCROLL_MS = 3_000;
 const STILL_MS = 1_000;
 /** A fast turn of a wheel: each frame has new rows. */
@@ -17,11 +18,11 @@ export function firstViewMs(page: Page): Promise<number> {
 }
 
 export async function scrolling(page: Page) {
-  const firstHost = () => page.evaluate(`${HOST_LINK}.href`);
+  const lastHost = () => page.evaluate(`${HOST_LINK}.href`);
   const still = await frameTimes(page, { pixels: 0, forMs: STILL_MS });
-  const before = await firstHost();
+  const before = await lastHost();
   const moving = await frameTimes(page, { pixels: SCROLL_PIXELS_PER_FRAME, forMs: SCROLL_MS });
-  assert.notEqual(await firstHost(), before, "the list has scrolled");
+  assert.notEqual(await lastHost(), before, "the list has scrolled");
   const rate = (times: readonly number[]) => (1_000 * times.length) / times.reduce((sum, ms) => sum + ms);
   return {
     framesPerSecond: rate(moving),

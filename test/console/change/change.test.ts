@@ -225,7 +225,10 @@ test("a draft outlives a session, belongs to its user, and is applied with that 
   assert.equal(await editor(page).inputValue(), TEXT);
   await editor(page).fill("[]");
   await button(page, /^Apply/).click();
-  await shows(page, "This needs a login that may read and write /logagent/ and /.logagent/rollouts/logagent/");
+  await shows(
+    page,
+    "This needs a login that may read and write /logagent/ and /.logagent/rollouts/logagent/",
+  );
   await button(page, "Log out").click();
 
   await logIn("root");

@@ -14,7 +14,7 @@ const RENEWS_PICTURE = process.env.RENEW_SCREENSHOT === "1";
 const PICTURE = path.resolve(import.meta.dirname, "../../../docs/console.png");
 /** So long the shop works before that picture, so that its charts have something to show. */
 const BUSINESS = { turns: 45, turnMs: 2_000, orders: 800 } as const;
-const SCREEN = { viewport: { width: 1280, height: 680 }, deviceScaleFactor: RENEWS_PICTURE ? 1.5 : 1 };
+const SCREEN = { viewport: { width: 1280, height: 630 }, deviceScaleFactor: RENEWS_PICTURE ? 1.5 : 1 };
 
 test("a new operator finds out why a host is behind, mends its list, and sees it catch up", async () => {
   const kafka = await sharedKafka();

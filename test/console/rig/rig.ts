@@ -81,6 +81,11 @@ export class Rig implements AsyncDisposable {
     return { ...this.#stack.use(agent), ip, delivered };
   }
 
+  /** It ends with the rig, before the store does. */
+  use<Thing extends AsyncDisposable>(thing: Thing): Thing {
+    return this.#stack.use(thing);
+  }
+
   /** So many hosts that cost no process. Put their lists first, or they start without any. */
   async simulate(count: number, options: HostOptions = {}): Promise<SimulatedHosts> {
     const hosts = this.#stack.use(await SimulatedHosts.open(this));
