@@ -11,5 +11,5 @@ import { VIEWS } from "./views.ts";
 await logInBySecret();
 // An address that is pasted into an open tab does not load the page again.
 addEventListener("hashchange", async () => (await logInBySecret()) && reconnect());
-render(<App views={VIEWS} />, document.getElementById("app")!);
+render(<App views={VIEWS} />, document.getElementById("app") ?? document.body);
 startStream();

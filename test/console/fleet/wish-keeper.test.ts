@@ -18,7 +18,11 @@ function bed({ mayWrite = true } = {}) {
     },
     put: async (key, value, { lease = 0n }) => {
       calls.push(String(value));
-      if (!mayWrite) throw new ClientError("PermissionDenied", "denied", { detail: "", retryable: false });
+      if (!mayWrite)
+        throw new ClientError("Refused", "denied", {
+          detail: "etcdserver: permission denied",
+          retryable: false,
+        });
       keys.set(String(key), { ...keyValue(String(key), value, 1), lease });
       return { header, prevKv: undefined };
     },

@@ -31,7 +31,8 @@ export function Chart(props: Props) {
   latest.current = props;
   const look = useCell(theme);
   useEffect(() => {
-    const element = box.current!;
+    const element = box.current;
+    if (element === null) return undefined;
     const drawn = new Plot(optionsOf(element, latest), [[], []], element);
     const sizes = new ResizeObserver(() => drawn.setSize(sizeOf(element)));
     sizes.observe(element);
