@@ -1,6 +1,6 @@
 import type { Clock } from "../../../base/clock.ts";
 
-/** So work that grows with the fleet takes a quarter of the console's time at most, however many people type. */
+/** So each kind of work takes a quarter of the console's time at most, however many people type. */
 const REST_PER_WORK = 3;
 
 /** Spaces out work that holds up all pages while it runs. */

@@ -34,14 +34,14 @@ const matchesSchema = z.object({ questions: z.array(questionSchema).max(QUESTION
 const rolloutSchema = z.object({ id: z.string() });
 
 export function changePart(): Part {
-  const [looking, reviewing] = [new Breather(), new Breather()];
+  const [looking, checking, reviewing] = [new Breather(), new Breather(), new Breather()];
   return {
     topics: { change: (visit, params) => changeTopic(visit, params, looking) },
     actions: {
-      "change/check": action(
-        draftSchema,
-        async (visit, draft) => checkDraft(draft, (await visit.fleet()).current).checked,
-      ),
+      "change/check": action(draftSchema, async (visit, draft) => {
+        const live = await visit.fleet();
+        return checking.run(visit, () => checkDraft(draft, live.current).checked);
+      }),
       "change/review": action(draftSchema, (visit, draft) => review(visit, draft, reviewing)),
       "change/matches": action(matchesSchema, matches),
       "change/apply": action(applySchema, applyDraft),

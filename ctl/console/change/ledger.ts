@@ -126,6 +126,8 @@ export class Ledger {
         ? hostsByState(running.lookout.look(fleet, { reaches, nowMs: 0 }).hosts)
         : undefined;
     const isInStep = phase === "stepping" && reaches.length > 0;
+    // The page does not use the word "bake".
+    const note = steerer?.note.replace("baking for", "watching the reached hosts for") ?? "";
     return {
       id: change.id,
       user: change.user,
@@ -136,7 +138,8 @@ export class Ledger {
       isOfTarget: running.edits.some((edit) => edit.key === key),
       steps: pace?.steps ?? [],
       begun: (reaches.at(-1)?.step ?? -1) + 1,
-      note: why ?? ((phase === "stepping" && steerer?.note) || (isInStep ? "" : PHASES[phase].now)),
+      stepAt: (isInStep && reaches.at(-1)?.at) || null,
+      note: why ?? (isInStep ? note : (phase === "stepping" && note) || PHASES[phase].now),
       pausedBy: paused?.user ?? null,
       steerer: steerer?.user ?? null,
       isOpen: phase === "staging" || phase === "stepping",

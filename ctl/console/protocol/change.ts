@@ -78,6 +78,8 @@ export interface Rollout {
   readonly steps: readonly number[];
   /** The steps that have begun. */
   readonly begun: number;
+  /** When the present step began. */
+  readonly stepAt: string | null;
   /** What happens now. */
   readonly note: string;
   readonly pausedBy: string | null;

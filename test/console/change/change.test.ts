@@ -107,7 +107,6 @@ test("a rollout takes itself back, says why, and leaves the draft to be mended",
     .waitFor();
   await shows(page, "12 hosts up to date");
   assert.deepEqual([await listOf("shop"), await editor(page).inputValue()], [LIST, draft]);
-  await tab.screenshot("change-taken-back", { fullPage: true });
 });
 
 test("a rollout outlives its page and its console, and a page and a terminal steer the same one", async () => {
@@ -123,7 +122,7 @@ test("a rollout outlives its page and its console, and a page and a terminal ste
   }
   await using tab = await open("");
   const { page } = tab;
-  await shows(page, "Step 1 of 3 (30%): baking");
+  await shows(page, "Step 1 of 3 (30%): watching");
   await shows(page, /\d+ runs? it/);
   await tab.assertAccessible();
   await tab.screenshots("change-rollout");
@@ -137,7 +136,7 @@ test("a rollout outlives its page and its console, and a page and a terminal ste
   await rig.startConsole();
   await shows(page, "Nobody steers it");
   await button(page, "Resume").click();
-  await shows(page, "Step 1 of 3 (30%): baking");
+  await shows(page, "Step 1 of 3 (30%): watching");
   await page.getByLabel("Why it is taken back").fill("not tonight");
   await button(page, "Take it back").click();
   await page
@@ -166,7 +165,7 @@ test("two operators never overwrite each other unseen, and a draft outlives a re
   const stale = { target: { kind: "group", name: "db" }, text: draft, seen: digestOf(JSON.stringify(LIST)) };
   assert.equal((await post("apply", { ...stale, reason: "", pace: null })).code, "conflict");
   await shows(page, '~ topic: "db" → "web"');
-  await ann.screenshot("change-overtaken");
+  await ann.assertAccessible();
 
   await button(page, "Go on with my draft").click();
   await editor(page).fill(draft.replace("web", "db"));
@@ -190,7 +189,6 @@ test("a real agent tells which files match, and a draft that is typed without a 
   await shows(page, "It cannot be checked now");
   await page.unrouteAll();
   await shows(page, /1 file, 9 B.*app\.log/);
-  await tab.screenshots("change-host");
   await button(page, "Apply to 1 host").click();
   await shows(page, "The change of host 10.9.0.1 is applied");
   await shows(page, "1 host up to date");

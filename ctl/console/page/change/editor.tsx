@@ -1,6 +1,4 @@
-import { useEffect, useRef } from "preact/hooks";
 import { printable } from "../../../../base/printable.ts";
-import type { ChangeMessage, Moment, Target, Version } from "../../protocol/change.ts";
 import { countedText } from "../parts/format.ts";
 import { Badge, Card, Notice } from "../parts/parts.tsx";
 import { ApplyForm } from "./apply-form.tsx";
@@ -11,9 +9,9 @@ import { History } from "./history.tsx";
 import { titleOf } from "./links.tsx";
 import { Progress } from "./rollout.tsx";
 import { TextBox } from "./text-box.tsx";
-import { addEntry, addField, replaceAll } from "./typing.ts";
-import { useDraft } from "./use-draft.ts";
-import { type Judgement, useJudgement } from "./use-judgement.ts";
+import { addEntry, addField } from "./typing.ts";
+import { type Edited, useEditing } from "./use-editing.ts";
+import type { Judgement } from "./use-judgement.ts";
 
 const LIST = {
   title: "Entries",
@@ -28,48 +26,11 @@ const GROUPS = {
   hint: "One name in each line. An earlier group counts first.",
 };
 
-const OBSTACLES: Readonly<Record<Judgement["verdict"], string | undefined>> = {
-  untouched: "Nothing is changed yet.",
-  same: "Nothing is changed yet.",
-  checking: "Checking…",
-  refused: "Mend the mistakes first.",
-  sound: undefined,
-};
-
-type Props = ChangeMessage & { readonly target: Target; readonly stored: Version; readonly user: string };
-
-export function Editor(props: Props) {
-  const { target, stored, rollout, history, fields = [] } = props;
-  const { draft, isKept, isSaved, change, discard } = useDraft(props);
-  const area = useRef<HTMLTextAreaElement>(null);
-  const isLocked = rollout?.isOfTarget === true;
-  const against = `${stored.digest} ${history?.moments[0]?.id}`;
-  const isBlank = stored.digest === null && draft.text === "";
-  const judgement = useJudgement(isBlank || isLocked ? undefined : { target, text: draft.text }, against);
-  const isOvertaken = draft.seen !== stored.digest;
-  // A draft is kept until the store says the same. So it is still there when its rollout takes itself back.
-  const isDone = isOvertaken && judgement.verdict === "same";
-  useEffect(() => void (isDone && discard()), [isDone]);
-  const edit = (how: (area: HTMLTextAreaElement) => void) => {
-    if (area.current !== null && !isLocked) how(area.current);
-  };
-  const takeOld = ({ draft: text, outcome, revision, reason }: Moment) => {
-    edit((box) => replaceAll(box, text ?? ""));
-    const back = `back to before ${revision === null ? "the deletion by hand" : `revision ${revision}`}`;
-    change({ text: text ?? "", reason: outcome === "taken back" ? (reason ?? "") : back });
-  };
-  const drop = () => {
-    edit((box) => replaceAll(box, stored.text));
-    discard();
-  };
+export function Editor(props: Edited) {
+  const { target, stored, history, fields = [] } = props;
+  const editing = useEditing(props);
+  const { draft, isKept, isSaved, isLocked, judgement, change, edit, drop } = editing;
   const words = target.kind === "groups" ? GROUPS : LIST;
-  const obstacle = isLocked
-    ? "A rollout is changing this. Wait for its end, or take it back."
-    : isOvertaken
-      ? "Look at the other change first."
-      : judgement.problem && judgement.verdict === "checking"
-        ? `It cannot be checked now. ${judgement.problem.message}`
-        : OBSTACLES[judgement.verdict];
   const buttons = !isLocked && (
     <>
       {isKept && (
@@ -88,7 +49,7 @@ export function Editor(props: Props) {
     <>
       <EditorHead {...props} />
       <Progress {...props} />
-      {isOvertaken && !isLocked && judgement.differs && (
+      {editing.showsOther && (
         <Overtaken {...props} onKeep={() => change({ seen: stored.digest })} onDrop={drop} />
       )}
       <div class="editor">
@@ -96,7 +57,7 @@ export function Editor(props: Props) {
           <TextBox
             {...words}
             {...judgement}
-            area={area}
+            area={editing.area}
             label={titleOf(target)}
             text={draft.text}
             isLocked={isLocked}
@@ -112,16 +73,16 @@ export function Editor(props: Props) {
             {!isLocked && <Effect {...judgement} />}
             <ApplyForm
               draft={{ target, ...draft }}
-              against={against}
+              against={editing.against}
               livingHosts={judgement.review?.alive.count ?? 0}
-              obstacle={obstacle}
+              obstacle={editing.obstacle}
               onReason={(reason) => change({ reason })}
             />
           </div>
         </Card>
         {words === LIST && <Fields fields={fields} onAdd={(name) => edit((box) => addField(box, name))} />}
       </div>
-      <History history={history} onDraft={isLocked ? undefined : takeOld} />
+      <History history={history} onDraft={isLocked ? undefined : editing.takeOld} />
     </>
   );
 }
@@ -136,7 +97,7 @@ function Overtaken({
   history,
   onKeep,
   onDrop,
-}: Props & Readonly<Record<"onKeep" | "onDrop", () => void>>) {
+}: Edited & Readonly<Record<"onKeep" | "onDrop", () => void>>) {
   const last = history?.moments.find(({ outcome }) => outcome !== "taken back");
   return (
     <Notice tone="warn" title="Somebody has changed this while you were editing" isAlert>

@@ -1,11 +1,11 @@
 import { useRef, useState } from "preact/hooks";
 import { printable } from "../../../../base/printable.ts";
 import type { ChangeMessage, Rollout } from "../../protocol/change.ts";
-import { countText, dateText, sentence } from "../parts/format.ts";
+import { countText, dateText, durationText, sentence } from "../parts/format.ts";
 import { Icon } from "../parts/icon.tsx";
 import { Badge, Card, Notice } from "../parts/parts.tsx";
 import { ProblemNotice } from "../parts/problem.tsx";
-import { useAction } from "../shell/hooks.ts";
+import { useAction, useNow } from "../shell/hooks.ts";
 import { Difference } from "./difference.tsx";
 import { HostLinks } from "./links.tsx";
 
@@ -41,7 +41,7 @@ export function Progress({ rollout, history }: ChangeMessage) {
 function RolloutCard(rollout: Rollout) {
   const { what, user, at, reason, steps, begun, hosts, isOpen } = rollout;
   return (
-    <Card title={printable(`Rollout of ${what}`)} actions={isOpen && <Controls {...rollout} />}>
+    <Card title={printable(`Rollout of ${what}`)}>
       <div class="rollout">
         <div class="stack">
           <Standing {...rollout} />
@@ -62,6 +62,8 @@ function RolloutCard(rollout: Rollout) {
           {hosts && <HostStates hosts={hosts} />}
         </div>
         <div class="passage">
+          {/* They stand first, so that no line that comes or goes moves them under the pointer. */}
+          {isOpen && <Controls {...rollout} />}
           {reason && <h3>{printable(reason)}</h3>}
           <p class="muted">
             {printable(user)}, {dateText(Date.parse(at))}
@@ -73,7 +75,8 @@ function RolloutCard(rollout: Rollout) {
   );
 }
 
-function Standing({ pausedBy, steerer, note }: Rollout) {
+function Standing({ pausedBy, steerer, note, stepAt }: Rollout) {
+  const nowMs = useNow();
   const paused = `${pausedBy} has paused it. The hosts that it has reached keep the new list.`;
   const [tone, word, text] =
     steerer === null
@@ -86,9 +89,14 @@ function Standing({ pausedBy, steerer, note }: Rollout) {
         ? (["busy", "Running", note && sentence(note)] as const)
         : (["warn", "Paused", paused] as const);
   return (
-    <p role="status">
-      <Badge tone={tone}>{word}</Badge> {printable(text)}
-    </p>
+    <div class="row">
+      <p class="row" role="status">
+        <Badge tone={tone}>{word}</Badge> {printable(text)}
+      </p>
+      {stepAt !== null && (
+        <span class="muted">This step began {durationText(nowMs - Date.parse(stepAt))} ago.</span>
+      )}
+    </div>
   );
 }
 
@@ -126,25 +134,27 @@ function Controls({ id, pausedBy, steerer, steps }: Rollout) {
   const [reason, setReason] = useState("");
   return (
     <>
-      {(stands || steps.length > 0) && (
-        <button
-          type="button"
-          class={stands ? "primary" : undefined}
-          onClick={() => toggle.isBusy || toggle.run({ id })}
-        >
-          {stands ? "Resume" : "Pause"}
+      <div class="controls">
+        {(stands || steps.length > 0) && (
+          <button
+            type="button"
+            class={stands ? "primary" : undefined}
+            onClick={() => toggle.isBusy || toggle.run({ id })}
+          >
+            {stands ? "Resume" : "Pause"}
+          </button>
+        )}
+        <input
+          aria-label="Why it is taken back"
+          placeholder="Why take it back?"
+          maxLength={500}
+          value={reason}
+          onInput={(event) => setReason(event.currentTarget.value)}
+        />
+        <button type="button" class="danger" disabled={undo.isBusy} onClick={() => undo.run({ id, reason })}>
+          Take it back
         </button>
-      )}
-      <input
-        aria-label="Why it is taken back"
-        placeholder="Why take it back?"
-        maxLength={500}
-        value={reason}
-        onInput={(event) => setReason(event.currentTarget.value)}
-      />
-      <button type="button" class="danger" disabled={undo.isBusy} onClick={() => undo.run({ id, reason })}>
-        Take it back
-      </button>
+      </div>
       <ProblemNotice problem={undo.problem ?? toggle.problem} />
     </>
   );

@@ -1,0 +1,63 @@
+import { useEffect, useRef } from "preact/hooks";
+import type { ChangeMessage, Moment, Target, Version } from "../../protocol/change.ts";
+import { replaceAll } from "./typing.ts";
+import { useDraft } from "./use-draft.ts";
+import { type Judgement, useJudgement } from "./use-judgement.ts";
+
+const OBSTACLES: Readonly<Record<Judgement["verdict"], string | undefined>> = {
+  untouched: "Nothing is changed yet.",
+  same: "Nothing is changed yet.",
+  checking: "Checking…",
+  refused: "Mend the mistakes first.",
+  sound: undefined,
+};
+
+export type Edited = ChangeMessage & {
+  readonly target: Target;
+  readonly stored: Version;
+  readonly user: string;
+};
+
+/** A draft between the person who types and a store that others change. */
+export function useEditing(props: Edited) {
+  const { target, stored, rollout, history } = props;
+  const { draft, isKept, isSaved, change, discard } = useDraft(props);
+  const area = useRef<HTMLTextAreaElement>(null);
+  const isLocked = rollout?.isOfTarget === true;
+  const against = `${stored.digest} ${history?.moments[0]?.id}`;
+  const isBlank = stored.digest === null && draft.text === "";
+  const judgement = useJudgement(isBlank || isLocked ? undefined : { target, text: draft.text }, against);
+  const isOvertaken = draft.seen !== stored.digest;
+  // A draft is kept until the store says the same. So it is still there when its rollout takes itself back.
+  const isDone = isOvertaken && (isBlank || judgement.verdict === "same");
+  // The notice stays while the next keystroke is checked. Else the editor below it would jump.
+  const toldOf = useRef<Version["digest"] | undefined>(undefined);
+  if (isOvertaken && judgement.differs) toldOf.current = stored.digest;
+  useEffect(() => void (isDone && discard()), [isDone]);
+  const edit = (how: (area: HTMLTextAreaElement) => void) => {
+    if (area.current !== null && !isLocked) how(area.current);
+  };
+  const takeOld = ({ draft: text, outcome, revision, reason }: Moment) => {
+    edit((box) => replaceAll(box, text ?? ""));
+    const back = `back to before ${revision === null ? "the deletion by hand" : `revision ${revision}`}`;
+    change({ text: text ?? "", reason: outcome === "taken back" ? (reason ?? "") : back });
+  };
+  const drop = () => {
+    edit((box) => replaceAll(box, stored.text));
+    discard();
+  };
+  const showsOther = isOvertaken && !isLocked && toldOf.current === stored.digest;
+  const obstacle = obstacleOf(judgement, { isLocked, isOvertaken });
+  const state = { draft, isKept, isSaved, isLocked, showsOther, against, judgement, obstacle };
+  return { ...state, area, change, edit, takeOld, drop };
+}
+
+/** Why the draft cannot be applied now. */
+function obstacleOf(
+  { verdict, problem }: Judgement,
+  { isLocked, isOvertaken }: Readonly<Record<"isLocked" | "isOvertaken", boolean>>,
+): string | undefined {
+  if (isLocked) return "A rollout is changing this. Wait for its end, or take it back.";
+  if (verdict === "checking" && problem !== undefined) return `It cannot be checked now. ${problem.message}`;
+  return isOvertaken ? "Look at the other change first." : OBSTACLES[verdict];
+}
