@@ -24,7 +24,7 @@ test("a tab of the rig notices each kind of fault, and a sound page has none", a
   const faults = {
     "void setTimeout(() => { throw new Error('a slip'); })": /threw Error: a slip/,
     "document.body.setAttribute('style', 'color: red')": /a violation of style-src-attr/,
-    "try { document.body.innerHTML = '<b>'; } catch {}": /a violation of require-trusted-types-for/,
+    "void setTimeout(() => (document.body.innerHTML = '<b>'))": /a violation of require-trusted-types-for/,
     [`void fetch('http://localhost:${port}/', { mode: 'no-cors' })`]: /asked for http:\/\/localhost/,
     "alert('hello')": /opened a dialog: hello/,
   };
