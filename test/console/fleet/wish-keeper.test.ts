@@ -19,7 +19,7 @@ function bed({ mayWrite = true } = {}) {
     put: async (key, value, { lease = 0n }) => {
       calls.push(String(value));
       if (!mayWrite)
-        throw new ClientError("Refused", "denied", {
+        throw new ClientError("Rejected", "denied", {
           detail: "etcdserver: permission denied",
           retryable: false,
         });

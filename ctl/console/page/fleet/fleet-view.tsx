@@ -93,7 +93,7 @@ function Pace({ everyMs }: Pick<FleetState, "everyMs">) {
   return (
     <p class="pace muted small">
       {everyMs === undefined
-        ? "Trouble shows soon. The figures of a calm host may be 10 min old."
+        ? "Calm hosts report every 10 min."
         : `Hosts report every ${durationText(everyMs)} while you look.`}
     </p>
   );

@@ -1,4 +1,5 @@
 /** A table that draws only the rows near the screen. The page itself scrolls, so that a phone has no box within a box. */
+import "./host-list.css";
 import type { RefObject } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { HostRow } from "../../protocol/fleet.ts";
@@ -8,7 +9,7 @@ import { drawnRows, offsetsOf } from "./row-window.ts";
 
 /** In rem, so that they grow with the reader's letters. A row that needs a person has a second line, for what to do. */
 const HEIGHTS = { wide: { calm: 2.25, troubled: 3.375 }, narrow: { calm: 3.5, troubled: 8 } } as const;
-/** As in fleet.css. */
+/** As in host-list.css. */
 const NARROW = matchMedia("(max-width: 900px)");
 /** Rows are drawn so far beyond the screen, in rem. The list is drawn anew after half of that. */
 const MARGIN = 24;

@@ -50,9 +50,11 @@ export function Chart(props: Props) {
 function optionsOf(element: HTMLElement, latest: { readonly current: Props }): Plot.Options {
   const colour = () => getComputedStyle(element).color;
   const wash = () => colour().replace(/^rgb\((.*)\)$/, "rgba($1, 0.12)");
+  // The newest value has a dot, so that the very first one shows too.
+  const newest = { show: true, size: 5, fill: colour, filter: ({ data }: Plot) => [data[0].length - 1] };
   return {
     ...sizeOf(element),
-    padding: [4, 0, 1, 0],
+    padding: [4, 4, 3, 0],
     legend: { show: false },
     axes: [{ show: false }, { show: false }],
     cursor: { y: false, drag: { x: false, y: false }, points: { show: false } },
@@ -60,7 +62,7 @@ function optionsOf(element: HTMLElement, latest: { readonly current: Props }): P
       x: { time: false, range: () => spanOf(latest.current.series) },
       y: { range: (_plot, _min, max) => [0, Math.max(latest.current.least, (max ?? 0) * 1.1)] },
     },
-    series: [{}, { stroke: colour, fill: wash, width: 1.5, points: { show: false } }],
+    series: [{}, { stroke: colour, fill: wash, width: 1.5, points: newest }],
     hooks: { setCursor: [({ cursor }) => latest.current.onPoint(cursor.idx ?? undefined)] },
   };
 }
