@@ -231,6 +231,7 @@ test("a draft outlives a session, belongs to its user, and is applied with that 
   await button(page, "Log out").click();
 
   await logIn("root");
+  await editor(page).waitFor();
   await own.startConsole();
   await logIn("root");
   assert.equal(await editor(page).inputValue(), draft);
