@@ -14,7 +14,7 @@ import { applyDraft } from "./apply-draft.ts";
 import { Breather } from "./breather.ts";
 import { changeTopic } from "./change-topic.ts";
 import { checkDraft, reviewDraft } from "./judge-draft.ts";
-import { inBackground, toTheEnd } from "./steering.ts";
+import { inBackground, rightsOf, toTheEnd } from "./steering.ts";
 import { targetSchema } from "./target.ts";
 
 const ASK_TIMEOUT_MS = 5_000;
@@ -38,6 +38,7 @@ export function changePart(): Part {
   return {
     topics: { change: (visit, params) => changeTopic(visit, params, looking) },
     actions: {
+      "change/rights": action(z.object({}), rightsOf),
       "change/check": action(draftSchema, async (visit, draft) => {
         const live = await visit.fleet();
         return checking.run(visit, () => checkDraft(draft, live.current).checked);

@@ -3,10 +3,13 @@ import { hostname } from "node:os";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import { isReadOnly } from "../../../store/client/encode-operations.ts";
+import { unlessDenied } from "../../agents/read-fleet.ts";
+import { setKey } from "../../rollout/keys/batches.ts";
 import { type Ports, type RolloutClient, withTxn } from "../../rollout/keys/ports.ts";
 import { rolloutKeys } from "../../rollout/keys/records.ts";
 import type { Visit } from "../http/part.ts";
 import { Refusal } from "../http/refusal.ts";
+import type { Rights } from "../protocol/change.ts";
 
 const CONFLICTS = ["ECHANGED", "EBUSY", "ENOROLLOUT", "ETOOLATE"];
 
@@ -23,12 +26,24 @@ export async function toTheEnd<Value>(visit: Visit, call: (ports: Ports) => Prom
   } catch (error) {
     if (CONFLICTS.includes(errorCode(error) ?? "")) throw new Refusal("conflict", errorMessage(error));
     if (!isDenied(error)) throw error;
-    const folders = `${visit.prefix}/ and ${rolloutKeys(visit.prefix).root}`;
-    throw new Refusal("denied", `This needs a login that may read and write ${folders}.`);
+    throw new Refusal("denied", rightsNeeded(visit));
   }
 }
 
-/** The same, but it resolves with the first write. From then on the store tells each page how the rollout fares. */
+/** Each change writes its record. The store checks the rights for both branches of a transaction, so this asks without a write. */
+export async function rightsOf(visit: Visit): Promise<Rights> {
+  const { client, prefix, user, signal } = visit;
+  if (user === undefined) return { lack: null };
+  const failure = [setKey(rolloutKeys(prefix).root, null)];
+  const answer = await unlessDenied(client.txn({ compare: [], success: [], failure }, { signal }));
+  return { lack: answer === undefined ? rightsNeeded(visit) : null };
+}
+
+function rightsNeeded({ prefix }: Visit): string {
+  return `This needs a login that may read and write ${prefix}/ and ${rolloutKeys(prefix).root}.`;
+}
+
+/** The same as `toTheEnd()`, but it resolves with the first write. From then on the store tells each page how the rollout fares. */
 export async function inBackground(visit: Visit, call: (ports: Ports) => Promise<unknown>): Promise<void> {
   const written = Promise.withResolvers<void>();
   const ended = toTheEnd(visit, (ports) =>

@@ -8,12 +8,11 @@ import { agentTasks } from "../../agents/agent-tasks.ts";
 import { type Finding, finding, worstFirst } from "../../agents/findings.ts";
 import type { AgentReport } from "../../agents/report.ts";
 import type { ExplainedEntry } from "../../explain/explanation.ts";
-import { formatBytes, formatSeconds } from "../../go-text.ts";
+import { formatBytes } from "../../go-text.ts";
 import type { HostTask } from "../protocol/host.ts";
+import { heldByRate, LAG_MS_MAX, slowDestination } from "./health.ts";
 import type { Asked } from "./task-figures.ts";
 
-/** A healthy destination acknowledges much sooner. */
-const SLOW_AFTER_MS = 15_000;
 const NO_FILE = "waiting for file";
 
 export interface KnownTask {
@@ -84,6 +83,11 @@ export function knownTasks(
   return tasks.sort((a, b) => rank(a) - rank(b) || Number(lags(b)) - Number(lags(a)));
 }
 
+/** Its cause says why it is behind. */
+export function explainsLag({ shown: { state } }: KnownTask): boolean {
+  return state === "rate limited" || state === "behind";
+}
+
 function writtenOf(entry: unknown): Written {
   return writtenSchema.safeParse(entry).data ?? { topic: "" };
 }
@@ -97,21 +101,14 @@ function judge(task: Figures, limit: Written["rateLimit"]): readonly [state: str
   const hasNoFile =
     state === NO_FILE || (state === "running" && task.fileCount === 0 && !isDerivedPath(path));
   if (hasNoFile && problems.length === 0) return ["no file", finding(`${path}: ${NO_FILE}`)];
-  const behind = bytesBehind > 0 ? `${path} is ${formatBytes(bytesBehind)} behind` : `${path} is behind`;
   const isBehind = bytesBehind > 0 || (task.entriesBehind ?? 0) > 0;
-  if (isBehind && (isHeldByRate ?? limit !== undefined)) {
-    const because = isHeldByRate ? "because of" : "perhaps because of";
-    const next = "raise rateLimit of the entry, or take it out; the lines wait meanwhile";
-    const problem = `${behind}, ${because} its rate limit${limitText(limit)}`;
-    return [isHeldByRate ? "rate limited" : "behind", { severity: "warning", problem, next }];
-  }
-  if (oldestUnackedAgeMs > SLOW_AFTER_MS && problems.length === 0) {
-    const problem = `${behind}: its lines have waited ${formatSeconds(oldestUnackedAgeMs)} for the destination`;
+  if (isBehind && (isHeldByRate ?? limit !== undefined))
     return [
-      "behind",
-      { severity: "warning", problem, next: "look at the load of the brokers, and at the network to them" },
+      isHeldByRate ? "rate limited" : "behind",
+      heldByRate({ path, bytesBehind, isHeldByRate }, limitText(limit)),
     ];
-  }
+  if (oldestUnackedAgeMs > LAG_MS_MAX && problems.length === 0)
+    return ["behind", slowDestination(task.topic, oldestUnackedAgeMs)];
   return [state === "well" ? "running" : state];
 }
 

@@ -32,9 +32,12 @@ export async function* hostTopic(visit: Visit, params: ViewParams): AsyncGenerat
   const over = new AbortController();
   let asked: Asked = { kind: "asking" };
   let asking: Promise<void> | undefined;
+  let wasAlive = false;
   try {
     for (let sent = ""; !signal.aborted; await pause.pause(PAUSE_MS.most, signal)) {
-      const message = await readHost(visit, { id, live, asked });
+      const read = await readHost(visit, { id, live, asked });
+      if (read.kind === "host") wasAlive = read.health !== "down";
+      const message: HostMessage = read.kind === "unknown" && wasAlive ? { kind: "gone" } : read;
       if (message.kind === "host" && message.agent !== undefined)
         asking ??= keepAsking({ ...visit, signal: AbortSignal.any([signal, over.signal]) }, id, (news) => {
           asked = news;

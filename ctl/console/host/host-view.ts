@@ -5,7 +5,9 @@ import { type Finding, worstFirst } from "../../agents/findings.ts";
 import type { AgentReport } from "../../agents/report.ts";
 import type { Explanation } from "../../explain/explanation.ts";
 import type { HostAgent, HostFinding, HostView, ListName } from "../protocol/host.ts";
-import { type KnownTask, knownTasks } from "./host-tasks.ts";
+import { healthOf, lagOf } from "./health.ts";
+import { explainsLag, type KnownTask, knownTasks } from "./host-tasks.ts";
+import { inPageWords } from "./page-words.ts";
 import type { Asked } from "./task-figures.ts";
 
 const TASKS_SHOWN_MAX = 200;
@@ -14,7 +16,7 @@ const CAUSES_SHOWN_MAX = 10;
 const IS_ABOUT_A_LIST = /\bthe config\b|\bentr(?:y|ies)\b|\bpatterns?\b|\bpath is right\b/;
 
 export function hostView(report: AgentReport, explanation: Explanation, lastAsked: Asked): HostView {
-  const { id, state, status, configState } = report;
+  const { id, status, configState } = report;
   // What an agent said before it went is no longer true.
   const asked: Asked = status === undefined ? { kind: "asking" } : lastAsked;
   const list = explanation.running ?? explanation.next;
@@ -28,14 +30,17 @@ export function hostView(report: AgentReport, explanation: Explanation, lastAske
       by: { group: by.group },
     })),
   ];
+  const agent = status && agentOf({ status, ageMs: report.ageMs }, tasks, asked);
+  const lag = status && agent && lagNow(status, agent, asked);
+  const findings = findingsOf(report, explanation, { tasks, lag });
   return {
     kind: "host",
     id,
-    isAlive: state !== "absent",
-    agent: status && agentOf({ status, ageMs: report.ageMs }, tasks, asked),
+    health: healthOf(report, { worst: findings[0], lags: lag !== undefined }),
+    agent,
     groups: explanation.groups.map(({ name }) => name),
     config: configState,
-    findings: findingsOf(report, explanation, tasks),
+    findings,
     tasks: tasks.slice(0, TASKS_SHOWN_MAX).map(({ shown }) => shown),
     moreTasks: Math.max(0, tasks.length - TASKS_SHOWN_MAX),
     unused: unused.slice(0, TASKS_SHOWN_MAX),
@@ -49,6 +54,13 @@ export function hostView(report: AgentReport, explanation: Explanation, lastAske
       ...explanation.notes,
     ],
   };
+}
+
+/** As Fleet finds it, but from the newest figures. */
+function lagNow(status: AgentStatus, agent: HostAgent, asked: Asked): Finding | undefined {
+  const { bytesBehind, oldestUnackedAgeMs, linesPerSecond } = agent;
+  const worst = asked.kind === "answered" ? asked.answer.tasks : status.worst;
+  return lagOf({ totals: { ...status.totals, bytesBehind, oldestUnackedAgeMs }, linesPerSecond, worst });
 }
 
 function agentOf(
@@ -66,6 +78,7 @@ function agentOf(
     oldestUnackedAgeMs,
     bytesLost,
     files,
+    linesDelivered: totals.linesAcked,
   };
   if (asked.kind !== "answered" || asked.answer.leftOut > 0)
     return { ...agent, ageMs, linesPerSecond: status.linesPerSecond };
@@ -88,13 +101,15 @@ function sum(figures: readonly number[]): number {
 function findingsOf(
   report: AgentReport,
   explanation: Explanation,
-  tasks: readonly KnownTask[],
+  { tasks, lag }: { readonly tasks: readonly KnownTask[]; readonly lag: Finding | undefined },
 ): HostFinding[] {
   const { findings, status } = report;
   const toldMissing = new Set(
     status?.worst.flatMap(({ path, state }) => (state === "waiting for file" ? path : [])),
   );
   const causes = tasks.flatMap(({ shown, cause }) => (toldMissing.has(shown.path) ? [] : (cause ?? [])));
+  const isLagExplained = tasks.some((task) => explainsLag(task) || task.shown.severity === "error");
+  if (lag !== undefined && !isLagExplained) causes.unshift(lag);
   const listsOf = ({ problem, next }: Finding): readonly ListName[] => {
     if (!IS_ABOUT_A_LIST.test(next)) return [];
     const refusal = status?.config.failed?.reason;
@@ -107,7 +122,7 @@ function findingsOf(
     ];
   };
   return worstFirst([...findings, ...causes.slice(0, CAUSES_SHOWN_MAX)]).map((one) => ({
-    ...one,
+    ...inPageWords(one),
     lists: listsOf(one),
   }));
 }

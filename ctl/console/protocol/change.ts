@@ -25,6 +25,12 @@ export interface ChangeMessage {
   readonly fields?: readonly Field[];
 }
 
+/** The answer of `change/rights`. */
+export interface Rights {
+  /** Why this login can apply nothing. */
+  readonly lack: string | null;
+}
+
 /** The first few are named. */
 export interface Hosts {
   readonly count: number;

@@ -1,11 +1,16 @@
 /** The topic `host/ID`. One host is small, so each message is the whole. */
+import type { Health } from "./fleet.ts";
 
-export type HostMessage = HostView | { readonly kind: "unknown"; readonly hint: string };
+/** "gone": its agent has ended during this visit, and its status was its only key. */
+export type HostMessage =
+  | HostView
+  | { readonly kind: "gone" }
+  | { readonly kind: "unknown"; readonly hint: string };
 
 export interface HostView {
   readonly kind: "host";
   readonly id: string;
-  readonly isAlive: boolean;
+  readonly health: Health;
   /** Undefined: there is no status, or it cannot be read. */
   readonly agent: HostAgent | undefined;
   /** In the order in which they count. */
@@ -37,6 +42,8 @@ export interface HostAgent {
   readonly linesPerSecond: number | undefined;
   readonly bytesBehind: number;
   readonly oldestUnackedAgeMs: number;
+  /** Since the agent started, as its last status tells. */
+  readonly linesDelivered: number;
   readonly bytesLost: number;
   readonly files: number;
 }

@@ -124,6 +124,7 @@ test("a rollout outlives its page and its console, and a page and a terminal ste
   const { page } = tab;
   await shows(page, "Step 1 of 3 (30%): watching");
   await shows(page, /\d+ runs? it/);
+  await shows(page, /^Rollout: \d+% reached$/);
   await tab.assertAccessible();
   await tab.screenshots("change-rollout");
   assert.equal((await post("undo", { id: "an-earlier-one", reason: "" })).code, "conflict");
@@ -143,6 +144,7 @@ test("a rollout outlives its page and its console, and a page and a terminal ste
     .getByRole("alert")
     .getByText(/undone by .*not tonight/i)
     .waitFor();
+  await page.locator("main:focus").waitFor();
   assert.deepEqual(await listOf("api"), LIST);
 });
 
@@ -189,8 +191,12 @@ test("a real agent tells which files match, and a draft that is typed without a 
   await shows(page, "It cannot be checked now");
   await page.unrouteAll();
   await shows(page, /1 file, 9 B.*app\.log/);
-  await button(page, "Apply to 1 host").click();
+  await page.evaluate(`new MutationObserver(() => {
+    if (document.body.textContent.includes("Look at the other change")) console.error("its own change is no other one");
+  }).observe(document.body, { subtree: true, childList: true, characterData: true })`);
+  await button(page, "Apply to 1 host").press("Enter");
   await shows(page, "The change of host 10.9.0.1 is applied");
+  await page.locator("main:focus").waitFor();
   await shows(page, "1 host up to date");
 });
 
@@ -222,12 +228,13 @@ test("a draft outlives a session, belongs to its user, and is applied with that 
   await logIn("guest");
   await shows(page, "This login may not read the history");
   assert.equal(await editor(page).inputValue(), TEXT);
-  await editor(page).fill("[]");
-  await button(page, /^Apply/).click();
   await shows(
     page,
     "This needs a login that may read and write /logagent/ and /.logagent/rollouts/logagent/",
   );
+  await editor(page).fill("[]");
+  await page.getByText("checked", { exact: true }).waitFor();
+  assert.ok(await button(page, /^Apply/).isDisabled());
   await button(page, "Log out").click();
 
   await logIn("root");

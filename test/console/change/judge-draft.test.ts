@@ -34,6 +34,7 @@ for (const [what, text, line, words] of [
   ["a missing field", `${A}\n- path: /var/log/b.log\n`, 4, /"topic"/],
   ["a path twice", `${A}${A}`, 3, /same path/],
   ["broken YAML", `${A}- path: /b\n topic: b\n`, 4, /not YAML/],
+  ["a tab", "- path: /a\n\ttopic: a\n", 2, /^a tab does not count/],
   ["pasted JSON", '[\n  {"path": "/var/log/a.log",\n   "topic": "a b"}\n]', 3, /"topic"/],
   ["an entry without its dash", "path: /a\ntopic: a\n", 1, /begin each entry with a dash/],
   ["a text of comments alone", "# nothing\n", null, /write \[\] to ship nothing/],
@@ -45,6 +46,11 @@ for (const [what, text, line, words] of [
     assert.match(checked.mistakes[0]?.text ?? "", words);
   });
 }
+
+test("checkDraft() takes a pasted list with a byte order mark and CRLF", () => {
+  const { checked } = check(`\ufeff${A.replaceAll("\n", "\r\n")}`);
+  assert.deepEqual([checked.mistakes, checked.difference], [[], []]);
+});
 
 test("checkDraft() tells the mistake of a list that the store has, before anybody types", () => {
   const list = [entry("a", { from: "start" })];

@@ -168,6 +168,24 @@ test("of 10,000 hosts the worst come first, few are drawn, and the keyboard reac
   await rowOf(last).getByText("777").waitFor();
   assert.equal(await page.evaluate("scrollY"), place);
 
+  await page.keyboard.press("Enter");
+  await page.getByRole("heading", { name: last }).waitFor();
+  const loss = {
+    path: "/var/log/nginx/access.log",
+    from: 0,
+    to: 9e6,
+    reason: "truncated below what was read",
+  };
+  await hosts.tell(last, { losses: [{ ...loss, at: "2020-01-02T03:04:05.678Z" }] });
+  await page.setViewportSize(PHONE);
+  const size = await page.getByRole("cell", { name: "9.0 MB" }).boundingBox();
+  assert.ok(size !== null && size.x + size.width <= PHONE.width);
+  await tab.screenshot("host-losses-phone", { fullPage: true });
+  await page.setViewportSize(DESKTOP);
+  await page.goBack();
+  await focused(last);
+  assert.equal(await page.evaluate("scrollY"), place);
+
   await hosts.kill(last);
   await rowOf(last).getByText("Down", { exact: true }).waitFor();
   await focused(last);

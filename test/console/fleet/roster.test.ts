@@ -36,6 +36,37 @@ suite("hostRow()", () => {
     );
   });
 
+  test("does not say that a destination keeps up which has taken nothing for seconds", () => {
+    assert.match(rowOf({ bytesBehind: 5e6, oldestUnackedAgeMs: 5_000 }).why ?? "", /^topic web is slow/);
+  });
+
+  test("remarks at once on a host whose paths have found nothing", () => {
+    assert.match(rowOf({ tasks: 1, files: 0, linesAcked: 0, bytesBehind: 0 }).why ?? "", /found no file/);
+    assert.equal(rowOf({ tasks: 1, files: 0, linesAcked: 1, bytesBehind: 0 }).why, undefined);
+  });
+
+  test("words a death, a refusal and a loss for the page", () => {
+    const failed = { revision: 7, reason: "Cannot use collect config: entry 1 is bad" };
+    const loss = {
+      path: "/a.log",
+      from: 0,
+      to: 1_931_612,
+      reason: "deleted",
+      at: "2999-01-02T03:04:05.678Z",
+    };
+    const rows = reports({
+      "a/collect_config": [],
+      "b/status": statusOf({ config: { ...statusOf().config, failed } }),
+      "c/status": { ...statusOf(), losses: [loss] },
+    }).map(hostRow);
+    assert.deepEqual(rows.map(({ why }) => why).sort(), [
+      "lost 1.9 MB of /a.log: deleted, noticed 2999-01-02 03:04 UTC",
+      "no living agent: it has stopped, has never run, or cannot reach the store",
+      "revision 7 refused: entry 1 is bad",
+    ]);
+    assert.doesNotMatch(rows.map(({ next }) => next).join(), /logctl put/);
+  });
+
   test("takes a busy host with a second of lines under way for healthy", () => {
     assert.equal(rowOf({ bytesBehind: 5e6 }, {}, 50_000).health, "healthy");
   });

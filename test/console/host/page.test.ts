@@ -33,7 +33,8 @@ test("a person finds out why a host is behind, and looks at lines that are full 
   await using tab = await browser.open(`${rig.url}/#/host/10.0.0.7`);
   const { page } = tab;
 
-  await page.getByText("because of its rate limit of 20 lines a second").waitFor();
+  await page.getByText("Its rateLimit of 20 lines a second holds back").waitFor();
+  await page.locator(".host-heading").getByText("Behind", { exact: true }).waitFor();
   await page.getByText("<b>&?#%.log: waiting for file").waitFor();
   const editor = page.getByRole("link", { name: "Edit group web", exact: true });
   assert.equal(await editor.getAttribute("href"), "#/change/group/web");

@@ -116,13 +116,13 @@ const questions = async () =>
 suite("hostTopic()", { concurrency: true }, () => {
   test("names a rate limit and a wrong path as causes, each with its list, and tells how far a file is", async () => {
     await using viewer = host("web");
-    await viewer.until(({ findings, tasks, figures }) => {
-      assert.equal(figures, "live");
+    await viewer.until(({ findings, tasks, figures, health }) => {
+      assert.deepEqual([figures, health], ["live", "behind"]);
       assert.deepEqual(
         findings.map(({ problem, lists }) => [problem.replace(/[\d.]+ MB/, "SOME"), lists]).sort(),
         [
-          [`${slow} is SOME behind, because of its rate limit of 2 lines a second`, [{ group: "shop" }]],
           [`${typo}: waiting for file`, [{ group: undefined }]],
+          [`its rateLimit of 2 lines a second holds back SOME of ${slow}`, [{ group: "shop" }]],
         ],
       );
       const { state, files: [file] = [], linesPerSecond = 0 } = tasks[0] ?? assert.fail();
@@ -156,6 +156,14 @@ suite("hostTopic()", { concurrency: true }, () => {
     await viewer.until(({ notes }) => assert.match(notes.join(), /older than this console/));
     await lines.until(isStuck(/too old for live tail/));
     await away.until(isStuck(/No agent runs/));
+  });
+
+  test("says that a host is gone whose only key ends while a person looks", async () => {
+    await put("brief/status", statusOf({ ip: "brief" }));
+    await using viewer = host("brief");
+    await viewer.until(({ agent }) => assert.equal(agent?.linesDelivered, statusOf().totals.linesAcked));
+    await root.delete(`${PREFIX}/brief/status`, call);
+    await viewer.until((message) => assert.deepEqual(message, { kind: "gone" }));
   });
 
   test("says that there is no such host", async () => {

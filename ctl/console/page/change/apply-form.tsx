@@ -4,6 +4,7 @@ import { countedText, sentence } from "../parts/format.ts";
 import { Notice } from "../parts/parts.tsx";
 import { ProblemNotice } from "../parts/problem.tsx";
 import { useAction } from "../shell/hooks.ts";
+import { toTop } from "../shell/to-top.ts";
 
 /** From so many living hosts on, steps are chosen unless the person says otherwise. */
 const STEPS_FROM_HOSTS = 10;
@@ -32,7 +33,7 @@ export function ApplyForm({ draft, against, livingHosts, obstacle, onReason }: P
     if (isBlocked) return;
     const applied = await apply.run({ ...draft, pace: isInSteps ? pace : null });
     setSent(applied && { ...applied, mark });
-    if (applied) scrollTo(0, 0);
+    if (applied) toTop();
   };
   const paceField = (name: keyof typeof pace, label: string) => (
     <label class="field">

@@ -2,20 +2,28 @@ import { useRef, useState } from "preact/hooks";
 import { printable } from "../../../../base/printable.ts";
 import type { ChangeMessage, Rollout } from "../../protocol/change.ts";
 import { countText, dateText, durationText, sentence } from "../parts/format.ts";
-import { Icon } from "../parts/icon.tsx";
+import { Icon, type Tone } from "../parts/icon.tsx";
 import { Badge, Card, Notice } from "../parts/parts.tsx";
 import { ProblemNotice } from "../parts/problem.tsx";
 import { useAction, useNow } from "../shell/hooks.ts";
+import { toTop } from "../shell/to-top.ts";
 import { Difference } from "./difference.tsx";
 import { HostLinks } from "./links.tsx";
 
-const STATES = [
-  { state: "applied", words: "run it", tone: "good" },
-  { state: "refused", words: "refuse it", tone: "bad" },
+interface Share {
+  readonly state: keyof NonNullable<Rollout["hosts"]>;
+  readonly words: string;
+  readonly ofOne?: string;
+  readonly tone: Tone;
+}
+
+const STATES: readonly Share[] = [
+  { state: "applied", words: "run it", ofOne: "runs it", tone: "good" },
+  { state: "refused", words: "refuse it", ofOne: "refuses it", tone: "bad" },
   { state: "waiting", words: "reached, not yet running it", tone: "busy" },
   { state: "notReached", words: "not reached", tone: "plain" },
   { state: "atTheEnd", words: "too old for steps", tone: "plain" },
-] as const;
+];
 
 /** The rollout that runs, or else how a change has ended while the person was looking. */
 export function Progress({ rollout, history }: ChangeMessage) {
@@ -109,11 +117,11 @@ function HostStates({ hosts }: { readonly hosts: NonNullable<Rollout["hosts"]> }
           <div key={state} class={tone} style={{ flexGrow: hosts[state].count }} />
         ))}
       </div>
-      {shown.map(({ state, words, tone }) => (
+      {shown.map(({ state, words, ofOne = words, tone }) => (
         <p key={state} class={`share ${tone}`}>
           <Icon name={tone} />
           <span>
-            <strong>{countText(hosts[state].count)}</strong> {words}
+            <strong>{countText(hosts[state].count)}</strong> {hosts[state].count === 1 ? ofOne : words}
             {state !== "notReached" && (
               <span class="muted">
                 : <HostLinks hosts={hosts[state]} />
@@ -132,6 +140,10 @@ function Controls({ id, pausedBy, steerer, steps }: Rollout) {
   const toggle = useAction<{ id: string }, object>(stands ? "change/resume" : "change/pause");
   const undo = useAction<{ id: string; reason: string }, object>("change/undo");
   const [reason, setReason] = useState("");
+  const takeBack = () => {
+    toTop();
+    return undo.run({ id, reason });
+  };
   return (
     <>
       <div class="controls">
@@ -151,7 +163,7 @@ function Controls({ id, pausedBy, steerer, steps }: Rollout) {
           value={reason}
           onInput={(event) => setReason(event.currentTarget.value)}
         />
-        <button type="button" class="danger" disabled={undo.isBusy} onClick={() => undo.run({ id, reason })}>
+        <button type="button" class="danger" disabled={undo.isBusy} onClick={takeBack}>
           Take it back
         </button>
       </div>

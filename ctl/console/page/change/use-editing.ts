@@ -1,6 +1,7 @@
 import { useEffect, useRef } from "preact/hooks";
-import type { ChangeMessage, Moment, Target, Version } from "../../protocol/change.ts";
+import type { ChangeMessage, Moment, Rights, Target, Version } from "../../protocol/change.ts";
 import { replaceAll } from "./typing.ts";
+import { useAnswer } from "./use-answer.ts";
 import { useDraft } from "./use-draft.ts";
 import { type Judgement, useJudgement } from "./use-judgement.ts";
 
@@ -47,7 +48,8 @@ export function useEditing(props: Edited) {
     discard();
   };
   const showsOther = isOvertaken && !isLocked && toldOf.current === stored.digest;
-  const obstacle = obstacleOf(judgement, { isLocked, isOvertaken });
+  const lack = useAnswer<Rights>("change/rights", { user: props.user }, 0).value?.lack;
+  const obstacle = lack ?? obstacleOf(judgement, { isLocked, isOvertaken, showsOther });
   const state = { draft, isKept, isSaved, isLocked, showsOther, against, judgement, obstacle };
   return { ...state, area, change, edit, takeOld, drop };
 }
@@ -55,9 +57,11 @@ export function useEditing(props: Edited) {
 /** Why the draft cannot be applied now. */
 function obstacleOf(
   { verdict, problem }: Judgement,
-  { isLocked, isOvertaken }: Readonly<Record<"isLocked" | "isOvertaken", boolean>>,
+  { isLocked, isOvertaken, showsOther }: Readonly<Record<"isLocked" | "isOvertaken" | "showsOther", boolean>>,
 ): string | undefined {
   if (isLocked) return "A rollout is changing this. Wait for its end, or take it back.";
   if (verdict === "checking" && problem !== undefined) return `It cannot be checked now. ${problem.message}`;
-  return isOvertaken ? "Look at the other change first." : OBSTACLES[verdict];
+  if (showsOther) return "Look at the other change first.";
+  // Until the check answers, the other change may be this person's own.
+  return OBSTACLES[isOvertaken ? "checking" : verdict];
 }

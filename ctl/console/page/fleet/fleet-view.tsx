@@ -60,7 +60,13 @@ function Hosts({ fleet, filters }: { readonly fleet: FleetState; readonly filter
       </p>
       {filters.state === "down" && <Forget gone={rows.filter(({ isGone }) => isGone)} />}
       {rows.length > 0 && (
-        <HostList rows={rows} nowMs={nowMs} sort={filters.sort} onSort={(sort) => change({ sort })} />
+        <HostList
+          rows={rows}
+          isWhole={whole.current !== undefined}
+          nowMs={nowMs}
+          sort={filters.sort}
+          onSort={(sort) => change({ sort })}
+        />
       )}
       {rows.length === 0 && hasMore && <Loading what="the other hosts" />}
       {rows.length === 0 && !hasMore && (

@@ -6,6 +6,7 @@ import type { HostRow } from "../../protocol/fleet.ts";
 import { Icon } from "../parts/icon.tsx";
 import { HostCells } from "./host-cells.tsx";
 import { drawnRows, offsetsOf } from "./row-window.ts";
+import { usePlace } from "./use-place.ts";
 
 /** In rem, so that they grow with the reader's letters. A row that needs a person has a second line, for what to do. */
 const HEIGHTS = { wide: { calm: 2.25, troubled: 3.375 }, narrow: { calm: 3.5, troubled: 8 } } as const;
@@ -35,13 +36,15 @@ const COLUMNS = [
 
 interface Props {
   readonly rows: readonly HostRow[];
+  /** No more rows are on their way. */
+  readonly isWhole: boolean;
   /** By the server's clock. */
   readonly nowMs: number;
   readonly sort: string;
   readonly onSort: (sort: string) => void;
 }
 
-export function HostList({ rows, nowMs, sort, onSort }: Props) {
+export function HostList({ rows, isWhole, nowMs, sort, onSort }: Props) {
   const body = useRef<HTMLTableSectionElement>(null);
   const { from, to, isNarrow } = useSight(body);
   const offsets = useMemo(() => {
@@ -49,7 +52,7 @@ export function HostList({ rows, nowMs, sort, onSort }: Props) {
     return offsetsOf(rows, (row) => (row.next === undefined ? heights.calm : heights.troubled));
   }, [rows, isNarrow]);
   const bytesMax = useMemo(() => rows.reduce((most, row) => Math.max(most, row.bytesBehind ?? 0), 1), [rows]);
-  const { current, handlers } = useCurrentRow(body, rows);
+  const { current, handlers } = useCurrentRow(body, rows, isWhole);
   return (
     <table class="hosts" aria-rowcount={rows.length + 1}>
       <caption class="unseen">Hosts. The arrow keys, Home and End move among them.</caption>
@@ -125,7 +128,7 @@ function useSight(body: RefObject<HTMLElement | null>) {
 }
 
 /** The list is one stop of the Tab key. The focus stays with its host, wherever that moves. */
-function useCurrentRow(body: RefObject<HTMLElement | null>, rows: readonly HostRow[]) {
+function useCurrentRow(body: RefObject<HTMLElement | null>, rows: readonly HostRow[], isWhole: boolean) {
   const [key, setKey] = useState<string>();
   const current = useMemo(
     () =>
@@ -136,13 +139,19 @@ function useCurrentRow(body: RefObject<HTMLElement | null>, rows: readonly HostR
     [rows, key],
   );
   const isMoving = useRef(false);
+  const isReturning = useRef(false);
   // A row that is moved within the page loses the focus.
   const hadFocus = body.current?.contains(document.activeElement);
   useLayoutEffect(() => {
     const link = body.current?.querySelector<HTMLElement>('a[tabindex="0"]');
-    if (isMoving.current || hadFocus) link?.focus({ preventScroll: true });
+    if (isMoving.current || isReturning.current || hadFocus) link?.focus({ preventScroll: true });
     if (isMoving.current) link?.closest("tr")?.scrollIntoView({ block: "nearest" });
     isMoving.current = false;
+    isReturning.current = false;
+  });
+  const onClick = usePlace(isWhole, (opened) => {
+    isReturning.current = true;
+    setKey(opened);
   });
   const onKeyDown = (event: KeyboardEvent) => {
     const step = STEPS[event.key];
@@ -152,5 +161,5 @@ function useCurrentRow(body: RefObject<HTMLElement | null>, rows: readonly HostR
     setKey(rows[Math.min(rows.length - 1, Math.max(0, current + step))]?.key);
   };
   const onFocusIn = (event: FocusEvent) => setKey((event.target as Element).closest("tr")?.dataset.key);
-  return { current, handlers: { onKeyDown, onFocusIn } };
+  return { current, handlers: { onKeyDown, onFocusIn, onClick } };
 }

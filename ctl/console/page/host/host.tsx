@@ -1,6 +1,7 @@
 import "./host.css";
 import { printable } from "../../../../base/printable.ts";
 import type { HostAgent, HostFinding, HostLoss, HostMessage, HostView } from "../../protocol/host.ts";
+import { HEALTH_LOOKS } from "../fleet/healths.ts";
 import { bytesText, countText, dateText, durationText, rateText, sentence } from "../parts/format.ts";
 import { Badge, Card, Empty, Figure, Figures, Notice, Title } from "../parts/parts.tsx";
 import { Pending, ProblemNotice } from "../parts/problem.tsx";
@@ -16,11 +17,16 @@ const NO_FIGURE = "–";
 export function Host({ route }: ViewProps) {
   const id = route.path[0] ?? "";
   const { state: host, problem } = useTopic<HostMessage>(addressOf(["host", ...route.path]));
+  if (host?.kind === "gone") return <Gone id={id} />;
   if (host?.kind !== "host")
     return (
       <>
         <Title text={printable(id) || "Host"} />
-        {host === undefined ? <Pending what="the host" problem={problem} /> : <Unknown hint={host.hint} />}
+        {host === undefined ? (
+          <Pending what="the host" problem={problem} />
+        ) : (
+          <Unknown id={id} hint={host.hint} />
+        )}
       </>
     );
   const toDo = host.findings.filter(({ severity }) => severity !== "note");
@@ -45,13 +51,27 @@ export function Host({ route }: ViewProps) {
   );
 }
 
-function Unknown({ hint }: { readonly hint: string }) {
+function Gone({ id }: { readonly id: string }) {
   return (
-    <Empty title="The fleet has no such host">
+    <>
+      <Title text={printable(id)}>
+        <Standing health="down" />
+      </Title>
+      <Notice tone="bad" title="No living agent: it has stopped, or cannot reach the store." isAlert>
+        <p>Start it, and read its log. This page goes on when it is back.</p>
+      </Notice>
+    </>
+  );
+}
+
+function Unknown({ id, hint }: { readonly id: string; readonly hint: string }) {
+  return (
+    <Empty title="No agent reports under this name">
       <p>
-        {printable(sentence(`It has neither a list nor a status${hint}`))} A new agent appears here by itself.
+        {printable(sentence(`The store has neither a list nor a status for it${hint}`))} An agent that starts
+        appears here by itself.
       </p>
-      <a href={hrefOf(["fleet"])}>Show the fleet</a>
+      <a href={hrefOf(["fleet"], { q: id })}>See whether the fleet has it as down</a>
     </Empty>
   );
 }
@@ -71,7 +91,8 @@ function Heading({ host }: { readonly host: HostView }) {
   return (
     <div class="host-heading">
       <Title text={printable(id)} actions={actions}>
-        <Standing host={host} />
+        <Standing health={host.health} />
+        {host.config === "waiting" && <Badge tone="busy">Taking a new config</Badge>}
       </Title>
       <p class="row muted host-facts">
         {agent && <span>{printable(agentText(agent))}</span>}
@@ -96,20 +117,15 @@ function agentText({ hostname, version, startedAt }: HostAgent): string {
     .join(" · ");
 }
 
-function Standing({ host: { isAlive, config, findings } }: { readonly host: HostView }) {
-  const tone = findings[0] && TONES[findings[0].severity];
-  if (!isAlive) return <Badge tone="bad">No agent</Badge>;
-  if (config === "refused") return <Badge tone="bad">Config refused</Badge>;
-  if (tone === "bad") return <Badge tone="bad">In trouble</Badge>;
-  if (tone === "warn") return <Badge tone="warn">Needs a look</Badge>;
-  if (config === "waiting") return <Badge tone="busy">Taking a new config</Badge>;
-  return config === "none" ? <Badge tone="plain">No config</Badge> : <Badge tone="good">Well</Badge>;
+function Standing({ health }: Pick<HostView, "health">) {
+  const { tone, word } = HEALTH_LOOKS[health];
+  return <Badge tone={tone}>{word}</Badge>;
 }
 
 function Finding({ id, finding }: { readonly id: string; readonly finding: HostFinding }) {
   const { severity, problem, next, lists } = finding;
   return (
-    <Notice tone={TONES[severity]} title={printable(problem)}>
+    <Notice tone={TONES[severity]} title={printable(sentence(problem))}>
       <p class="row next">
         <span>{printable(sentence(next))}</span>
         {lists.map((list) => (
@@ -123,7 +139,7 @@ function Finding({ id, finding }: { readonly id: string; readonly finding: HostF
 }
 
 function AgentFigures({ agent }: { readonly agent: HostAgent }) {
-  const { linesPerSecond, bytesBehind, oldestUnackedAgeMs, files, bytesLost, ageMs } = agent;
+  const { linesPerSecond, bytesBehind, oldestUnackedAgeMs, files, linesDelivered, bytesLost, ageMs } = agent;
   return (
     <section class="card host-figures" aria-label="Figures">
       <Figures>
@@ -142,6 +158,9 @@ function AgentFigures({ agent }: { readonly agent: HostAgent }) {
         <Figure label="Files" value={countText(files)}>
           followed
         </Figure>
+        <Figure label="Lines delivered" value={rateText(linesDelivered)}>
+          from its start to its last report
+        </Figure>
         <Figure label="Lost" value={bytesText(bytesLost)} tone={bytesLost > 0 ? "bad" : undefined}>
           since the agent started
         </Figure>
@@ -157,7 +176,7 @@ function Notes({ notes }: { readonly notes: readonly HostFinding[] }) {
       <dl class="host-notes">
         {notes.map(({ problem, next }) => (
           <div key={problem}>
-            <dt>{printable(problem)}</dt>
+            <dt>{printable(sentence(problem))}</dt>
             <dd class="muted">{printable(sentence(next))}</dd>
           </div>
         ))}

@@ -22,8 +22,14 @@ export function Tasks({ host }: { readonly host: HostView }) {
     <Card title="Tasks" actions={figures === "live" && <span class="muted small">Live from the agent</span>}>
       {tasks.length + unused.length === 0 ? (
         <Empty title="This host ships nothing">
-          Add an entry to <a href={editorHref(id, { group: undefined })}>its own list</a>, or to the list of
-          one of its groups.
+          {host.config === "refused" ? (
+            "It refuses its lists, and has no earlier ones."
+          ) : (
+            <>
+              Add an entry to <a href={editorHref(id, { group: undefined })}>its own list</a>, or to the list
+              of one of its groups.
+            </>
+          )}
         </Empty>
       ) : (
         <ul class="tasks">
@@ -44,7 +50,7 @@ export function Tasks({ host }: { readonly host: HostView }) {
   );
 }
 
-function Task({ host: { id, isAlive }, task }: { readonly host: HostView; readonly task: HostTask }) {
+function Task({ host: { id, health }, task }: { readonly host: HostView; readonly task: HostTask }) {
   const { list, state, severity, files, moreFiles, linesDropped = 0, linesPerSecond } = task;
   const path = printable(task.path);
   const tone = severity ? TONES[severity] : state === "running" ? "good" : "plain";
@@ -72,7 +78,7 @@ function Task({ host: { id, isAlive }, task }: { readonly host: HostView; readon
           <span class="muted small">{rateText(linesPerSecond)} lines a second</span>
         )}
       </p>
-      {isAlive && (
+      {health !== "down" && (
         <a class="button" href={tailHref(id, task.path)} aria-label={`Live tail of ${path}`}>
           Live tail
         </a>

@@ -9,6 +9,7 @@ import { useHeader } from "./hooks.ts";
 import { LoginForm } from "./login.tsx";
 import { hrefOf, type Route, useRoute } from "./route.ts";
 import { isOutdated, type Link, link } from "./stream.ts";
+import { toTop } from "./to-top.ts";
 import { type Tab, Top } from "./top.tsx";
 
 export interface ViewProps {
@@ -26,14 +27,14 @@ export function App({ views }: { readonly views: ReadonlyMap<string, View> }) {
   const [route, header, state] = [useRoute(), useHeader(), useCell(link)];
   const view = views.get(route.view);
   const place = hrefOf([route.view, ...route.path]);
-  const main = useFocusAtChange(place);
+  useFocusAtChange(place);
   const code = state.kind === "refused" ? state.problem.code : undefined;
   const isLockedOut = code === "login" || code === "secret" || code === "refused";
   const isStale = state.kind !== "open" || header?.storeAway !== undefined;
   return (
     <>
       <Top tab={view?.tab} header={isLockedOut ? undefined : header} />
-      <main ref={main} class="stack" tabIndex={-1}>
+      <main class="stack" tabIndex={-1}>
         {code === "login" ? <LoginForm /> : <Alerts state={state} storeAway={header?.storeAway} />}
         {isLockedOut && code !== "login" && <h1 class="unseen">No access</h1>}
         {/* It stays behind the login, so that a session that ends takes no draft with it. */}
@@ -94,13 +95,10 @@ function NoView() {
 
 /** The keyboard and a screen reader begin at the top of a new view, as they do on a new page. */
 function useFocusAtChange(place: string) {
-  const main = useRef<HTMLElement>(null);
   const before = useRef(place);
   useLayoutEffect(() => {
     if (before.current === place) return;
     before.current = place;
-    main.current?.focus({ preventScroll: true });
-    scrollTo(0, 0);
+    toTop();
   }, [place]);
-  return main;
 }

@@ -59,7 +59,9 @@ function Signals({ hosts, rollout }: Header) {
     ) : null;
   return (
     <>
-      {rollout && <Signal tone="busy" href={hrefOf(["change"])} text={`Rollout at ${rollout.percent}%`} />}
+      {rollout && (
+        <Signal tone="busy" href={hrefOf(["change"])} text={`Rollout: ${rollout.percent}% reached`} />
+      )}
       {ofHosts("down")}
       {ofHosts("failing")}
     </>

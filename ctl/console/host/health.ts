@@ -1,0 +1,66 @@
+/** How a host is, and why it is behind. Fleet and Host both judge by this, in these words. */
+import type { AgentStatus, StatusTask } from "../../../conf/agent-status.ts";
+import type { Finding } from "../../agents/findings.ts";
+import type { AgentReport } from "../../agents/report.ts";
+import { formatBytes, formatSeconds } from "../../go-text.ts";
+import type { Health } from "../protocol/fleet.ts";
+
+/** A host is behind when a line waits so long, or when it needs so long for what it has not shipped. */
+export const LAG_MS_MAX = 10_000;
+/** Less than this is never a backlog: a quiet host has it under way after one burst. */
+const BACKLOG_BYTES_MIN = 256 * 1024;
+/** A destination that takes longer is the cause of a backlog. */
+const KEEPS_UP_MS_MAX = 2_000;
+
+type LagTask = Pick<StatusTask, "path" | "topic" | "bytesBehind" | "oldestUnackedAgeMs" | "isHeldByRate">;
+type LagFigures = Pick<AgentStatus, "totals" | "linesPerSecond"> & { readonly worst: readonly LagTask[] };
+
+export function healthOf(
+  { state }: AgentReport,
+  { worst, lags }: { readonly worst: Finding | undefined; readonly lags: boolean },
+): Health {
+  if (state === "absent") return "down";
+  if (worst?.severity === "critical" || worst?.severity === "error") return "failing";
+  if (lags) return "behind";
+  return worst?.severity === "warning" ? "warning" : "healthy";
+}
+
+/** Undefined: it keeps up. */
+export function lagOf({ totals, worst, linesPerSecond = 0 }: LagFigures): Finding | undefined {
+  const [furthest] = worst.toSorted((a, b) => b.bytesBehind - a.bytesBehind);
+  const [longest] = worst.toSorted((a, b) => (b.oldestUnackedAgeMs ?? 0) - (a.oldestUnackedAgeMs ?? 0));
+  const waitMs = totals.oldestUnackedAgeMs;
+  if (waitMs > LAG_MS_MAX) return slowDestination(longest?.topic, waitMs);
+  const bytesPerMs = ((linesPerSecond / 1000) * totals.bytesAcked) / Math.max(1, totals.linesAcked);
+  if (totals.bytesBehind <= Math.max(BACKLOG_BYTES_MIN, bytesPerMs * LAG_MS_MAX)) return undefined;
+  if (furthest?.isHeldByRate) return heldByRate(furthest);
+  if (waitMs > KEEPS_UP_MS_MAX) return slowDestination(longest?.topic, waitMs);
+  const bytes = formatBytes(furthest?.bytesBehind ?? totals.bytesBehind);
+  return {
+    severity: "warning",
+    problem: `${bytes} of ${furthest?.path ?? "its files"} are not read yet, and the destination keeps up`,
+    next: "wait, if that shrinks; if not, see whether the agent lacks CPU, or its disk is slow",
+  };
+}
+
+export function slowDestination(topic: string | undefined, waitMs: number): Finding {
+  const who = topic === undefined ? "the destination" : `topic ${topic}`;
+  return {
+    severity: "warning",
+    problem: `${who} is slow: a line has waited ${formatSeconds(waitMs)} for it`,
+    next: "look at the brokers, and at the network from this server to them",
+  };
+}
+
+/** `limit`: " of 5 lines a second", where it is known. An older agent does not say whether the limit is the cause. */
+export function heldByRate(
+  { path, bytesBehind, isHeldByRate }: Pick<LagTask, "path" | "bytesBehind" | "isHeldByRate">,
+  limit = "",
+): Finding {
+  const amount = bytesBehind > 0 ? formatBytes(bytesBehind) : "lines";
+  return {
+    severity: "warning",
+    problem: `its rateLimit${limit} ${isHeldByRate ? "holds" : "may hold"} back ${amount} of ${path}`,
+    next: "raise the rateLimit of that entry, or take it out",
+  };
+}
