@@ -79,14 +79,24 @@ export class StoreUser implements Disposable {
     return hold;
   }
 
-  /** Reads the fleet anew if its watch has ended. */
+  /** Reads the fleet anew if its watch has ended. Who may not read it does not count as following it. */
   async fleet(): Promise<LiveKeys> {
     this.#usedMs = this.#options.clock.monotonicMs();
-    const opening = this.#fleet.get();
-    const live = await opening;
-    if (!live.hasEnded) return live;
-    this.#fleet.forget(opening);
-    return this.#fleet.get();
+    try {
+      const opening = this.#fleet.get();
+      const live = await opening;
+      if (!live.hasEnded) return live;
+      this.#fleet.forget(opening);
+      return await this.#fleet.get();
+    } catch (error) {
+      if (isDenied(error)) this.#forgetFleet();
+      throw error;
+    }
+  }
+
+  /** Rejects with the store's refusal if the user may not read the fleet. It reads no key. */
+  async checkFleetRight(): Promise<void> {
+    await this.#count(`${this.#options.prefix}/`, { prefix: true });
   }
 
   /** Stops following the fleet, if nobody has held the user for so long. */
@@ -172,12 +182,16 @@ export class StoreUser implements Disposable {
 
   async #mayRead(key: string, { prefix }: { readonly prefix: boolean }): Promise<boolean> {
     try {
-      await this.client.range(key, { prefix, countOnly: true, serializable: true, signal: this.signal });
+      await this.#count(key, { prefix });
       return true;
     } catch (error) {
       if (isDenied(error)) return false;
       throw error;
     }
+  }
+
+  #count(key: string, { prefix }: { readonly prefix: boolean }): Promise<unknown> {
+    return this.client.range(key, { prefix, countOnly: true, serializable: true, signal: this.signal });
   }
 
   #forgetFleet(): void {

@@ -65,8 +65,10 @@ export class Users implements Disposable {
     return user;
   }
 
-  /** Throws Refusal. */
+  /** Throws Refusal and ClientError. */
   async fleetOf(user: StoreUser): Promise<LiveKeys> {
+    // Who may read only some hosts needs no room for a fleet, and must not take that of another user.
+    if (!user.followsFleet) await user.checkFleetRight();
     const isFull = () =>
       !user.followsFleet && [...this.#users.values()].filter((one) => one.followsFleet).length >= FLEETS_MAX;
     for (const other of this.#users.values()) if (isFull()) other.forgetIdleFleet(0);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { SESSION_IDLE_MS } from "../../../ctl/console/http/sessions.ts";
+import { FLEETS_MAX } from "../../../ctl/console/http/users.ts";
 import { startLogstore } from "../../compat/logstore.ts";
 import { logctl } from "../../ctl/run-logctl.ts";
 import { startEtcd } from "../../support/etcd.ts";
@@ -90,6 +91,21 @@ for (const [name, start] of Object.entries(STORES))
       await served.inTime(() => assert.ok(stream.hasEnded));
       using again = await caller.follow("keys");
       await again.shows(/"code":"denied"/);
+    });
+
+    test("people who may not read the fleet take no room from those who may", async () => {
+      await using served = await serve(store.endpoint);
+      using pages = new DisposableStack();
+      for (let count = 0; count <= FLEETS_MAX; count++) {
+        const [user, caller] = [`guest${count}`, new Caller(served.url)];
+        await asRoot(`user add ${user}:pw`);
+        await caller.post("login", { user, password: "pw" });
+        const stream = pages.use(await caller.follow("keys"));
+        await stream.shows(/"problem"/);
+        assert.match(JSON.stringify(stream.frames), /"code":"denied"/);
+      }
+      using stream = await (await reader("gil", served.url)).follow("keys");
+      await stream.shows(/logagent\/a/);
     });
 
     test("a user who is deleted, or has a new password, is logged out", async () => {
