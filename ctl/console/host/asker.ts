@@ -1,14 +1,19 @@
+import { doubledMs } from "../../../base/backoff.ts";
 import { sleepUnlessAborted } from "../../../base/clock.ts";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
+import { TASKS_QUESTION } from "../../../conf/fleet/tasks-question.ts";
 import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
 import type { Operation } from "../../../store/client/operations.ts";
 import type { Visit } from "../http/part.ts";
 import { Refusal } from "../http/refusal.ts";
+import { lackOfRoom } from "../store-room.ts";
 
 /** The questions of a console that was killed stand for so long. */
 const LEASE_SECONDS = 15;
 /** An agent that knows a question answers at once. One that does not know it says nothing. */
 export const SILENT_AFTER_MS = 5_000;
+/** An agent tries each answer once, and the store may lose it with a member. So a silent agent is asked again. */
+export const ASK_AGAIN = { baseMs: 5_000, maxMs: 60_000 };
 
 /** Asks one agent, one question at a time. Its questions and their answers go with it. */
 export class Asker implements AsyncDisposable {
@@ -27,23 +32,29 @@ export class Asker implements AsyncDisposable {
   }
 
   /**
-   * Gives each answer, and ends when the question has gone. It gives "silent" once if the first answer is late, and waits on: an agent
-   * that starts later finds the question. Throws what the client throws, and the signal's reason.
+   * Gives each answer, and ends when the question has gone. It gives "silent" once if the first answer is late, and goes on: an agent
+   * that starts later finds the question. Throws Refusal, what the client throws, and the signal's reason.
    */
   async *ask(question: string, signal: AbortSignal): AsyncGenerator<Buffer | "silent"> {
     const { client, clock } = this.#visit;
-    const { key, revision } = await this.#put(question, signal);
-    const over = new AbortController();
-    const waiting = { signal: AbortSignal.any([signal, over.signal]) };
-    const answers = answersIn(client.watch({ key, startRevision: revision + 1, ...waiting }));
-    try {
-      const first = answers.next();
-      const late = sleepUnlessAborted(clock, SILENT_AFTER_MS, waiting).then(() => "silent" as const);
-      if ((await Promise.race([first, late])) === "silent" && !signal.aborted) yield "silent";
-      for (let next = await first; !next.done; next = await answers.next()) yield next.value;
-    } finally {
-      over.abort(new Error("the question is over"));
-      await answers.return();
+    for (let attempt = 0; ; attempt++) {
+      const { key, revision } = await this.#put(question, signal);
+      const over = new AbortController();
+      const waiting = { signal: AbortSignal.any([signal, over.signal]) };
+      const answers = answersIn(client.watch({ key, startRevision: revision + 1, ...waiting }));
+      try {
+        const first = answers.next();
+        const comesWithin = async (ms: number) =>
+          (await Promise.race([first, sleepUnlessAborted(clock, ms, waiting)])) !== undefined ||
+          signal.aborted;
+        if (attempt === 0 && !(await comesWithin(SILENT_AFTER_MS))) yield "silent";
+        if (!(await comesWithin(doubledMs(attempt, ASK_AGAIN)))) continue;
+        for (let next = await first; !next.done; next = await answers.next()) yield next.value;
+        return;
+      } finally {
+        over.abort(new Error("the question is over"));
+        await answers.return();
+      }
     }
   }
 
@@ -57,6 +68,8 @@ export class Asker implements AsyncDisposable {
     signal: AbortSignal,
   ): Promise<{ readonly key: string; readonly revision: number }> {
     const { client, random } = this.#visit;
+    const lack = lackOfRoom(this.#visit, value === TASKS_QUESTION ? "figures" : "lines");
+    if (lack !== undefined) throw new Refusal("busy", lack);
     const lease =
       this.#lease.id ?? (await this.#lease.held({ signal: AbortSignal.any([signal, this.#trouble.signal]) }));
     const key = this.#folder + random.uint64().toString(16);
