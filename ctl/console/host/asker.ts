@@ -6,7 +6,7 @@ import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
 import type { Operation } from "../../../store/client/operations.ts";
 import type { Visit } from "../http/part.ts";
 import { Refusal } from "../http/refusal.ts";
-import { lackOfRoom } from "../store-room.ts";
+import { lackOfRoom } from "../http/store-room.ts";
 
 /** The questions of a console that was killed stand for so long. */
 const LEASE_SECONDS = 15;

@@ -4,7 +4,7 @@ import { systemRandom } from "../../../base/random.ts";
 import { TASKS_QUESTION } from "../../../conf/fleet/tasks-question.ts";
 import { Asker } from "../../../ctl/console/host/asker.ts";
 import type { Visit } from "../../../ctl/console/http/part.ts";
-import { lackOfRoom, MEASURE_EVERY_MS } from "../../../ctl/console/store-room.ts";
+import { lackOfRoom, MEASURE_EVERY_MS } from "../../../ctl/console/http/store-room.ts";
 import { startLogstore } from "../../compat/logstore.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";

@@ -3,9 +3,9 @@
  * So the console stops writing by itself well before that.
  */
 
-import type { StoreClient } from "../../store/client/client.ts";
-import type { Visit } from "./http/part.ts";
-import { QUOTA_SHARE_MAX } from "./protocol/store.ts";
+import type { StoreClient } from "../../../store/client/client.ts";
+import { QUOTA_SHARE_MAX } from "../protocol/store.ts";
+import type { Visit } from "./part.ts";
 
 /** Of the quota. Figures are asked for all the time and stop first. A live tail writes only when it begins. */
 export const SHARE_IN_USE_MAX = { figures: 0.5, lines: QUOTA_SHARE_MAX } as const;
