@@ -5,6 +5,7 @@ import { switchKey } from "../../../conf/fleet/keys.ts";
 import { readSwitch } from "../../../conf/fleet/staging.ts";
 import type { Visit } from "../http/part.ts";
 import { isUnexpected } from "../http/refusal.ts";
+import { lackOfRoom } from "../http/store-room.ts";
 import { RESTART_AFTER_MS } from "../http/stream.ts";
 import type { Header } from "../protocol/header.ts";
 import { type Board, LOOK_EVERY_MS } from "./board.ts";
@@ -55,7 +56,8 @@ async function followFleet(visit: Visit, board: Board, tell: (news: OfFleet) => 
         ...(rollout && { rollout: { percent: Math.ceil(rollout.percent) } }),
       });
       const hosts = rows.size - counts.down;
-      if (visit.storeAway() === undefined) board.wish.keep(visit, { fleet, hosts }).catch(failed);
+      if (visit.storeAway() === undefined && lackOfRoom(visit, "figures") === undefined)
+        board.wish.keep(visit, { fleet, hosts }).catch(failed);
       await sleepUnlessAborted(clock, untilGridMs(clock, LOOK_EVERY_MS), { signal });
     } catch (error) {
       failed(error);
