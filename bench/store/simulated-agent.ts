@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { systemClock } from "../../base/clock.ts";
-import { ALL, groupListKey, hostKeys, seenKey, switchKey } from "../../conf/fleet/keys.ts";
+import { ALL, commonFolder, groupListKey, hostKeys, seenKey } from "../../conf/fleet/keys.ts";
 import { untilBeatMs } from "../../store/client/beat.ts";
 import { keyRange } from "../../store/client/key-range.ts";
 import {
@@ -60,8 +60,10 @@ export class SimulatedAgent implements Disposable {
     const { list, groups, questions } = hostKeys(PREFIX, ip);
     this.configKey = list;
     this.#statusKey = `${PREFIX}/${ip}/status`;
-    const folders = [list, groups, questions, SHARED_KEY].map((key) => keyRange(key, { prefix: true }));
-    this.#ranges = [...folders, keyRange(switchKey(PREFIX), {})];
+    // As in host-follower.ts, for a host that is in no other group.
+    this.#ranges = [list, groups, questions, commonFolder(PREFIX)].map((key) =>
+      keyRange(key, { prefix: true }),
+    );
   }
 
   /** Resolves when it is served in full. An agent that comes back keeps its lease. */
