@@ -13,7 +13,7 @@ import type { Target } from "./target.ts";
 /** They keep their places, so that the links between them hold. */
 const MANUAL = [
   "README.md",
-  "docs/**/*.md",
+  "docs/**/*.{md,png}",
   "conf/examples/*",
   "deploy/certificates",
   "deploy/{grafana,prometheus,systemd}/*",
@@ -49,7 +49,7 @@ function manPage(place: string, roff: string): PackedFile {
   return { path: `/usr/share/man/${place}.gz`, content, mode: 0o644, kind: "doc" };
 }
 
-function manualFiles({ name }: Target): PackedFile[] {
+export function manualFiles({ name }: Pick<Target, "name">): PackedFile[] {
   const top = `/usr/share/doc/${name}`;
   const files = globSync(MANUAL, { cwd: root }).filter((file) => statSync(path.join(root, file)).isFile());
   const folders = files.flatMap((file) =>
@@ -58,8 +58,9 @@ function manualFiles({ name }: Target): PackedFile[] {
   return [
     ...[...new Set(folders)].sort().map((folder) => ({ path: folder, mode: 0o755 })),
     ...files.sort().map((file): PackedFile => {
-      const content = readFileSync(path.join(root, file), "utf8");
-      return { path: `${top}/${file}`, content, mode: content.startsWith("#!") ? 0o755 : 0o644, kind: "doc" };
+      const content = readFileSync(path.join(root, file));
+      const isScript = content.toString("latin1", 0, 2) === "#!";
+      return { path: `${top}/${file}`, content, mode: isScript ? 0o755 : 0o644, kind: "doc" };
     }),
   ];
 }
