@@ -9,6 +9,7 @@ import { type Actor, type Cue, choosePort, consoleCue, start } from "./stage.ts"
 
 const IDENTITY = "127.0.0.1";
 export const CONFIG_KEY = `/logagent/${IDENTITY}/collect_config`;
+export const USUAL_CONSOLE_PORT = 2382;
 
 export type List = readonly { readonly path: string; readonly topic: string }[];
 
@@ -42,7 +43,7 @@ export class LocalHost implements AsyncDisposable {
     const { folder, hasUsualPorts, sink } = setting;
     const at = async (usual: number) => `127.0.0.1:${await (hasUsualPorts ? choosePort(usual) : freePort())}`;
     const [endpoint, peer] = [`http://${await at(2379)}`, `http://${await at(2380)}`];
-    const [http, url] = [await at(2381), `http://${await at(2382)}`];
+    const [http, url] = [await at(2381), `http://${await at(USUAL_CONSOLE_PORT)}`];
     await mkdir(join(folder, "logs"));
     const own = { dataDir: join(folder, "agent"), allow: [join(folder, "logs", "**")], http };
     await writeFile(

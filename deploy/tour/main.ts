@@ -2,10 +2,10 @@ import { join } from "node:path";
 import { errorMessage } from "../../base/errors.ts";
 import { stopRequest } from "../stop-request.ts";
 import { type Destination, fileDestination } from "./destination.ts";
-import { LocalHost } from "./local-host.ts";
+import { LocalHost, USUAL_CONSOLE_PORT } from "./local-host.ts";
 import { heading, say } from "./narrator.ts";
 import { takeFolder } from "./own-folder.ts";
-import { isAtTerminal } from "./staying.ts";
+import { isStartedAtTerminal } from "./staying.ts";
 import { stayUp, tellStory } from "./story.ts";
 import { readTourOptions, type TourOptions, USAGE } from "./tour-options.ts";
 
@@ -48,13 +48,16 @@ async function perform(
     sink: destination.sink,
     hasUsualPorts: options.folder === undefined,
   });
-  const stage = { host, destination, signal, stays: options.keeps || isAtTerminal() };
+  const stage = { host, destination, signal, stays: options.keeps || isStartedAtTerminal() };
   try {
     if ((await tellStory(stage)) > 0) return 1;
     if (stage.stays) await stayUp(stage);
     else {
       heading("All of it ends now");
-      say("To see it in the console, run npm start at a terminal, or: npm start -- --keep");
+      say("No console runs now. To see one, run npm start at a terminal, or: npm start -- --keep");
+      say(
+        `Then the console is at http://127.0.0.1:${USUAL_CONSOLE_PORT} (on another port, if that one is taken).`,
+      );
     }
     return 0;
   } catch (error) {

@@ -4,9 +4,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 /** For what was typed during the story to be read and dropped. */
 const TYPED_AHEAD_MS = 250;
 
-/** False under a script that reads the output, also where the script has a terminal. */
-export function isAtTerminal(): boolean {
-  return process.stdin.isTTY === true && process.stdout.isTTY === true;
+/** Somebody can press Ctrl-C, wherever the output goes: `npm start | tee tour.txt` stays up too. */
+export function isStartedAtTerminal(): boolean {
+  return process.stdin.isTTY === true;
+}
+
+/** Where the output goes into a pipe, the keys may be meant for a pager. */
+function isAtTerminal(): boolean {
+  return isStartedAtTerminal() && process.stdout.isTTY === true;
 }
 
 /**

@@ -19,12 +19,23 @@ const STAYER = `
   console.log("ended by", stop.signal.aborted ? "a signal" : "a line");`;
 
 suite("npm start", () => {
-  test("ends by itself under a script, and prints no address of a console", async () => {
+  test("ends by itself under a script, and says where the console would be", async () => {
     const { args, env } = tourCommand();
     const { code, stdout, stderr } = await run(process.execPath, args, { env, timeoutMs: TOUR_LIMIT_MS });
     assert.equal(code, 0, stderr);
-    assert.match(stdout, /Nothing was lost.*npm start -- --keep\n$/s);
-    assert.doesNotMatch(stdout, /console.*http:/);
+    assert.match(stdout, /Nothing was lost.*No console runs now.*npm start -- --keep\n[^\n]*\n$/s);
+    assert.deepEqual(stdout.match(/.*console.*http:\S*/g), [
+      "  Then the console is at http://127.0.0.1:2382",
+    ]);
+  });
+
+  test("stays until Ctrl-C where only its input is a terminal", async () => {
+    const piped = `
+      import { isStartedAtTerminal, stay } from ${JSON.stringify(STAYING)};
+      const stop = new AbortController();
+      if (isStartedAtTerminal()) await stay((keys) => (console.log("until", keys), setImmediate(() => stop.abort())), stop.signal);`;
+    const shell = ["sh", "-c", '"$0" --input-type=module -e "$1" | cat', process.execPath, piped] as const;
+    assert.match((await onTerminal(shell, [])).output, /^until Ctrl-C/);
   });
 
   for (const [keys, cause] of [
