@@ -58,19 +58,23 @@ export function hostLists(host: Host, snapshot: Snapshot): HostLists {
   const sourceAt = (key: string) => sourceOf(key, { snapshot, rollout });
   const membership = sourceAt(host.keys.groups);
   const { names, refusal } = namesIn(membership);
-  const groups = [...new Set([...host.groups, ...names].filter((name) => name !== ALL)), ALL];
-  const lists = [undefined, ...groups].flatMap((group) => {
+  const groups = [...new Set(host.groups.concat(names))].filter((name) => name !== ALL).concat(ALL);
+  const lists: ListSource[] = [];
+  for (const group of [undefined, ...groups]) {
     const source = sourceAt(group === undefined ? host.keys.list : groupListKey(prefix, group));
-    return source === undefined ? [] : [{ ...source, group }];
-  });
-  const revision = Math.max(membership?.revision ?? 0, ...lists.map((list) => list.revision));
+    if (source === undefined) continue;
+    const { key, revision, value, isStaged } = source;
+    lists.push({ key, revision, value, isStaged, group });
+  }
+  const revision = lists.reduce((newest, list) => Math.max(newest, list.revision), membership?.revision ?? 0);
   const refused = refusal === undefined ? undefined : membership;
   return { groups, membership, refusal, lists, revision, digest: digestOfLists(lists, refused) };
 }
 
 /** The id of the rollout that has reached the host. */
 export function rolloutAt(host: Host, snapshot: Snapshot): string | undefined {
-  const rollout = readSwitch(snapshot.get(switchKey(host.keys.prefix))?.value);
+  const stored = snapshot.get(switchKey(host.keys.prefix));
+  const rollout = stored && cachedSwitch(stored.value);
   return rollout !== undefined && isReached(host, rollout) ? rollout.id : undefined;
 }
 
@@ -81,8 +85,13 @@ export function digestOfLists(
 ): string {
   const parts = lists.map(({ group = "", value }) => `${group} ${cachedDigest(value)}`);
   if (refusedMembership !== undefined) parts.push(cachedDigest(refusedMembership.value));
-  return digestOf(parts.join("\n"));
+  const text = parts.join("\n");
+  if (lastDigest?.text !== text) lastDigest = { text, digest: digestOf(text) };
+  return lastDigest.digest;
 }
+
+/** Hosts that follow one another mostly run the same lists. */
+let lastDigest: { readonly text: string; readonly digest: string } | undefined;
 
 /** The value of a key for a host that this rollout has reached; undefined in `rollout`: none has. */
 export function sourceOf(
@@ -122,6 +131,7 @@ function cached<Result>(compute: (value: Uint8Array) => Result): (value: Uint8Ar
 }
 
 const cachedDigest = cached(digestOf);
+const cachedSwitch = cached(readSwitch);
 
 const cachedStaged = cached((value) => {
   const staged = readStaged(value);

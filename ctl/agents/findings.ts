@@ -56,7 +56,7 @@ export function statusFindings(status: AgentStatus): Finding[] {
 }
 
 export function worstFirst(findings: readonly Finding[]): Finding[] {
-  return [...findings].sort((a, b) => severityRank(a.severity) - severityRank(b.severity));
+  return findings.toSorted((a, b) => severityRank(a.severity) - severityRank(b.severity));
 }
 
 /** What a person has to act on. */

@@ -5,7 +5,7 @@ import type { StoreClient } from "../../store/client/client.ts";
 import { isDenied } from "../../store/client/client-error.ts";
 import type { KnownKeys } from "../fleet/fleet-keys.ts";
 import { byKey, type FleetStore, readFleetKeys, readFolder } from "../fleet/fleet-keys.ts";
-import { listsOf } from "../fleet/hosts.ts";
+import { listsOf, readStatusesAhead } from "../fleet/hosts.ts";
 import { hostHint, namesOf } from "../fleet/known-names.ts";
 import { type RunningLists, readRunningLists } from "../fleet/running-lists.ts";
 import { CommandFailed } from "../usage-error.ts";
@@ -22,7 +22,8 @@ export interface FleetSource {
 
 /** Every agent of the fleet. */
 export async function readFleet(source: FleetSource): Promise<readonly AgentReport[]> {
-  return fleetReport(source.prefix, (await readFolder(source, `${source.prefix}/`)).kvs, source.nowMs);
+  const { kvs } = await readFolder(source, `${source.prefix}/`, readStatusesAhead);
+  return fleetReport(source.prefix, kvs, source.nowMs);
 }
 
 /** The agent of that identity with its tasks, and those that claim to be it; none: there is no key of it. */

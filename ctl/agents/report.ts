@@ -91,7 +91,9 @@ export function identityReports(
     else if (kind === "status") folder.status = kv;
   }
   const context = { fleet, nowMs, listless: fleet.areGroupsHidden ? () => undefined : listlessGroups(fleet) };
-  return new Map([...folders].map(([id, folder]) => [id, folderReports(id, folder, context)]));
+  const reports = new Map<string, readonly AgentReport[]>();
+  for (const [id, folder] of folders) reports.set(id, folderReports(id, folder, context));
+  return reports;
 }
 
 /** As {@link fleetReport} has them. */
@@ -102,10 +104,11 @@ export function joinedReports(reports: ReadonlyMap<string, readonly AgentReport[
 }
 
 /** A machine that goes by another identity than its address is also shown under that address. */
-function withNewAddresses(reports: readonly AgentReport[]): AgentReport[] {
+function withNewAddresses(reports: AgentReport[]): AgentReport[] {
+  if (!reports.some(({ status }) => status?.flags.some(isOfNewAddress))) return reports;
   const byId = Map.groupBy(reports, ({ id }) => id);
   for (const { status } of reports) {
-    const flag = status?.flags.find((one) => one === "address-changed" || one === "own-config-unused");
+    const flag = status?.flags.find(isOfNewAddress);
     if (flag === undefined || status?.address === undefined) continue;
     const id = status.address;
     const [known, ...duplicates] = byId.get(id) ?? [];
@@ -131,23 +134,28 @@ function withNewAddresses(reports: readonly AgentReport[]): AgentReport[] {
   return [...byId.values()].flat();
 }
 
+function isOfNewAddress(flag: string): boolean {
+  return flag === "address-changed" || flag === "own-config-unused";
+}
+
 function kindOfKey(prefix: string, key: string): "setting" | "status" | "rival" | undefined {
+  const names = key.slice(prefix.length + 1).split("/");
+  const isOfStatus = names[0] !== "" && names[1] === STATUS_KEY;
+  if (isOfStatus && names.length === 2) return "status";
   const setting = settingOfKey(prefix, key);
   if (setting !== undefined) return "ip" in setting && !setting.isStaged ? "setting" : undefined;
-  const [id, name, instance, ...rest] = key.slice(prefix.length + 1).split("/");
-  if (id === "" || name !== STATUS_KEY || rest.length > 0) return undefined;
-  return instance === undefined ? "status" : "rival";
+  return isOfStatus && names.length === 3 ? "rival" : undefined;
 }
 
 function folderReports(id: string, { status, rivals }: Folder, context: Context): AgentReport[] {
-  const duplicates = rivals.map((kv) => agentReport({ id, kv, state: "duplicate" }, context));
   const own = agentReport({ id, kv: status, state: status === undefined ? "absent" : "alive" }, context);
+  const contested = own.status?.details?.["identity-contested"];
+  if (rivals.length === 0 && contested === undefined) return [own];
+  const duplicates = rivals.map((kv) => agentReport({ id, kv, state: "duplicate" }, context));
   const shared = duplicates.map(({ status: other }) => sharedIdentity(other));
   const problems = [...shared, ...own.problems];
   // The rival keys say more than the holder's own flag, and are newer.
-  const others = own.findings.filter(
-    ({ problem }) => problem !== own.status?.details?.["identity-contested"],
-  );
+  const others = own.findings.filter(({ problem }) => problem !== contested);
   const findings = worstFirst([...shared.map((problem) => finding(problem)), ...others]);
   return [{ ...own, problems, findings }, ...duplicates];
 }
@@ -169,7 +177,7 @@ function agentReport(
   const wanted = listsOf(host, fleet);
   const meant = followsGroups(host) ? wanted : listsMeantFor(host, fleet);
   const groups = meant.groups.filter((group) => group !== ALL);
-  const config =
+  const { configRevision, configState } =
     fleet.areGroupsHidden && status?.groups !== undefined
       ? configAsTold(status, wanted)
       : { configRevision: wanted.revision || undefined, configState: outcomeOf(host, wanted) };
@@ -177,13 +185,14 @@ function agentReport(
   const unreadable =
     read !== undefined && "unreadable" in read ? [`Cannot read its status: ${read.unreadable}`] : [];
   const further = [...unreadable, ...groupProblems({ status, meant }, listless)];
+  const hasNews = status !== undefined && !isQuiet(status);
   const findings = worstFirst([
     ...lifeFindings({ state, ageMs, hasGroupsKey: wanted.membership !== undefined }),
-    ...(status === undefined ? [] : statusFindings(status)),
+    ...(hasNews ? statusFindings(status) : []),
     ...further.map((problem) => finding(problem)),
   ]);
-  const problems = [...(status === undefined ? [] : problemsOf(status)), ...further];
-  return { id, state, groups, ...config, status, ageMs, problems, findings };
+  const problems = [...(hasNews ? problemsOf(status) : []), ...further];
+  return { id, state, groups, configRevision, configState, status, ageMs, problems, findings };
 }
 
 /** Without the lists of the groups no digest can be compared. The agent is believed, unless one of its `own` keys is newer. */
@@ -196,6 +205,11 @@ function configAsTold(
   const told = failed?.revision ?? applied;
   if (told < own.revision) return { configRevision: own.revision, configState: "waiting" };
   return { configRevision: told, configState: failed === undefined ? "applied" : "refused" };
+}
+
+/** Nothing in it can make a problem or a finding. Most statuses of a fleet are like that. */
+function isQuiet({ config, flags, losses, worst }: AgentStatus): boolean {
+  return !(config.failed || config.warnings?.length || flags.length || losses?.length || worst.length);
 }
 
 function problemsOf(status: AgentStatus): string[] {

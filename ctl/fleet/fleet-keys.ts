@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { errorCode } from "../../base/errors.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { prefixEnd } from "../../store/client/key-range.ts";
@@ -38,14 +39,18 @@ export function byKey(kvs: readonly KeyValue[]): Map<string, KeyValue> {
   return new Map(kvs.map((kv) => [kv.key.toString("utf8"), kv]));
 }
 
+/** Work on one page, while the store makes the next one. The last page is not told. */
+type Meanwhile = (kvs: readonly KeyValue[]) => void;
+
 /** All keys of a folder ("/a/") at one revision, a page at a time. */
 export async function readFolder(
   store: Omit<FleetStore, "prefix">,
   folder: string,
+  meanwhile?: Meanwhile,
 ): ReturnType<typeof readPages> {
   for (let reads = 1; ; reads += 1) {
     try {
-      return await readPages(store, folder);
+      return await readPages(store, folder, meanwhile);
     } catch (error) {
       if (errorCode(error) !== "Compacted" || reads === READS_MAX) throw error;
     }
@@ -55,6 +60,7 @@ export async function readFolder(
 async function readPages(
   { client, signal }: Omit<FleetStore, "prefix">,
   folder: string,
+  meanwhile: Meanwhile | undefined,
 ): Promise<{ readonly revision: number; readonly kvs: readonly KeyValue[] }> {
   const first = await client.range(folder, { prefix: true, limit: PAGE_KEYS, signal });
   const { revision } = first.header;
@@ -63,7 +69,11 @@ async function readPages(
   for (let page = first; page.more; ) {
     const last = kvs.at(-1)?.key ?? Buffer.alloc(0);
     const next = Buffer.concat([last, Buffer.from([0])]);
-    page = await client.range(next, { rangeEnd, limit: PAGE_KEYS, revision, signal });
+    [page] = await Promise.all([
+      client.range(next, { rangeEnd, limit: PAGE_KEYS, revision, signal }),
+      // The request has left by the next turn.
+      meanwhile && nextTurn(page.kvs).then(meanwhile),
+    ]);
     kvs.push(...page.kvs);
   }
   return { revision, kvs };

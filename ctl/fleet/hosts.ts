@@ -1,5 +1,6 @@
 /** The hosts of a fleet, and whether each runs what the keys say. */
 
+import { z } from "zod";
 import { errorMessage } from "../../base/errors.ts";
 import { type AgentStatus, agentStatusSchema } from "../../conf/agent-status.ts";
 import { type HostLists, hostLists, type Snapshot } from "../../conf/fleet/host-lists.ts";
@@ -94,13 +95,36 @@ export function readStatus(kv: KeyValue): AgentStatus | { readonly unreadable: s
   return status;
 }
 
+/** Does now what {@link readStatus} would do later for the statuses among these keys. */
+export function readStatusesAhead(kvs: readonly KeyValue[]): void {
+  for (const kv of kvs) if (kv.key.toString("latin1").endsWith(`/${STATUS_KEY}`)) readStatus(kv);
+}
+
+/** A compiled schema gives the same results. It pays for a fleet, and not for a few hosts. */
+const COMPILE_AFTER_STATUSES = 100;
+let statusSchema = agentStatusSchema;
+let statusesParsed = 0;
+
 function parseStatus(value: Buffer): ReturnType<typeof readStatus> {
+  statusesParsed += 1;
+  if (statusesParsed === COMPILE_AFTER_STATUSES) statusSchema = z.compile(agentStatusSchema);
   try {
-    const parsed = agentStatusSchema.safeParse(JSON.parse(value.toString("utf8")));
-    if (parsed.success) return parsed.data;
+    const parsed = statusSchema.safeParse(JSON.parse(value.toString("utf8")));
+    if (parsed.success) return withSharedFields(parsed.data);
     const issue = parsed.error.issues[0];
     return { unreadable: `${issue?.path.join(".")}: ${issue?.message}` };
   } catch (error) {
     return { unreadable: errorMessage(error) };
   }
+}
+
+let lastFields: string[] = [];
+
+/** Agents of one version know the same fields, and that list is the largest part of a status. */
+function withSharedFields(status: AgentStatus): AgentStatus {
+  const { knownFields } = status;
+  if (knownFields.length === lastFields.length && knownFields.every((name, i) => name === lastFields[i]))
+    status.knownFields = lastFields;
+  else lastFields = knownFields;
+  return status;
 }

@@ -1,6 +1,7 @@
 import type { StoreClient } from "../../store/client/client.ts";
 import type { KeyValue, WatchEvent } from "../../store/client/types.ts";
 import { byKey, type FleetKeys, type FleetStore, readFolder } from "./fleet-keys.ts";
+import { readStatusesAhead } from "./hosts.ts";
 
 /** Told which keys have changed. Undefined: any may have, or the watch has ended. */
 export type KeysListener = (keys: readonly string[] | undefined) => void;
@@ -57,7 +58,7 @@ export class LiveKeys implements AsyncDisposable {
   }
 
   async #read(): Promise<void> {
-    const { revision, kvs } = await readFolder(this.#store, `${this.#store.prefix}/`);
+    const { revision, kvs } = await readFolder(this.#store, `${this.#store.prefix}/`, readStatusesAhead);
     this.#keys = byKey(kvs);
     this.#revision = revision;
   }
