@@ -5,14 +5,8 @@ import type { KeyValue } from "../../store/client/types.ts";
 import { STATUS_KEY } from "../fleet/agent-key.ts";
 import type { KnownKeys } from "../fleet/fleet-keys.ts";
 import { byKey } from "../fleet/fleet-keys.ts";
-import {
-  type ConfigOutcome,
-  followsGroups,
-  listsMeantFor,
-  listsOf,
-  outcomeOf,
-  readStatus,
-} from "../fleet/hosts.ts";
+import { type ConfigOutcome, outcomeOf, readStatus } from "../fleet/hosts.ts";
+import { type SharedLists, sharedLists } from "../fleet/shared-lists.ts";
 import type { AgentTask } from "./agent-tasks.ts";
 import {
   type Finding,
@@ -53,15 +47,22 @@ export interface AgentReport {
   readonly list?: "gone" | "hidden";
 }
 
-/** The status keys of one identity. */
+/** The keys of one identity. */
 interface Folder {
-  status?: KeyValue;
+  hasSettings: boolean;
+  status: KeyValue | undefined;
   /** `status/<instance id>`: of agents that found the status key taken. */
   readonly rivals: KeyValue[];
 }
 
+/** One agent of an identity. `kv`: its status key. */
+interface Subject extends Pick<AgentReport, "id" | "state">, Readonly<Pick<Folder, "hasSettings">> {
+  readonly kv: KeyValue | undefined;
+}
+
 interface Context {
   readonly fleet: KnownKeys;
+  readonly lists: SharedLists;
   readonly listless: ListlessGroups;
   readonly nowMs: number;
 }
@@ -85,12 +86,14 @@ export function identityReports(
     const id = key.slice(start.length, key.indexOf("/", start.length));
     const kind = key.startsWith(start) && ids?.has(id) !== false ? kindOfKey(fleet.prefix, key) : undefined;
     if (kind === undefined) continue;
-    const folder = folders.get(id) ?? { rivals: [] };
+    const folder = folders.get(id) ?? { hasSettings: false, status: undefined, rivals: [] };
     folders.set(id, folder);
     if (kind === "rival") folder.rivals.push(kv);
     else if (kind === "status") folder.status = kv;
+    else folder.hasSettings = true;
   }
-  const context = { fleet, nowMs, listless: fleet.areGroupsHidden ? () => undefined : listlessGroups(fleet) };
+  const listless = fleet.areGroupsHidden ? () => undefined : listlessGroups(fleet);
+  const context = { fleet, nowMs, listless, lists: sharedLists(fleet) };
   const reports = new Map<string, readonly AgentReport[]>();
   for (const [id, folder] of folders) reports.set(id, folderReports(id, folder, context));
   return reports;
@@ -147,11 +150,12 @@ function kindOfKey(prefix: string, key: string): "setting" | "status" | "rival" 
   return isOfStatus && names.length === 3 ? "rival" : undefined;
 }
 
-function folderReports(id: string, { status, rivals }: Folder, context: Context): AgentReport[] {
-  const own = agentReport({ id, kv: status, state: status === undefined ? "absent" : "alive" }, context);
+function folderReports(id: string, { hasSettings, status, rivals }: Folder, context: Context): AgentReport[] {
+  const state = status === undefined ? "absent" : "alive";
+  const own = agentReport({ id, hasSettings, kv: status, state }, context);
   const contested = own.status?.details?.["identity-contested"];
   if (rivals.length === 0 && contested === undefined) return [own];
-  const duplicates = rivals.map((kv) => agentReport({ id, kv, state: "duplicate" }, context));
+  const duplicates = rivals.map((kv) => agentReport({ id, hasSettings, kv, state: "duplicate" }, context));
   const shared = duplicates.map(({ status: other }) => sharedIdentity(other));
   const problems = [...shared, ...own.problems];
   // The rival keys say more than the holder's own flag, and are newer.
@@ -168,14 +172,13 @@ function sharedIdentity(other: AgentStatus | undefined): string {
 }
 
 function agentReport(
-  { id, kv, state }: Pick<AgentReport, "id" | "state"> & { readonly kv: KeyValue | undefined },
-  { fleet, listless, nowMs }: Context,
+  { id, hasSettings, kv, state }: Subject,
+  { fleet, lists, listless, nowMs }: Context,
 ): AgentReport {
   const read = kv && readStatus(kv);
   const status = read === undefined || "unreadable" in read ? undefined : read;
   const host = { ip: id, status };
-  const wanted = listsOf(host, fleet);
-  const meant = followsGroups(host) ? wanted : listsMeantFor(host, fleet);
+  const { wanted, meant } = lists(host, hasSettings);
   const groups = meant.groups.filter((group) => group !== ALL);
   const { configRevision, configState } =
     fleet.areGroupsHidden && status?.groups !== undefined

@@ -90,7 +90,9 @@ const statuses = new WeakMap<KeyValue, ReturnType<typeof readStatus>>();
 
 /** The status in a key, or why there is none in it. */
 export function readStatus(kv: KeyValue): AgentStatus | { readonly unreadable: string } {
-  const status = statuses.get(kv) ?? parseStatus(kv.value);
+  const known = statuses.get(kv);
+  if (known !== undefined) return known;
+  const status = parseStatus(kv.value);
   statuses.set(kv, status);
   return status;
 }
