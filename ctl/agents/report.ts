@@ -5,14 +5,8 @@ import type { KeyValue } from "../../store/client/types.ts";
 import { STATUS_KEY } from "../fleet/agent-key.ts";
 import type { KnownKeys } from "../fleet/fleet-keys.ts";
 import { byKey } from "../fleet/fleet-keys.ts";
-import {
-  type ConfigOutcome,
-  followsGroups,
-  listsMeantFor,
-  listsOf,
-  outcomeOf,
-  readStatus,
-} from "../fleet/hosts.ts";
+import { type ConfigOutcome, outcomeOf, readStatus } from "../fleet/hosts.ts";
+import { type SharedLists, sharedLists } from "../fleet/shared-lists.ts";
 import type { AgentTask } from "./agent-tasks.ts";
 import {
   type Finding,
@@ -53,15 +47,22 @@ export interface AgentReport {
   readonly list?: "gone" | "hidden";
 }
 
-/** The status keys of one identity. */
+/** The keys of one identity. */
 interface Folder {
-  status?: KeyValue;
+  hasSettings: boolean;
+  status: KeyValue | undefined;
   /** `status/<instance id>`: of agents that found the status key taken. */
   readonly rivals: KeyValue[];
 }
 
+/** One agent of an identity. `kv`: its status key. */
+interface Subject extends Pick<AgentReport, "id" | "state">, Readonly<Pick<Folder, "hasSettings">> {
+  readonly kv: KeyValue | undefined;
+}
+
 interface Context {
   readonly fleet: KnownKeys;
+  readonly lists: SharedLists;
   readonly listless: ListlessGroups;
   readonly nowMs: number;
 }
@@ -85,13 +86,17 @@ export function identityReports(
     const id = key.slice(start.length, key.indexOf("/", start.length));
     const kind = key.startsWith(start) && ids?.has(id) !== false ? kindOfKey(fleet.prefix, key) : undefined;
     if (kind === undefined) continue;
-    const folder = folders.get(id) ?? { rivals: [] };
+    const folder = folders.get(id) ?? { hasSettings: false, status: undefined, rivals: [] };
     folders.set(id, folder);
     if (kind === "rival") folder.rivals.push(kv);
     else if (kind === "status") folder.status = kv;
+    else folder.hasSettings = true;
   }
-  const context = { fleet, nowMs, listless: fleet.areGroupsHidden ? () => undefined : listlessGroups(fleet) };
-  return new Map([...folders].map(([id, folder]) => [id, folderReports(id, folder, context)]));
+  const listless = fleet.areGroupsHidden ? () => undefined : listlessGroups(fleet);
+  const context = { fleet, nowMs, listless, lists: sharedLists(fleet) };
+  const reports = new Map<string, readonly AgentReport[]>();
+  for (const [id, folder] of folders) reports.set(id, folderReports(id, folder, context));
+  return reports;
 }
 
 /** As {@link fleetReport} has them. */
@@ -102,10 +107,11 @@ export function joinedReports(reports: ReadonlyMap<string, readonly AgentReport[
 }
 
 /** A machine that goes by another identity than its address is also shown under that address. */
-function withNewAddresses(reports: readonly AgentReport[]): AgentReport[] {
+function withNewAddresses(reports: AgentReport[]): AgentReport[] {
+  if (!reports.some(({ status }) => status?.flags.some(isOfNewAddress))) return reports;
   const byId = Map.groupBy(reports, ({ id }) => id);
   for (const { status } of reports) {
-    const flag = status?.flags.find((one) => one === "address-changed" || one === "own-config-unused");
+    const flag = status?.flags.find(isOfNewAddress);
     if (flag === undefined || status?.address === undefined) continue;
     const id = status.address;
     const [known, ...duplicates] = byId.get(id) ?? [];
@@ -131,23 +137,29 @@ function withNewAddresses(reports: readonly AgentReport[]): AgentReport[] {
   return [...byId.values()].flat();
 }
 
-function kindOfKey(prefix: string, key: string): "setting" | "status" | "rival" | undefined {
-  const setting = settingOfKey(prefix, key);
-  if (setting !== undefined) return "ip" in setting && !setting.isStaged ? "setting" : undefined;
-  const [id, name, instance, ...rest] = key.slice(prefix.length + 1).split("/");
-  if (id === "" || name !== STATUS_KEY || rest.length > 0) return undefined;
-  return instance === undefined ? "status" : "rival";
+function isOfNewAddress(flag: string): boolean {
+  return flag === "address-changed" || flag === "own-config-unused";
 }
 
-function folderReports(id: string, { status, rivals }: Folder, context: Context): AgentReport[] {
-  const duplicates = rivals.map((kv) => agentReport({ id, kv, state: "duplicate" }, context));
-  const own = agentReport({ id, kv: status, state: status === undefined ? "absent" : "alive" }, context);
+function kindOfKey(prefix: string, key: string): "setting" | "status" | "rival" | undefined {
+  const names = key.slice(prefix.length + 1).split("/");
+  const isOfStatus = names[0] !== "" && names[1] === STATUS_KEY;
+  if (isOfStatus && names.length === 2) return "status";
+  const setting = settingOfKey(prefix, key);
+  if (setting !== undefined) return "ip" in setting && !setting.isStaged ? "setting" : undefined;
+  return isOfStatus && names.length === 3 ? "rival" : undefined;
+}
+
+function folderReports(id: string, { hasSettings, status, rivals }: Folder, context: Context): AgentReport[] {
+  const state = status === undefined ? "absent" : "alive";
+  const own = agentReport({ id, hasSettings, kv: status, state }, context);
+  const contested = own.status?.details?.["identity-contested"];
+  if (rivals.length === 0 && contested === undefined) return [own];
+  const duplicates = rivals.map((kv) => agentReport({ id, hasSettings, kv, state: "duplicate" }, context));
   const shared = duplicates.map(({ status: other }) => sharedIdentity(other));
   const problems = [...shared, ...own.problems];
   // The rival keys say more than the holder's own flag, and are newer.
-  const others = own.findings.filter(
-    ({ problem }) => problem !== own.status?.details?.["identity-contested"],
-  );
+  const others = own.findings.filter(({ problem }) => problem !== contested);
   const findings = worstFirst([...shared.map((problem) => finding(problem)), ...others]);
   return [{ ...own, problems, findings }, ...duplicates];
 }
@@ -160,16 +172,15 @@ function sharedIdentity(other: AgentStatus | undefined): string {
 }
 
 function agentReport(
-  { id, kv, state }: Pick<AgentReport, "id" | "state"> & { readonly kv: KeyValue | undefined },
-  { fleet, listless, nowMs }: Context,
+  { id, hasSettings, kv, state }: Subject,
+  { fleet, lists, listless, nowMs }: Context,
 ): AgentReport {
   const read = kv && readStatus(kv);
   const status = read === undefined || "unreadable" in read ? undefined : read;
   const host = { ip: id, status };
-  const wanted = listsOf(host, fleet);
-  const meant = followsGroups(host) ? wanted : listsMeantFor(host, fleet);
+  const { wanted, meant } = lists(host, hasSettings);
   const groups = meant.groups.filter((group) => group !== ALL);
-  const config =
+  const { configRevision, configState } =
     fleet.areGroupsHidden && status?.groups !== undefined
       ? configAsTold(status, wanted)
       : { configRevision: wanted.revision || undefined, configState: outcomeOf(host, wanted) };
@@ -177,13 +188,14 @@ function agentReport(
   const unreadable =
     read !== undefined && "unreadable" in read ? [`Cannot read its status: ${read.unreadable}`] : [];
   const further = [...unreadable, ...groupProblems({ status, meant }, listless)];
+  const hasNews = status !== undefined && !isQuiet(status);
   const findings = worstFirst([
     ...lifeFindings({ state, ageMs, hasGroupsKey: wanted.membership !== undefined }),
-    ...(status === undefined ? [] : statusFindings(status)),
+    ...(hasNews ? statusFindings(status) : []),
     ...further.map((problem) => finding(problem)),
   ]);
-  const problems = [...(status === undefined ? [] : problemsOf(status)), ...further];
-  return { id, state, groups, ...config, status, ageMs, problems, findings };
+  const problems = [...(hasNews ? problemsOf(status) : []), ...further];
+  return { id, state, groups, configRevision, configState, status, ageMs, problems, findings };
 }
 
 /** Without the lists of the groups no digest can be compared. The agent is believed, unless one of its `own` keys is newer. */
@@ -196,6 +208,11 @@ function configAsTold(
   const told = failed?.revision ?? applied;
   if (told < own.revision) return { configRevision: own.revision, configState: "waiting" };
   return { configRevision: told, configState: failed === undefined ? "applied" : "refused" };
+}
+
+/** Nothing in it can make a problem or a finding. Most statuses of a fleet are like that. */
+function isQuiet({ config, flags, losses, worst }: AgentStatus): boolean {
+  return !(config.failed || config.warnings?.length || flags.length || losses?.length || worst.length);
 }
 
 function problemsOf(status: AgentStatus): string[] {
