@@ -1,4 +1,13 @@
-import { type Document, isAlias, isScalar, type Node, Scalar, visit, type YAMLParseError } from "yaml";
+import {
+  type Document,
+  isAlias,
+  isCollection,
+  isScalar,
+  type Node,
+  Scalar,
+  visit,
+  type YAMLParseError,
+} from "yaml";
 import { codePointName } from "./code-point.ts";
 import { missingBlank } from "./missing-blank.ts";
 import { readingsOfGrouped } from "./spelled-number.ts";
@@ -17,6 +26,16 @@ const INVISIBLE =
 
 const ALIAS =
   '* at the beginning of a value is YAML\'s sign for an alias: put the value in quotes, as in "*.log"';
+
+const TAB = "a tab does not count as indentation: type blanks instead";
+/** What the parser says when a line does not begin where it seems to. */
+const LAYOUT_ERRORS: readonly YAMLParseError["code"][] = [
+  "UNEXPECTED_TOKEN",
+  "BAD_INDENT",
+  "MISSING_CHAR",
+  "MULTILINE_IMPLICIT_KEY",
+  "BLOCK_AS_IMPLICIT_KEY",
+];
 
 /** `password: !abc`, of which YAML makes an empty text: `!abc` would be the kind of the value. */
 export function unknownTag(document: Document.Parsed, text: string): YamlMistake | undefined {
@@ -61,9 +80,11 @@ export function valueMistake(node: Node, document: Document): string | undefined
   if (OPENING_QUOTES.test(source) && CLOSING_QUOTES.test(source))
     return `the quotes ${source.at(0)} and ${source.at(-1)} are letters in YAML: type " instead`;
   const [invisible] = INVISIBLE.exec(source) ?? [];
-  return invisible === undefined
-    ? undefined
-    : `an invisible character (${codePointName(invisible)}) is here: delete it`;
+  return invisible === undefined ? undefined : invisibleSentence(invisible);
+}
+
+function invisibleSentence(char: string): string {
+  return `an invisible character (${codePointName(char)}) is here: delete it`;
 }
 
 /** `10.000`, which is 10 in YAML. */
@@ -80,6 +101,8 @@ export function yamlMistake(error: YAMLParseError, text: string, document: Docum
     const sentence = "% at the beginning of a line is YAML's sign for a directive: put the text in quotes";
     return { offset: directive.pos[0], sentence };
   }
+  const unseen = unseenIndentation(error, text, document);
+  if (unseen !== undefined) return unseen;
   const [offset] = error.pos;
   const at = (sentence: string): YamlMistake => ({ offset, sentence });
   const char = text[offset] ?? "";
@@ -89,7 +112,7 @@ export function yamlMistake(error: YAMLParseError, text: string, document: Docum
     case "BAD_ALIAS":
       return at(ALIAS);
     case "TAB_AS_INDENT":
-      return at("a tab does not count as indentation: type blanks instead");
+      return at(TAB);
     case "BAD_DQ_ESCAPE":
       return at(`in double quotes a backslash is written twice (\\\\), in single quotes once`);
     case "BAD_INDENT":
@@ -113,6 +136,36 @@ export function yamlMistake(error: YAMLParseError, text: string, document: Docum
     default:
       return at(error.message);
   }
+}
+
+/** A tab, or the byte order mark of a file that was joined to another, in front of a line of the error. Nobody sees either. */
+function unseenIndentation(
+  { code, pos: [start, end] }: YAMLParseError,
+  text: string,
+  document: Document,
+): YamlMistake | undefined {
+  if (!LAYOUT_ERRORS.includes(code)) return undefined;
+  const lineStart = text.slice(0, start).lastIndexOf("\n") + 1;
+  const lineEnd = `${text}\n`.indexOf("\n", end);
+  const found = /^( *)([\t\ufeff])(?=[^\S\n]*[^\s#])/m.exec(text.slice(lineStart, lineEnd));
+  if (found === null) return undefined;
+  const [, blanks = "", char = ""] = found;
+  const offset = lineStart + found.index + blanks.length;
+  if (char !== "\t") return { offset, sentence: invisibleSentence(char) };
+  return allowsTabAt(document, offset) ? undefined : { offset, sentence: TAB };
+}
+
+/** Between brackets, as in JSON, between quotes, and in a block of text. */
+function allowsTabAt(document: Document, offset: number): boolean {
+  let isAllowed = false;
+  visit(document, {
+    Node: (_, node) => {
+      const [start = 0, end = 0] = node.range ?? [];
+      const isEnclosed = isCollection(node) ? node.flow : isScalar(node) && node.type !== Scalar.PLAIN;
+      if (isEnclosed && start < offset && offset < end) isAllowed = true;
+    },
+  });
+  return isAllowed;
 }
 
 /** The parser is lost here for many reasons; the line shows which. */

@@ -31,6 +31,8 @@ export interface YamlText {
   namesAt(path: readonly PropertyKey[]): readonly string[];
 }
 
+/** The parser takes one for a column, and then misreads a list. */
+const BYTE_ORDER_MARKS = /^\ufeff+/;
 /** Blanks of typesetting: YAML takes them for letters, people see indentation. */
 const WIDE_BLANKS = /[\u00a0\u2000-\u200a\u202f\u205f\u3000]/g;
 /** A line's indentation, the dashes of a list, a field's name and the blanks before its value; or the blanks that end a line. */
@@ -45,8 +47,10 @@ export function readYaml(
   written: string,
   { keepsSpelling, valuesMax }: { readonly keepsSpelling: boolean; readonly valuesMax?: number },
 ): YamlText | { readonly problem: string } {
-  // Of the same length, so that places stay true.
-  const text = written.replace(LAYOUT, (layout) => layout.replace(WIDE_BLANKS, " "));
+  // Of the same length as in an editor, so that places stay true.
+  const text = written
+    .replace(BYTE_ORDER_MARKS, "")
+    .replace(LAYOUT, (layout) => layout.replace(WIDE_BLANKS, " "));
   const lines = new LineCounter();
   const placed = (offset: number, sentence: string) => {
     const { line, col } = lines.linePos(offset);

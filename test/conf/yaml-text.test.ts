@@ -22,6 +22,21 @@ suite("readYaml()", () => {
     ["% at the start of a line", "%h\nip: a\n", /^line 1, column 1: .* sign for a directive/],
     ["!", "ip: !a\n", /^line 1, column 5: .* sign for a tag: put the value in quotes$/],
     ["a template that was not filled in", "ip: {{ ip }}\n", /^line 1, column 6: .* fill in the template$/],
+    ["a tab in a list", "- path: /a\n\ttopic: a\n", /^line 2, column 1: .* a tab does not count/],
+    [
+      "a tab behind blanks",
+      "web:\n  - path: /a\n  \ttopic: a\n",
+      /^line 3, column 3: .* a tab does not count/,
+    ],
+    [
+      "a tab behind enough blanks",
+      "- path: /a\n  \ttopic: a\n",
+      /^line 2, column 3: .* a tab does not count/,
+    ],
+    ["a mistake in JSON with tabs", '[\n\t{"a": "b" "c"}\n]', /^line 2, (?!.*a tab)/],
+    ["an open quote before a tab", 'a: "b\n  \tc\n', /never closed$/],
+    ["two files that were joined", "- a: 1\n\ufeff- a: 2\n", /^line 2, column 1: .*U\+FEFF.* delete it$/],
+    ["a byte order mark behind a comment", "# a\n\ufeff- a: 1\n  b: 2\n", /^line 2, column 1: .*U\+FEFF/],
     ["a tab", "sink:\n\ttype: file\n", /^line 2, column 1: .* a tab does not count as indentation/],
     ["no blank after a colon", "http: off\nip:a\n", /^line 2, column 1: .* write "ip: " and the value$/],
     [
@@ -133,4 +148,9 @@ suite("readYaml() with valuesMax", () => {
     const yaml = large("a: {b: 1, 10: 1, 2: 1}\n");
     assert.deepEqual("value" in yaml && yaml.namesAt(["a"]), ["b", "10", "2"]);
   });
+});
+
+test("readYaml() takes a list behind byte order marks", () => {
+  for (const marks of ["\ufeff", "\ufeff\ufeff"])
+    assert.deepEqual(valueIn(`${marks}- a: x\n  b: y\n`), [{ a: "x", b: "y" }]);
 });

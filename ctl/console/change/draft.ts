@@ -13,7 +13,6 @@ import { settingOf } from "./target.ts";
 /** With those that aliases repeat. */
 const VALUES_MAX = 200_000;
 const PLACE = /^line (\d+), column \d+: /;
-const BYTE_ORDER_MARK = /^\ufeff/;
 const OWNER = /^(?:group|host) [^\s,]+, /;
 
 /** A value that cannot be read is shown as it is, so that it can be mended. */
@@ -36,22 +35,12 @@ export function readDraft({ target, text }: Draft): SettingWish | { readonly mis
     const names = orProblem(() => parseGroupNames(Buffer.from(text)));
     return "problem" in names ? mistake(names.problem) : { setting, items: names.value, placeOf: () => "" };
   }
-  const yaml = readYaml(text.replace(BYTE_ORDER_MARK, ""), { keepsSpelling: true, valuesMax: VALUES_MAX });
-  if ("problem" in yaml) return { mistake: yamlFinding(yaml.problem, text) };
+  const yaml = readYaml(text, { keepsSpelling: true, valuesMax: VALUES_MAX });
+  if ("problem" in yaml) return mistake(yaml.problem);
   const placeOf = (path: readonly PropertyKey[]) => yaml.placeOf(path) ?? "line 1, column 1";
   if (Array.isArray(yaml.value)) return { setting, items: yaml.value, placeOf };
   if (yaml.value === null) return mistake("the text is empty: add an entry, or write [] to ship nothing");
   return mistake(`${placeOf([])}: this is no list: begin each entry with a dash, as in "- path: …"`);
-}
-
-/** The parser has many words for a line that a tab indents, and a person cannot see the tab. JSON may have tabs. */
-function yamlFinding(problem: string, text: string): Finding {
-  const found = findingOf(problem);
-  const isJson = /^\s*[[{]/.test(text);
-  const hasTab = found.line !== null && /^ *\t/.test(text.split("\n")[found.line - 1] ?? "");
-  return hasTab && !isJson
-    ? { ...found, text: "a tab does not count as indentation: type blanks instead" }
-    : found;
 }
 
 /** A sentence of the plan, with the line that it is about. The editor has one list, so the sentence need not name it. */

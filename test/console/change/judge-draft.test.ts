@@ -34,7 +34,7 @@ for (const [what, text, line, words] of [
   ["a missing field", `${A}\n- path: /var/log/b.log\n`, 4, /"topic"/],
   ["a path twice", `${A}${A}`, 3, /same path/],
   ["broken YAML", `${A}- path: /b\n topic: b\n`, 4, /not YAML/],
-  ["a tab", "- path: /a\n\ttopic: a\n", 2, /^a tab does not count/],
+  ["a tab", "- path: /a\n\ttopic: a\n", 2, /^not YAML: a tab does not count/],
   ["pasted JSON", '[\n  {"path": "/var/log/a.log",\n   "topic": "a b"}\n]', 3, /"topic"/],
   ["an entry without its dash", "path: /a\ntopic: a\n", 1, /begin each entry with a dash/],
   ["a text of comments alone", "# nothing\n", null, /write \[\] to ship nothing/],
