@@ -12,7 +12,10 @@ import {
 } from "../protocol/store.ts";
 
 export interface StoreFacts {
+  /** None: the store has not named them yet. */
   readonly members: readonly MemberFacts[];
+  /** Where the console asks. */
+  readonly endpoints: readonly string[];
   readonly alarms: readonly Alarm[];
   readonly certificates: readonly CertificateFacts[];
   readonly hasTls: boolean;
@@ -43,6 +46,7 @@ export function judgeStore(facts: StoreFacts): StoreMessage {
     .map((certificate) => certificateRow(certificate, nowMs))
     .sort((a, b) => a.expiresAtMs - b.expiresAtMs);
   const troubles = [
+    ...outageTroubles(facts),
     ...leaderTroubles(facts.members),
     ...alarmTroubles(facts.alarms, members),
     ...members.flatMap(memberTroubles),
@@ -86,6 +90,12 @@ function certificateRow(certificate: CertificateFacts, nowMs: number): Certifica
   const { name, urls, toMs } = certificate;
   const unexpired = isRenewalLate(certificate, nowMs) ? "due" : "valid";
   return { name, urls, expiresAtMs: toMs, state: toMs < nowMs ? "expired" : unexpired };
+}
+
+function outageTroubles({ members, endpoints }: StoreFacts): StoreTrouble[] {
+  if (members.length > 0) return [];
+  const next = `See whether they run, and whether the console's machine reaches ${endpoints.join(", ")}.`;
+  return [{ isUrgent: true, problem: "No member of the store answers", next }];
 }
 
 /** A member that the console cannot reach may well lead, so the others are believed. */

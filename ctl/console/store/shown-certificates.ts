@@ -3,25 +3,57 @@ import { once } from "node:events";
 import { isIP } from "node:net";
 import { connect } from "node:tls";
 import { chainOf, lifeOf } from "../../../base/certificate-chain.ts";
+import type { Clock } from "../../../base/clock.ts";
+import { withoutBrackets } from "../../../base/host-port.ts";
 import type { CertificateFacts } from "./judge-store.ts";
 
-/** The certificates that these `https://` addresses show, each one once. An address that shows none before the signal is left out. */
-export async function shownCertificates(
-  urls: readonly string[],
-  signal: AbortSignal,
-): Promise<CertificateFacts[]> {
-  const chains = await Promise.all(
-    urls.map(async (url) => (await chainAt(url, signal).catch(() => [])).map((one) => ({ url, one }))),
-  );
-  return [...Map.groupBy(chains.flat(), ({ one }) => one.fingerprint256).values()].map((places) => ({
-    ...lifeOf(places[0]!.one),
-    urls: places.map(({ url }) => url),
-  }));
+/** A member may log each handshake that brings no certificate. */
+export const ASK_AGAIN_MS = 300_000;
+export const ASK_SILENT_AGAIN_MS = 30_000;
+
+interface Shown {
+  readonly chain: readonly X509Certificate[];
+  readonly askAtMs: number;
+}
+
+/** The certificates that `https://` addresses have last shown. */
+export class ShownCertificates {
+  readonly #clock: Clock;
+  #byUrl = new Map<string, Shown>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Each certificate once. An address that shows none before the signal keeps what it has shown: that may be why it is down. */
+  async at(urls: readonly string[], signal: AbortSignal): Promise<CertificateFacts[]> {
+    this.#byUrl = new Map(
+      await Promise.all(urls.map(async (url) => [url, await this.#ask(url, signal)] as const)),
+    );
+    const facts = new Map<string, CertificateFacts>();
+    for (const [url, { chain }] of this.#byUrl) {
+      for (const one of chain) {
+        const others = facts.get(one.fingerprint256)?.urls ?? [];
+        facts.set(one.fingerprint256, { ...lifeOf(one), urls: [...others, url] });
+      }
+    }
+    return [...facts.values()];
+  }
+
+  async #ask(url: string, signal: AbortSignal): Promise<Shown> {
+    const known = this.#byUrl.get(url);
+    const nowMs = this.#clock.monotonicMs();
+    if (known !== undefined && nowMs < known.askAtMs) return known;
+    return chainAt(url, signal).then(
+      (chain) => ({ chain, askAtMs: nowMs + ASK_AGAIN_MS }),
+      () => ({ chain: known?.chain ?? [], askAtMs: nowMs + ASK_SILENT_AGAIN_MS }),
+    );
+  }
 }
 
 async function chainAt(url: string, signal: AbortSignal): Promise<readonly X509Certificate[]> {
   const { hostname, port } = new URL(url);
-  const host = hostname.replace(/^\[|\]$/g, "");
+  const host = withoutBrackets(hostname);
   // An expired certificate is the one to show. Nothing is sent on this connection.
   const unchecked = { rejectUnauthorized: false, ...(isIP(host) === 0 && { servername: host }) };
   const socket = connect({

@@ -2,49 +2,62 @@ import { sleepUnlessAborted } from "../../../base/clock.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { Alarm, MemberInfo } from "../../../store/client/results.ts";
 import type { Part, Visit } from "../http/part.ts";
+import { isStoreAway } from "../http/refusal.ts";
 import type { StoreMessage } from "../protocol/store.ts";
-import { type CertificateFacts, judgeStore, type MemberFacts } from "./judge-store.ts";
-import { shownCertificates } from "./shown-certificates.ts";
+import { judgeStore, type MemberFacts } from "./judge-store.ts";
+import { ShownCertificates } from "./shown-certificates.ts";
 
 const ASK_EVERY_MS = 2_000;
 /** One member that hangs holds the view up for so long. */
 const ANSWER_MS_MAX = 3_000;
-/** A member may log each handshake that brings no certificate. */
-const CERTIFICATES_EVERY_MS = 300_000;
 
 /** The view Store. */
 export function storePart(): Part {
   return { topics: { store: storeTopic } };
 }
 
-/** It goes on with the members that it knew while the store is away: then it is needed most. */
+/** It goes on while the store is away, with the members that it knew, if any: then it is needed most. */
 async function* storeTopic(visit: Visit): AsyncGenerator<StoreMessage> {
-  const { client, clock, signal } = visit;
-  let { members: known } = await client.memberList({ linearizable: false, signal });
+  const { client, clock, endpoints, signal } = visit;
+  const shown = new ShownCertificates(clock);
+  let known: readonly MemberInfo[] = [];
   let alarms: readonly Alarm[] = [];
-  let certificates: readonly CertificateFacts[] = [];
-  for (let peekAtMs = 0; !signal.aborted; await sleepUnlessAborted(clock, ASK_EVERY_MS, { signal })) {
-    const soon = { signal: AbortSignal.any([signal, AbortSignal.timeout(ANSWER_MS_MAX)]) };
-    const urls = new Set([
-      ...visit.endpoints,
-      ...known.flatMap((one) => [...one.clientUrls, ...one.peerUrls]),
-    ]);
+  for (; !signal.aborted; await sleepUnlessAborted(clock, ASK_EVERY_MS, { signal })) {
+    if (known.length === 0) known = await firstMembers(visit);
+    const soon = { signal: inTime(signal) };
+    const urls = new Set([...endpoints, ...known.flatMap((one) => [...one.clientUrls, ...one.peerUrls])]);
     const secure = [...urls].filter(hasTls);
-    const isPeekDue = clock.monotonicMs() >= peekAtMs;
-    if (isPeekDue) peekAtMs = clock.monotonicMs() + CERTIFICATES_EVERY_MS;
-    const [members, listed, raised, shown] = await Promise.all([
+    const [members, listed, raised, certificates] = await Promise.all([
       askMembers({ ...visit, ...soon }, known),
       client.memberList({ linearizable: false, ...soon }).catch(() => undefined),
       client.alarms(soon).catch(() => undefined),
-      isPeekDue ? shownCertificates(secure, soon.signal) : undefined,
+      shown.at(secure, soon.signal),
     ]);
-    [known, alarms, certificates] = [
-      listed?.members ?? known,
-      raised?.alarms ?? alarms,
-      shown ?? certificates,
-    ];
-    yield judgeStore({ members, alarms, certificates, hasTls: secure.length > 0, nowMs: clock.wallMs() });
+    [known, alarms] = [listed?.members ?? known, raised?.alarms ?? alarms];
+    yield judgeStore({
+      members,
+      endpoints,
+      alarms,
+      certificates,
+      hasTls: secure.length > 0,
+      nowMs: clock.wallMs(),
+    });
   }
+}
+
+/** None while the store is away. Throws its other failures, such as a missing right. */
+async function firstMembers(visit: Visit): Promise<readonly MemberInfo[]> {
+  const signal = inTime(visit.signal);
+  try {
+    return (await visit.client.memberList({ linearizable: false, signal })).members;
+  } catch (error) {
+    if (signal.aborted || isStoreAway(error)) return [];
+    throw error;
+  }
+}
+
+function inTime(signal: AbortSignal): AbortSignal {
+  return AbortSignal.any([signal, AbortSignal.timeout(ANSWER_MS_MAX)]);
 }
 
 /** What a member advertises may not be reachable from here, so the console's own endpoints are asked too. Each answer says whose it is. */

@@ -15,7 +15,15 @@ function member(id: bigint, told: Partial<StatusResult> | "silent" = {}): Member
 }
 
 const judged = (facts: Partial<StoreFacts>) =>
-  judgeStore({ members: [], alarms: [], certificates: [], hasTls: false, nowMs: 0, ...facts });
+  judgeStore({
+    members: [member(1n)],
+    alarms: [],
+    certificates: [],
+    endpoints: [],
+    hasTls: false,
+    nowMs: 0,
+    ...facts,
+  });
 const problems = (facts: Partial<StoreFacts>) => judged(facts).troubles.map(({ problem }) => problem);
 
 test("judgeStore() tells the urgent first: an alarm and a silent member, then size and lag", () => {

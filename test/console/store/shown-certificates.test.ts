@@ -2,11 +2,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createServer } from "node:tls";
 import { listenOn } from "../../../base/listen.ts";
-import { shownCertificates } from "../../../ctl/console/store/shown-certificates.ts";
+import {
+  ASK_AGAIN_MS,
+  ASK_SILENT_AGAIN_MS,
+  ShownCertificates,
+} from "../../../ctl/console/store/shown-certificates.ts";
 import { Authority } from "../../store/tls/tls-bed.ts";
+import { ManualClock } from "../../support/manual-clock.ts";
 import { freePort } from "../../support/process.ts";
 
-test("shownCertificates() names a certificate once for its addresses, also where clients need one too", async () => {
+test("ShownCertificates.at() names a certificate once for its addresses, also where clients need one too", async () => {
   const options = { ...(await Authority.make()).contents("members/m1"), requestCert: true };
   await using first = createServer(options);
   await using second = createServer(options);
@@ -14,7 +19,26 @@ test("shownCertificates() names a certificate once for its addresses, also where
     [first, second].map((one) => listenOn(one, { host: "127.0.0.1", port: 0 })),
   );
   const urls = [...ports, await freePort()].map((port) => `https://127.0.0.1:${port}`);
-  const [own, authority, ...more] = await shownCertificates(urls, new AbortController().signal);
+  const [own, authority, ...more] = await new ShownCertificates(new ManualClock()).at(
+    urls,
+    new AbortController().signal,
+  );
   assert.deepEqual([own?.name, own?.urls, more], ["CN=logstore-member", urls.slice(0, 2), []]);
   assert.ok(authority !== undefined && authority.toMs > Date.now());
+});
+
+test("ShownCertificates.at() keeps what an address has shown when a look times out, and asks a silent one sooner", async () => {
+  await using server = createServer((await Authority.make()).contents("members/m1"));
+  const urls = [`https://127.0.0.1:${await listenOn(server, { host: "127.0.0.1", port: 0 })}`];
+  const clock = new ManualClock();
+  const shown = new ShownCertificates(clock);
+  const { signal } = new AbortController();
+  assert.deepEqual(await shown.at(urls, AbortSignal.abort()), []);
+  assert.deepEqual(await shown.at(urls, signal), []);
+  clock.advance(ASK_SILENT_AGAIN_MS);
+  const known = await shown.at(urls, signal);
+  assert.equal(known[0]?.name, "CN=logstore-member");
+  clock.advance(ASK_AGAIN_MS);
+  assert.deepEqual(await shown.at(urls, AbortSignal.abort()), known);
+  assert.deepEqual(await shown.at([], signal), []);
 });

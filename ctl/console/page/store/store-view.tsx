@@ -43,13 +43,15 @@ export function StoreView() {
         </Notice>
       ))}
       <Summary members={members} />
-      <Card title="Members" isFlush>
-        <ul class="members">
-          {members.map((member) => (
-            <Member key={member.id} {...member} />
-          ))}
-        </ul>
-      </Card>
+      {members.length > 0 && (
+        <Card title="Members" isFlush>
+          <ul class="members">
+            {members.map((member) => (
+              <Member key={member.id} {...member} />
+            ))}
+          </ul>
+        </Card>
+      )}
       <Certificates {...store} />
     </>
   );
