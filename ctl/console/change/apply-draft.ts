@@ -1,5 +1,6 @@
 import { keyOfSetting } from "../../../conf/fleet/keys.ts";
-import { readFleetKeys } from "../../fleet/fleet-keys.ts";
+import { type FleetKeys, readFleetKeys } from "../../fleet/fleet-keys.ts";
+import type { Change } from "../../plan/changes.ts";
 import { applyChanges, type ChangeRequest, finishLeftovers } from "../../rollout/engine/engine.ts";
 import { DEFAULT_GATES } from "../../rollout/gates/gates.ts";
 import {
@@ -14,14 +15,15 @@ import type { Pace } from "../../rollout/keys/records.ts";
 import type { Visit } from "../http/part.ts";
 import { Refusal } from "../http/refusal.ts";
 import type { Applied, Apply } from "../protocol/change.ts";
+import type { Breather } from "./breather.ts";
 import { checkDraft, reviewDraft } from "./judge-draft.ts";
 import { inBackground, toTheEnd } from "./steering.ts";
 import { settingOf } from "./target.ts";
 
 /** Throws Refusal, and what the client throws. */
-export async function applyDraft(visit: Visit, apply: Apply): Promise<Applied> {
+export async function applyDraft(visit: Visit, apply: Apply, breather: Breather): Promise<Applied> {
   const pace = apply.pace && paceOf(apply.pace);
-  const request = await requestOf(visit, apply);
+  const request = await requestOf(visit, apply, breather);
   if (pace !== null) {
     await inBackground(visit, (ports) => applyChanges(ports, { ...request, pace }));
     return { revision: null, warning: bakeWarning(pace.bakeMs) ?? null };
@@ -32,7 +34,7 @@ export async function applyDraft(visit: Visit, apply: Apply): Promise<Applied> {
 }
 
 /** It rests on a read, because a watch may be behind without a sign. */
-async function requestOf(visit: Visit, apply: Apply): Promise<ChangeRequest> {
+async function requestOf(visit: Visit, apply: Apply, breather: Breather): Promise<ChangeRequest> {
   // A store that is away fails this at once. The engine would wait for it, and apply when nobody expects that any more.
   const before = await readFleetKeys(visit);
   const fleet = (await toTheEnd(visit, finishLeftovers)) === undefined ? before : await readFleetKeys(visit);
@@ -42,12 +44,17 @@ async function requestOf(visit: Visit, apply: Apply): Promise<ChangeRequest> {
       "conflict",
       "Somebody has changed this while you were editing. Look at their change first.",
     );
+  const change = await breather.run(visit, () => soundChange(apply, fleet));
+  // The person has seen this very value, also if it was put by hand.
+  return { fleet, changes: [change], message: apply.reason, overwrite: true };
+}
+
+function soundChange(apply: Apply, fleet: FleetKeys): Change {
   const { checked, sound } = checkDraft(apply, fleet);
   const [mistake] = (sound === undefined ? checked : reviewDraft(sound, fleet)).mistakes;
   if (mistake !== undefined) throw new Refusal("invalid", mistake.text);
   if (sound === undefined) throw new Refusal("invalid", "The store says the same already.");
-  // The person has seen this very value, also if it was put by hand.
-  return { fleet, changes: [sound.change], message: apply.reason, overwrite: true };
+  return sound.change;
 }
 
 function paceOf(written: NonNullable<Apply["pace"]>): Pace {

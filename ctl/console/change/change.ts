@@ -45,7 +45,7 @@ export function changePart(): Part {
       }),
       "change/review": action(draftSchema, (visit, draft) => review(visit, draft, reviewing)),
       "change/matches": action(matchesSchema, matches),
-      "change/apply": action(applySchema, applyDraft),
+      "change/apply": action(applySchema, (visit, apply) => applyDraft(visit, apply, reviewing)),
       "change/pause": action(rolloutSchema, async (visit, { id }) => {
         await toTheEnd(visit, (ports) => pauseRollout(ports, id));
       }),

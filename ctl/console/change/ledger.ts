@@ -7,10 +7,10 @@ import { type History, readEdits, readHistory } from "../../rollout/history/hist
 import type { Ports } from "../../rollout/keys/ports.ts";
 import { type Edit, type RolloutState, rolloutKeys } from "../../rollout/keys/records.ts";
 import { readStanding, type Standing } from "../../rollout/keys/seat.ts";
-import { PHASES } from "../../rollout/terminal/status.ts";
 import type { ChangeMessage, Rollout, Target } from "../protocol/change.ts";
 import { differenceLines } from "./differences.ts";
 import { historyOf } from "./moments.ts";
+import { noteOf } from "./rollout-words.ts";
 import { settingOf, someHosts } from "./target.ts";
 
 interface Running {
@@ -46,8 +46,8 @@ export class Ledger {
 
   /** A put by hand shows in the history too. */
   noteKeys(keys: readonly string[] | undefined): void {
-    if (keys?.some((key) => settingOfKey(this.#ports.prefix, key)?.isStaged === false) !== false)
-      this.#told = undefined;
+    const isPlainSetting = (key: string) => settingOfKey(this.#ports.prefix, key)?.isStaged === false;
+    if (keys === undefined || keys.some(isPlainSetting)) this.#told = undefined;
   }
 
   /** Resolves with what tells the page's parts from the keys of the fleet. Throws what the client throws, but for a missing right. */
@@ -119,15 +119,12 @@ export class Ledger {
     { running, fleet }: { readonly running: Running; readonly fleet: FleetKeys },
   ): Rollout | undefined {
     if (state === undefined) return undefined;
-    const { change, phase, pace, reaches, paused, why } = state;
+    const { change, phase, pace, reaches, paused } = state;
     const key = this.#target && keyOfSetting(fleet.prefix, settingOf(this.#target));
     const hosts =
       phase === "stepping"
         ? hostsByState(running.lookout.look(fleet, { reaches, nowMs: 0 }).hosts)
         : undefined;
-    const isInStep = phase === "stepping" && reaches.length > 0;
-    // The page does not use the word "bake".
-    const note = steerer?.note.replace("baking for", "watching the reached hosts for") ?? "";
     return {
       id: change.id,
       user: change.user,
@@ -138,8 +135,8 @@ export class Ledger {
       isOfTarget: running.edits.some((edit) => edit.key === key),
       steps: pace?.steps ?? [],
       begun: (reaches.at(-1)?.step ?? -1) + 1,
-      stepAt: (isInStep && reaches.at(-1)?.at) || null,
-      note: why ?? (isInStep ? note : (phase === "stepping" && note) || PHASES[phase].now),
+      stepAt: phase === "stepping" ? (reaches.at(-1)?.at ?? null) : null,
+      note: noteOf(state, steerer?.note ?? ""),
       pausedBy: paused?.user ?? null,
       steerer: steerer?.user ?? null,
       isOpen: phase === "staging" || phase === "stepping",

@@ -6,6 +6,7 @@ import { type HandEdit, momentsOf, type Moment as Past, timelineOf } from "../..
 import type { ChangeMessage, Moment, Target } from "../protocol/change.ts";
 import { differenceLines } from "./differences.ts";
 import { draftText } from "./draft.ts";
+import { withPageTimes } from "./rollout-words.ts";
 import { settingOf, targetOf } from "./target.ts";
 
 const MOMENTS_MAX = 30;
@@ -21,12 +22,16 @@ export function historyOf(
   const timeline = timelineOf(history, fleet);
   const owner = target && (target.kind === "group" ? { group: target.name } : { host: target.name });
   const all = owner === undefined ? timeline : momentsOf(prefix, timeline, owner);
-  const moments = all.slice(-MOMENTS_MAX).map((past) => ({
-    ...factsOf(prefix, past),
-    difference: differenceLines(prefix, past.edits),
-    target: onlyTarget(prefix, past),
-    draft: target === undefined ? null : draftOf(past, { prefix, target }),
-  }));
+  const moments = all.slice(-MOMENTS_MAX).map((past) => {
+    const facts = factsOf(prefix, past);
+    return {
+      ...facts,
+      why: facts.why && withPageTimes(facts.why),
+      difference: differenceLines(prefix, past.edits),
+      target: onlyTarget(prefix, past),
+      draft: target === undefined ? null : draftOf(past, { prefix, target }),
+    };
+  });
   return { moments: moments.reverse(), older: all.length - moments.length };
 }
 

@@ -11,8 +11,10 @@ import { Authority } from "../../store/tls/tls-bed.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { freePort } from "../../support/process.ts";
 
+const files = (await Authority.make()).contents("members/m1");
+
 test("ShownCertificates.at() names a certificate once for its addresses, also where clients need one too", async () => {
-  const options = { ...(await Authority.make()).contents("members/m1"), requestCert: true };
+  const options = { ...files, requestCert: true };
   await using first = createServer(options);
   await using second = createServer(options);
   const ports = await Promise.all(
@@ -28,7 +30,7 @@ test("ShownCertificates.at() names a certificate once for its addresses, also wh
 });
 
 test("ShownCertificates.at() keeps what an address has shown when a look times out, and asks a silent one sooner", async () => {
-  await using server = createServer((await Authority.make()).contents("members/m1"));
+  await using server = createServer(files);
   const urls = [`https://127.0.0.1:${await listenOn(server, { host: "127.0.0.1", port: 0 })}`];
   const clock = new ManualClock();
   const shown = new ShownCertificates(clock);
