@@ -1,4 +1,4 @@
-import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { untilAborted } from "../../../base/until-aborted.ts";
 import {
@@ -7,6 +7,7 @@ import {
   TAIL_ROW_BYTES_MAX,
   type TailItem,
 } from "../../../conf/fleet/tail-question.ts";
+import { hasHash } from "../http/secret-hash.ts";
 
 /** An agent may call before its answer has come from the store. It waits so long for that. */
 const HASH_WAIT_MS = 5_000;
@@ -66,9 +67,8 @@ async function knowsSecret({ headers }: IncomingMessage, place: Place): Promise<
   const secret = /^Bearer (\S+)$/.exec(headers.authorization ?? "")?.[1];
   if (secret === undefined) return false;
   const signal = AbortSignal.timeout(HASH_WAIT_MS);
-  const wanted = Buffer.from(await untilAborted(place.secretHash.promise, { signal }).catch(() => ""), "hex");
-  const hash = createHash("sha256").update(secret).digest();
-  return wanted.length === hash.length && timingSafeEqual(wanted, hash);
+  const hex = await untilAborted(place.secretHash.promise, { signal }).catch(() => "");
+  return hasHash(secret, { hex });
 }
 
 /** Ends when the connection breaks, and at what is no row. */

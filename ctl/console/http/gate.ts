@@ -1,14 +1,16 @@
-import { hash, timingSafeEqual } from "node:crypto";
+import { hash } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { z } from "zod";
+import type { Abortable } from "../../../base/until-aborted.ts";
 import { NOT_ENABLED } from "../../../store/client/auth-token.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import { LoginBrake } from "./login-brake.ts";
 import { isStoreAway, Refusal } from "./refusal.ts";
 import { type Requester, requesterOf } from "./requester.ts";
+import { hasHash } from "./secret-hash.ts";
 import { endSession, newSecret, type Session, sessionCookie } from "./sessions.ts";
-import { isLoginRefused, type StoreUser } from "./store-user.ts";
+import { CHECK_EVERY_MS, isLoginRefused, type StoreUser } from "./store-user.ts";
 import type { Identity, Users, UsersOptions } from "./users.ts";
 
 export interface GateOptions extends UsersOptions {
@@ -55,6 +57,8 @@ export class Gate {
   readonly #options: GateOptions;
   readonly #users: Users;
   readonly #brake: LoginBrake;
+  /** Until then the store is known to have users. Each question without a login would cost a new connection to it. */
+  #hasUsersUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(users: Users, options: GateOptions) {
     const hasOwn = options.store.credentials !== undefined || options.certificateName !== undefined;
@@ -68,6 +72,8 @@ export class Gate {
   async admit(request: IncomingMessage): Promise<Admission> {
     const requester = requesterOf(request);
     const session = requester.isPrivate ? this.#users.sessions.find(request.headers) : undefined;
+    if (session === undefined && this.#options.clock.monotonicMs() < this.#hasUsersUntilMs)
+      throw loginWanted(requester);
     const user = session?.user ?? this.#users.of(NOBODY);
     using held = new DisposableStack();
     held.use(user.hold());
@@ -85,13 +91,14 @@ export class Gate {
   }
 
   /** Resolves with the cookie. Throws Refusal and ClientError. */
-  async logIn(request: IncomingMessage, body: unknown): Promise<string> {
+  async logIn(request: IncomingMessage, body: unknown, { signal }: Abortable): Promise<string> {
     const { address, hasTls, isPrivate } = requesterOf(request);
     if (!isPrivate) throw new Refusal("refused", WORDS.plain);
     const login = loginSchema.safeParse(body).data;
     if (login === undefined) throw new Refusal("invalid", "Give a name and a password.");
-    const identity = await this.#brake.try({ address, name: "user" in login ? login.user : "" }, async () =>
-      "user" in login ? this.#byPassword(login) : this.#bySecret(login.secret),
+    const attempt = { address, name: "user" in login ? login.user : "", signal };
+    const identity = await this.#brake.try(attempt, async () =>
+      "user" in login ? this.#byPassword(login, { signal }) : this.#bySecret(login.secret),
     );
     if (identity === undefined) {
       // The name is left out, because it may be a password in the wrong field.
@@ -113,28 +120,30 @@ export class Gate {
     return sessionCookie(request.headers, { id: undefined, hasTls: requesterOf(request).hasTls });
   }
 
-  async #admitWithoutLogin(nobody: StoreUser, { isLocal, isPrivate }: Requester): Promise<void> {
-    const { store, certificateName } = this.#options;
+  async #admitWithoutLogin(nobody: StoreUser, requester: Requester): Promise<void> {
+    const { store, certificateName, clock } = this.#options;
     if (store.credentials !== undefined) throw new Refusal("secret", WORDS.secret);
     const hasCertificate = certificateName !== undefined;
     // Only the store can say that it has no users. Who gets in here needs no such word: it has no rights to lend.
-    if (!hasCertificate && isLocal && (await nobody.stillCounts())) return;
-    if (await hasUsers(nobody, hasCertificate))
-      throw isPrivate ? new Refusal("login", WORDS.login) : new Refusal("refused", WORDS.plain);
+    if (!hasCertificate && requester.isLocal && (await nobody.stillCounts())) return;
+    if (await hasUsers(nobody, hasCertificate)) {
+      this.#hasUsersUntilMs = clock.monotonicMs() + CHECK_EVERY_MS;
+      throw loginWanted(requester);
+    }
     if (this.secret !== undefined) throw new Refusal("secret", WORDS.secret);
     throw new Refusal("refused", hasCertificate ? WORDS.noUsers : WORDS.notLocal);
   }
 
   /** A new client asks, because one that has a token would not send the password. */
-  async #byPassword(login: {
-    readonly user: string;
-    readonly password: string;
-  }): Promise<Identity | undefined> {
+  async #byPassword(
+    login: { readonly user: string; readonly password: string },
+    { signal }: Abortable,
+  ): Promise<Identity | undefined> {
     const { store, prefix } = this.#options;
     const credentials = { ...login, needsUsers: true };
     using client = StoreClient.create({ ...store, credentials });
     try {
-      await client.get(prefix, { serializable: true, signal: new AbortController().signal });
+      await client.get(prefix, { serializable: true, signal });
     } catch (error) {
       if (error instanceof ClientError && error.detail === NOT_ENABLED)
         throw new Refusal("refused", WORDS.nobodyToLogIn);
@@ -145,8 +154,7 @@ export class Gate {
   }
 
   #bySecret(shown: string): Identity | undefined {
-    const digest = (text: string) => hash("sha256", text, "buffer");
-    if (this.secret === undefined || !timingSafeEqual(digest(shown), digest(this.secret))) return undefined;
+    if (this.secret === undefined || !hasHash(shown, { hex: hash("sha256", this.secret) })) return undefined;
     const {
       store: { credentials },
       certificateName,
@@ -154,6 +162,10 @@ export class Gate {
     if (credentials === undefined) return { name: certificateName, credentials };
     return { name: "user" in credentials ? credentials.user : undefined, credentials };
   }
+}
+
+function loginWanted({ isPrivate }: Requester): Refusal {
+  return isPrivate ? new Refusal("login", WORDS.login) : new Refusal("refused", WORDS.plain);
 }
 
 /** Rejects if the store is away. */

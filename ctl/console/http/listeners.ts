@@ -10,7 +10,7 @@ import { readNamedTlsFiles, type TlsFiles } from "../../../base/tls-files.ts";
 import { CommandFailed, UsageError } from "../../usage-error.ts";
 
 export const CONNECTIONS_MAX = 2_048;
-export const CERTIFICATE_READ_EVERY_MS = 10_000;
+const CERTIFICATE_READ_EVERY_MS = 10_000;
 const TIMES = {
   headersTimeout: 20_000,
   handshakeTimeout: 10_000,

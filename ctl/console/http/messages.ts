@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { BodyShare } from "./body-budget.ts";
 import { Refusal } from "./refusal.ts";
 
 const BODY_MS_MAX = 60_000;
@@ -31,7 +32,11 @@ export function sendJson(response: ServerResponse, status: number, value: unknow
 }
 
 /** A form of another site cannot send JSON, and a script there may not. So this also stops forged requests. Throws Refusal. */
-export async function readJson(request: IncomingMessage, bytesMax: number): Promise<unknown> {
+export async function readJson(
+  request: IncomingMessage,
+  bytesMax: number,
+  share?: BodyShare,
+): Promise<unknown> {
   if (!/^application\/json\s*(?:;|$)/i.test(request.headers["content-type"] ?? ""))
     throw new Refusal("invalid", "The request must have the type application/json.");
   using _deadline = setTimeout(() => request.destroy(), BODY_MS_MAX);
@@ -40,6 +45,7 @@ export async function readJson(request: IncomingMessage, bytesMax: number): Prom
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {
     bytes += chunk.length;
     if (bytes > bytesMax) throw new Refusal("invalid", `The request has more than ${bytesMax} bytes.`);
+    share?.take(chunk.length);
     chunks.push(chunk);
   }
   try {

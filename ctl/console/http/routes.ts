@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Logger } from "../../../base/log.ts";
 import { ACTIONS_PATH, HEADER_TOPIC, LOGIN_PATH, LOGOUT_PATH, STREAM_PATH } from "../protocol/wire.ts";
+import { BodyBudget } from "./body-budget.ts";
 import type { BuiltPage } from "./built-page.ts";
 import type { Admission, Gate } from "./gate.ts";
 import { GUARDING_HEADERS, readJson, sendJson } from "./messages.ts";
@@ -34,6 +35,7 @@ export class Routes {
   readonly #actions: ReadonlyMap<string, Action>;
   readonly #doors: ReadonlyMap<string, Door>;
   readonly #underWay = new Map<ServerResponse, StoreUser>();
+  readonly #bodies = new BodyBudget();
 
   constructor(options: RoutesOptions) {
     const { page, parts } = options;
@@ -79,15 +81,16 @@ export class Routes {
       const body = await readJson(request, LOGIN_BYTES_MAX);
       response.setHeader(
         "set-cookie",
-        path === LOGIN_PATH ? await gate.logIn(request, body) : gate.logOut(request),
+        path === LOGIN_PATH ? await gate.logIn(request, body, { signal: gone }) : gate.logOut(request),
       );
       return sendJson(response, 200, {});
     }
     const act = this.#actions.get(below(ACTIONS_PATH));
     if (act !== undefined && isPost) {
-      return this.#visit({ request, response, gone }, async (visit) =>
-        sendJson(response, 200, await act(visit, await readJson(request, ACTION_BYTES_MAX))),
-      );
+      return this.#visit({ request, response, gone }, async (visit) => {
+        using share = this.#bodies.share();
+        sendJson(response, 200, await act(visit, await readJson(request, ACTION_BYTES_MAX, share)));
+      });
     }
     if (url === null || request.method !== "GET" || below(STREAM_PATH) === "")
       throw new Refusal(

@@ -5,9 +5,9 @@ import { Refusal } from "./refusal.ts";
 
 /** A page that is open keeps its session from being idle. */
 export const SESSION_IDLE_MS = 12 * 3_600_000;
-export const SESSION_MS_MAX = 7 * 24 * 3_600_000;
+const SESSION_MS_MAX = 7 * 24 * 3_600_000;
 /** One more login ends the user's oldest session. */
-export const SESSIONS_OF_USER_MAX = 32;
+const SESSIONS_OF_USER_MAX = 32;
 
 /** A browser that has logged in. */
 export interface Session<User> {

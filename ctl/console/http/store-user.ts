@@ -127,15 +127,13 @@ export class StoreUser implements Disposable {
   }
 
   async #check(): Promise<void> {
-    const { prefix, clock } = this.#options;
+    const { store, prefix, clock } = this.#options;
     this.#wentAway = Promise.withResolvers();
     try {
       await this.#mayRead(prefix, { prefix: false });
-      if (
-        this.name !== undefined &&
-        clock.monotonicMs() - (this.#rights?.readMs ?? -CHECK_EVERY_MS) >= CHECK_EVERY_MS
-      )
-        await this.#compareRights(this.name);
+      const isSomebody = this.name !== undefined || store.credentials !== undefined;
+      const ageMs = clock.monotonicMs() - (this.#rights?.readMs ?? Number.NEGATIVE_INFINITY);
+      if (isSomebody && ageMs >= CHECK_EVERY_MS) await this.#compareRights();
     } catch (error) {
       if (isLoginRefused(error)) this[Symbol.dispose]();
       throw error;
@@ -144,9 +142,10 @@ export class StoreUser implements Disposable {
     }
   }
 
-  async #compareRights(name: string): Promise<void> {
+  async #compareRights(): Promise<void> {
     const readMs = this.#options.clock.monotonicMs();
-    const [text, isOver] = await Promise.all([this.#readRights(name), this.#areUsersGone()]);
+    const reading = this.name === undefined ? this.#probeRights() : this.#readRights(this.name);
+    const [text, isOver] = await Promise.all([reading, this.#areUsersGone()]);
     if (isOver) return this[Symbol.dispose]();
     if (this.#rights !== undefined && text !== this.#rights.text) {
       if (!(await this.#mayRead(`${this.#options.prefix}/`, { prefix: true }))) this.#forgetFleet();
@@ -178,6 +177,15 @@ export class StoreUser implements Disposable {
       // The name of a certificate need not be a user.
       return error.detail;
     }
+  }
+
+  /** A token has no name to ask by. So each change of users or roles counts, and where the store does not tell those, the right to the fleet. */
+  async #probeRights(): Promise<string> {
+    const mayReadFleet = await this.#mayRead(`${this.#options.prefix}/`, { prefix: true });
+    const status = await this.client.auth.status(this).catch((error: unknown) => {
+      if (isStoreAway(error) || isLoginRefused(error)) throw error;
+    });
+    return `${mayReadFleet} ${status?.authRevision}`;
   }
 
   async #mayRead(key: string, { prefix }: { readonly prefix: boolean }): Promise<boolean> {

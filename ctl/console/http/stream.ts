@@ -6,7 +6,7 @@ import type { Topic, ViewParams, Visit } from "./part.ts";
 import { isUnexpected, problemOf } from "./refusal.ts";
 
 /** A page that takes nothing for so long is cut off. It starts anew when it comes back. */
-export const STALL_MS_MAX = 30_000;
+const STALL_MS_MAX = 30_000;
 export const RESTART_AFTER_MS = 3_000;
 
 export interface Followed {

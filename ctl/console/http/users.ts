@@ -8,7 +8,7 @@ import { Sessions } from "./sessions.ts";
 import { CHECK_EVERY_MS, LINGER_MS, StoreUser } from "./store-user.ts";
 
 /** Each one has a connection to the store. */
-export const USERS_MAX = 256;
+const USERS_MAX = 256;
 /** Each one has all keys of the fleet in memory. */
 export const FLEETS_MAX = 16;
 

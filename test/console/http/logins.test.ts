@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { SESSION_IDLE_MS } from "../../../ctl/console/http/sessions.ts";
+import { CHECK_EVERY_MS } from "../../../ctl/console/http/store-user.ts";
 import { FLEETS_MAX } from "../../../ctl/console/http/users.ts";
+import { StoreClient } from "../../../store/client/client.ts";
 import { startLogstore } from "../../compat/logstore.ts";
 import { logctl } from "../../ctl/run-logctl.ts";
 import { startEtcd } from "../../support/etcd.ts";
@@ -50,6 +52,33 @@ for (const [name, start] of Object.entries(STORES))
       await asRoot("auth enable");
       await served.inTime(() => assert.ok(stream.hasEnded));
       assert.equal((await caller.refusal()).code, "login");
+    });
+
+    test("requests without a login share one question to the store", async ({ mock }) => {
+      await using served = await serve(store.endpoint);
+      const [caller, created] = [new Caller(served.url), mock.method(StoreClient, "create").mock];
+      for (let count = 0; count < 5; count++) assert.equal((await caller.refusal()).code, "login");
+      assert.equal(created.callCount(), 1);
+      served.clock.advance(CHECK_EVERY_MS);
+      await caller.refusal();
+      assert.equal(created.callCount(), 2);
+    });
+
+    test("a right that is taken from a token ends its page", async () => {
+      await using first = await serve(store.endpoint);
+      await reader("tom", first.url);
+      const body = JSON.stringify({ name: "tom", password: "pw" });
+      const url = new URL("/v3/auth/authenticate", store.endpoint.replace(/^(?!http)/, "http://"));
+      const { token } = (await (await fetch(url, { method: "POST", body })).json()) as { token: string };
+      await using served = await serve(store.endpoint, { store: { credentials: { token } } });
+      const caller = new Caller(served.url);
+      await caller.post("login", { secret: served.url.split("#secret=")[1] });
+      using stream = await caller.follow("keys");
+      await stream.shows(/logagent\/a/);
+      await asRoot("role revoke-permission tom /logagent/ --prefix");
+      await served.inTime(() => assert.ok(stream.hasEnded));
+      using again = await caller.follow("keys");
+      await again.shows(/"code":"denied"/);
     });
 
     test("a person has the rights of the login, until the logout", async () => {

@@ -1,12 +1,15 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
 import { copyFileSync, readFileSync } from "node:fs";
 import { text } from "node:stream/consumers";
 import { after, before, suite, test } from "node:test";
 import type { TLSSocket } from "node:tls";
+import { BODIES_BYTES_MAX } from "../../../ctl/console/http/body-budget.ts";
 import type { Part, Visit } from "../../../ctl/console/http/part.ts";
 import { ACTION_BYTES_MAX, REQUESTS_MAX } from "../../../ctl/console/http/routes.ts";
 import { LINGER_MS } from "../../../ctl/console/http/store-user.ts";
+import { StoreClient } from "../../../store/client/client.ts";
 import { Certificates } from "../../support/certificates.ts";
 import { eventually, freePort, temporaryFolder } from "../../support/process.ts";
 import { type SceneStore, startLogstore } from "../../support/scene.ts";
@@ -116,6 +119,45 @@ suite("a console before a store without users", () => {
     assert.equal((await caller.refusal()).code, "busy");
     streams[0]?.[Symbol.dispose]();
     await eventually(async () => assert.equal((await caller.refusal()).code, "open"), PATIENT);
+  });
+
+  test("limits the bytes of all actions together, and a small one still passes", async () => {
+    const [done, begun] = [Promise.withResolvers<void>(), { count: 0 }];
+    const wait = () => {
+      begun.count += 1;
+      return done.promise;
+    };
+    await using served = await serve(store.endpoint, { parts: [{ actions: { wait } }] });
+    const caller = new Caller(served.url);
+    const post = (bytes: number) => caller.post("actions/wait", "{}".padEnd(bytes));
+    const large = Array.from({ length: BODIES_BYTES_MAX / ACTION_BYTES_MAX }, () => post(ACTION_BYTES_MAX));
+    await eventually(() => assert.equal(begun.count, large.length), PATIENT);
+    assert.equal((await post(20_000)).code, "busy");
+    assert.equal((await caller.post("actions/put", { key: "k" })).status, 200);
+    done.resolve();
+    await Promise.all(large);
+    assert.equal((await post(20_000)).status, 200);
+  });
+
+  test("stops asking the store about a login whose person has gone", async ({ mock }) => {
+    await using served = await serve(store.endpoint);
+    const asked = Promise.withResolvers<AbortSignal>();
+    mock.method(StoreClient.prototype, "get", async (_key: string, { signal }: { signal: AbortSignal }) => {
+      asked.resolve(signal);
+      await once(signal, "abort");
+      throw signal.reason;
+    });
+    const person = new AbortController();
+    const login = fetch(`${served.url}api/login`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ user: "ann", password: "pw" }),
+      signal: person.signal,
+    });
+    const signal = await asked.promise;
+    person.abort();
+    await assert.rejects(login);
+    await eventually(() => assert.ok(signal.aborted), PATIENT);
   });
 
   test("takes a renewed certificate without a restart", async () => {
