@@ -11,7 +11,7 @@ import { lackOfRoom } from "../http/store-room.ts";
 /** The questions of a console that was killed stand for so long. */
 const LEASE_SECONDS = 15;
 /** An agent that knows a question answers at once. One that does not know it says nothing. */
-export const SILENT_AFTER_MS = 5_000;
+const SILENT_AFTER_MS = 5_000;
 /** An agent tries each answer once, and the store may lose it with a member. So a silent agent is asked again. */
 export const ASK_AGAIN = { baseMs: 5_000, maxMs: 60_000 };
 
@@ -20,7 +20,8 @@ export class Asker implements AsyncDisposable {
   readonly #visit: Visit;
   readonly #folder: string;
   readonly #lease: LeaseKeeper;
-  readonly #trouble = new AbortController();
+  /** Ends the wait for a lease. Each lease that comes or goes begins a new one, so a trouble that has passed does not count. */
+  #trouble = new AbortController();
   #lastKey: string | undefined;
 
   constructor(visit: Visit, id: string) {
@@ -28,7 +29,10 @@ export class Asker implements AsyncDisposable {
     this.#visit = visit;
     this.#folder = hostKeys(prefix, id).questions;
     const onTrouble = (reason: string) => this.#trouble.abort(new Refusal("failed", reason));
-    this.#lease = LeaseKeeper.start({ client, clock, random, ttlSeconds: LEASE_SECONDS, onTrouble });
+    const onState = () => {
+      this.#trouble = new AbortController();
+    };
+    this.#lease = LeaseKeeper.start({ client, clock, random, ttlSeconds: LEASE_SECONDS, onTrouble, onState });
   }
 
   /**

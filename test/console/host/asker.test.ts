@@ -5,6 +5,7 @@ import { TASKS_QUESTION } from "../../../conf/fleet/tasks-question.ts";
 import { Asker } from "../../../ctl/console/host/asker.ts";
 import type { Visit } from "../../../ctl/console/http/part.ts";
 import { lackOfRoom, MEASURE_EVERY_MS } from "../../../ctl/console/http/store-room.ts";
+import { ClientError } from "../../../store/client/client-error.ts";
 import { startLogstore } from "../../compat/logstore.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
@@ -51,6 +52,30 @@ test("Asker.ask() asks again when an answer was lost, and keeps one question in 
   await answer("a");
   await listening;
   assert.deepEqual(heard, ["silent", "an answer"]);
+});
+
+test("Asker.ask() waits for a new lease, although a renewal of the old one has failed once", async ({
+  mock,
+}) => {
+  using world = scene();
+  const { client, clock, visit, answer } = world;
+  const [grant, mayGrant] = [client.leaseGrant.bind(client), Promise.withResolvers<void>()];
+  const grants = mock.method(client, "leaseGrant").mock;
+  grants.mockImplementationOnce((...given) => mayGrant.promise.then(() => grant(...given)), 1);
+  const renewals = mock.method(client, "leaseKeepAlive", async () => ({ ttlSeconds: 0 })).mock;
+  renewals.mockImplementationOnce(() =>
+    Promise.reject(new ClientError("Rejected", "no leader", { detail: "no leader", retryable: true })),
+  );
+  await using asker = new Asker(visit, "c");
+  await eventually(() => {
+    clock.advance(5_000);
+    assert.equal(grants.callCount(), 2);
+  }, PATIENT);
+  const answers = asker.ask(TASKS_QUESTION, call.signal);
+  const first = answers.next();
+  mayGrant.resolve();
+  assert.equal(String((await Promise.all([first, answer("c")]))[0].value), "an answer");
+  await answers.return(undefined);
 });
 
 test("Asker.ask() asks for no figures while half of the store's quota is in use, and a live tail still begins", async () => {
