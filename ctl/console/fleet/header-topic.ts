@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { sleepUnlessAborted, untilGridMs } from "../../../base/clock.ts";
+import { errorMessage } from "../../../base/errors.ts";
 import { Wakeable } from "../../../base/wakeable.ts";
 import { switchKey } from "../../../conf/fleet/keys.ts";
 import { readSwitch } from "../../../conf/fleet/staging.ts";
@@ -12,6 +13,10 @@ import { type Board, LOOK_EVERY_MS } from "./board.ts";
 
 /** A new stream waits so long for the fleet, so that the counts do not blink at each change of the view. */
 const FIRST_WAIT_MS = 100;
+export const WARN_AGAIN_MS = 10 * 60_000;
+
+/** The pages of one user have one board, and so warn once. */
+const warnings = new WeakMap<Board, { readonly message: string; readonly atMs: number }>();
 
 type OfFleet = Pick<Header, "hosts" | "rollout">;
 
@@ -41,9 +46,9 @@ export async function* headerTopic(visit: Visit, board: Board): AsyncGenerator<H
 
 /** Resolves when the visit ends. Why the fleet cannot be read is for the views to say. */
 async function followFleet(visit: Visit, board: Board, tell: (news: OfFleet) => void): Promise<void> {
-  const { clock, log, signal } = visit;
+  const { clock, signal } = visit;
   const failed = (error: unknown) => {
-    if (!signal.aborted && isUnexpected(error)) log.warn({ err: error }, "the header lacks the fleet");
+    if (!signal.aborted && isUnexpected(error)) warnOnce(visit, board, error);
   };
   while (!signal.aborted) {
     try {
@@ -65,4 +70,11 @@ async function followFleet(visit: Visit, board: Board, tell: (news: OfFleet) => 
       await sleepUnlessAborted(clock, RESTART_AFTER_MS, { signal });
     }
   }
+}
+
+function warnOnce({ clock, log }: Visit, board: Board, error: unknown): void {
+  const [last, message, atMs] = [warnings.get(board), errorMessage(error), clock.monotonicMs()];
+  if (last?.message === message && atMs - last.atMs < WARN_AGAIN_MS) return;
+  warnings.set(board, { message, atMs });
+  log.warn({ err: error }, "the header lacks the fleet");
 }
