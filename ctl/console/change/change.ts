@@ -2,7 +2,6 @@
 import { z } from "zod";
 import { QUESTION_ENTRIES_MAX } from "../../../conf/fleet/question.ts";
 import { askHosts } from "../../plan/ask-hosts.ts";
-import { VALUE_BYTES_MAX } from "../../plan/check-changes.ts";
 import { DEFAULT_SAMPLE, type Subject } from "../../plan/choose-questions.ts";
 import { identityField } from "../../plan/fleet-file.ts";
 import { pauseRollout, resumeRollout, undoRollout } from "../../rollout/engine/engine.ts";
@@ -20,7 +19,7 @@ import { targetSchema } from "./target.ts";
 const ASK_TIMEOUT_MS = 5_000;
 
 const reasonField = z.string().trim().max(MESSAGE_CHARACTERS_MAX);
-const draftSchema = z.object({ target: targetSchema, text: z.string().max(VALUE_BYTES_MAX) });
+const draftSchema = z.object({ target: targetSchema, text: z.string() });
 const applySchema = draftSchema.extend({
   seen: z.string().nullable(),
   reason: reasonField,

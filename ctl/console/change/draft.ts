@@ -10,6 +10,9 @@ import type { SettingWish } from "../../plan/plan-setting.ts";
 import type { Draft, Finding, Target } from "../protocol/change.ts";
 import { settingOf } from "./target.ts";
 
+/** A check holds the console's one thread, for longer the longer the draft is. This is room for a thousand entries. */
+export const DRAFT_BYTES_MAX = 128 * 1024;
+const TOO_LONG = `the text has more than ${DRAFT_BYTES_MAX / 1024} KiB: split the list into groups, or change it with logctl apply`;
 /** With those that aliases repeat. */
 const VALUES_MAX = 200_000;
 const PLACE = /^line (\d+), column \d+: /;
@@ -32,6 +35,7 @@ export function draftText({ kind }: Target, value: string | null): string {
 export function readDraft({ target, text }: Draft): SettingWish | { readonly mistake: Finding } {
   const setting = settingOf(target);
   const mistake = (sentence: string) => ({ mistake: findingOf(sentence) });
+  if (Buffer.byteLength(text) > DRAFT_BYTES_MAX) return mistake(TOO_LONG);
   if (target.kind === "groups") {
     const names = orProblem(() => parseGroupNames(Buffer.from(text)));
     return "problem" in names ? mistake(names.problem) : { setting, items: names.value, placeOf: () => "" };
