@@ -3,11 +3,11 @@ import { isTasksQuestion } from "../../conf/fleet/tasks-question.ts";
 import type { Sink } from "../sink/port.ts";
 import type { Supervisor } from "../task/supervisor.ts";
 import type { Answer } from "./answerer.ts";
-import type { TailDeps } from "./live-tail.ts";
+import type { LiveTailDeps } from "./live-tail.ts";
 import { type MatchDeps, matchFiles } from "./match-files.ts";
 import { tasksAnswer } from "./task-figures.ts";
 
-export interface AnswerDeps extends MatchDeps, Omit<TailDeps, "hasTask"> {
+export interface AnswerDeps extends MatchDeps, Omit<LiveTailDeps, "hasTask"> {
   readonly supervisor: Pick<Supervisor, "tasks">;
   readonly sink: Pick<Sink, "topic">;
 }

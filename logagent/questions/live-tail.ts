@@ -17,7 +17,7 @@ export const TAILS_MAX = 4;
 const CONNECT_MS = 8_000;
 const SEND_EVERY_MS = 200;
 
-export interface TailDeps {
+export interface LiveTailDeps {
   readonly config: TailRules;
   readonly taps: Taps;
   readonly hasTask: (path: string) => boolean;
@@ -35,7 +35,7 @@ const NO_TASK: TailRefusal = { why: "task", reason: "The agent runs no task with
 const BUSY: TailRefusal = { why: "busy", reason: `The agent sends to ${TAILS_MAX} live tails already` };
 
 /** Says why the agent will not send, or gives the hash of a secret and then sends for as long as the question stands. */
-export function answerTail(request: TailRequest, deps: TailDeps): Answer {
+export function answerTail(request: TailRequest, deps: LiveTailDeps): Answer {
   const { path } = request;
   const target = tailTarget(request, deps.config);
   if (!(target instanceof URL)) return JSON.stringify(target);
@@ -56,7 +56,7 @@ export function answerTail(request: TailRequest, deps: TailDeps): Answer {
 }
 
 /** Resolves with why it could not go on. Undefined: nobody looks any more. */
-async function send(look: Look, deps: TailDeps, asked: AbortSignal): Promise<TailRefusal | undefined> {
+async function send(look: Look, deps: LiveTailDeps, asked: AbortSignal): Promise<TailRefusal | undefined> {
   const { clock } = deps;
   const sampler = new LineSampler();
   using _tap = deps.taps.add(look.path, (delivery) => sampler.offer(delivery, clock.monotonicMs()));

@@ -11,7 +11,7 @@ const DENIED_AGAIN_MS = 60_000;
 /** Each put reaches all agents. So it asks for this much less often than a large fleet may report, and is not put again for each new host. */
 const GROWTH = 1.1;
 
-interface Asker extends Pick<Visit, "clock" | "signal"> {
+interface Wisher extends Pick<Visit, "clock" | "signal"> {
   readonly client: Pick<Visit["client"], "put" | "leaseGrant" | "leaseKeepAlive">;
 }
 
@@ -21,7 +21,7 @@ export class WishKeeper {
   #dueAtMs = 0;
 
   /** It does nothing if it was called a moment ago. What the store refuses or fails at is tried again later. */
-  async keep(visit: Asker, wish: { readonly fleet: FleetKeys; readonly hosts: number }): Promise<void> {
+  async keep(visit: Wisher, wish: { readonly fleet: FleetKeys; readonly hosts: number }): Promise<void> {
     const { clock, signal } = visit;
     if (wish.hosts === 0 || clock.monotonicMs() < this.#dueAtMs) return;
     this.#dueAtMs = clock.monotonicMs() + RENEW_EVERY_MS;
@@ -34,7 +34,7 @@ export class WishKeeper {
   }
 
   async #renew(
-    { client, signal }: Asker,
+    { client, signal }: Wisher,
     { fleet, hosts }: { readonly fleet: FleetKeys; readonly hosts: number },
   ): Promise<void> {
     const key = figuresKey(fleet.prefix);
