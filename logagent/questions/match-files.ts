@@ -24,7 +24,7 @@ import { fileKeyOf } from "../source/lanes/sighting.ts";
 import { Fence, LEAVES_ALLOW } from "./fence.ts";
 
 /** For all entries of a question. */
-export const LOOK_MS_MAX = 2_000;
+const LOOK_MS_MAX = 2_000;
 /** For one entry. A task takes ten times as many. */
 const WALK = { filesMax: 10_000, foldersMax: 2_000 } as const;
 

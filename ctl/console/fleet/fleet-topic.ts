@@ -6,7 +6,7 @@ import { byText, type FleetMessage, type HostRow, worstOrder } from "../protocol
 import { type Board, type FleetSight, LOOK_EVERY_MS } from "./board.ts";
 
 /** More than a screen holds. */
-export const FIRST_ROWS = 60;
+const FIRST_ROWS = 60;
 /** A page reads so many without a stutter. */
 export const ROWS_MAX = 2_500;
 
