@@ -5,6 +5,11 @@ import { byKey, type FleetKeys, type FleetStore, readFolder } from "./fleet-keys
 /** Told which keys have changed. Undefined: any may have, or the watch has ended. */
 export type KeysListener = (keys: readonly string[] | undefined) => void;
 
+/** Can a change that a listener is told of concern one of its keys? */
+export function mayTouch(keys: readonly string[] | undefined, isOwn: (key: string) => boolean): boolean {
+  return keys === undefined || keys.some(isOwn);
+}
+
 /** The keys of a fleet, kept current by one watch. The store sends only what changes. */
 export class LiveKeys implements AsyncDisposable {
   readonly #store: FleetStore & { readonly client: Pick<StoreClient, "watch"> };
