@@ -111,7 +111,7 @@ export async function runAgent(
     supervisor,
     checkpoints,
     buildStatus: () => buildStatus(view),
-    answersAs: (ip) => answersOf(config, { ip, own, supervisor, sink, taps, log }),
+    answersAs: (ip) => answersOf(config, { ip, own, supervisor, sink, checkpoints, taps, log }),
     disk,
     clock,
     random,
@@ -208,7 +208,10 @@ function answersOf(
   {
     ip,
     ...parts
-  }: { readonly ip: string } & Pick<AnswerDeps, "own" | "supervisor" | "sink" | "taps" | "log">,
+  }: { readonly ip: string } & Pick<
+    AnswerDeps,
+    "own" | "supervisor" | "sink" | "checkpoints" | "taps" | "log"
+  >,
 ): AnswerOf {
   return async (question, signal) => {
     const { answerOf } = await import("./questions/answer-of.ts");

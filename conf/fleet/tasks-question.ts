@@ -8,6 +8,8 @@ export const TASKS_QUESTION = JSON.stringify({ tasks: {} });
 export const TASKS_ANSWER_BYTES_MAX = 32 * 1024;
 /** Files that an answer names for each task, those furthest behind first. */
 export const TASK_FILES_MAX = 8;
+/** Rotated files with nothing left to ship that an answer names for each task, the newest first. */
+export const TASK_ROTATED_MAX = 3;
 
 const count = z.int().min(0);
 
@@ -19,6 +21,15 @@ const fileSchema = z.object({
   offset: count,
   /** It is no longer at its path. */
   isRotated: z.boolean(),
+});
+
+const rotatedSchema = z.object({
+  /** Where it was found. */
+  path: z.string(),
+  /** By all runs of the agent. A byte that was sent again counts once. */
+  bytesShipped: count,
+  /** Its modification time, in milliseconds since the Unix epoch. */
+  writtenAtMs: z.number().optional(),
 });
 
 const taskSchema = z.object({
@@ -39,6 +50,8 @@ const taskSchema = z.object({
   linesRejected: count,
   fileCount: count,
   files: z.array(fileSchema),
+  /** Absent: it has none, the answer has no room, or the agent is older. */
+  rotated: z.object({ count, newest: z.array(rotatedSchema) }).optional(),
 });
 
 const answerSchema = z.object({
@@ -48,9 +61,12 @@ const answerSchema = z.object({
   tasks: z.array(taskSchema),
   /** Tasks for which there was no room. */
   leftOut: count,
+  /** The run before this one did not close its checkpoints. Absent: it did, or the agent is older. */
+  followsUncleanStop: z.boolean().optional(),
 });
 
 export type FileProgress = Readonly<z.output<typeof fileSchema>>;
+export type RotatedFile = Readonly<z.output<typeof rotatedSchema>>;
 export type TaskFigures = Readonly<z.output<typeof taskSchema>>;
 export type TasksAnswer = Readonly<z.output<typeof answerSchema>>;
 

@@ -41,6 +41,8 @@ export interface CheckpointStoreOptions {
 export class CheckpointStore implements AsyncDisposable {
   /** Checkpoints existed, but none was usable. Every file then counts as never read, also with `from: end`. */
   readonly lostEverything: boolean;
+  /** The run before this one did not close the checkpoints that were found. */
+  readonly wereLeftOpen: boolean;
   readonly #options: CheckpointStoreOptions;
   readonly #records = new RecordIndex();
   readonly #applied: AppliedEntries;
@@ -57,6 +59,7 @@ export class CheckpointStore implements AsyncDisposable {
     this.#losses = losses;
     this.#removed = { ...content.removed };
     this.lostEverything = isLost;
+    this.wereLeftOpen = !content.isClosed;
     this.#applied = new AppliedEntries(content.entries);
     const longGone = new LongGone(options);
     for (const record of content.records) {

@@ -1,5 +1,6 @@
 import { readTailQuestion } from "../../conf/fleet/tail-question.ts";
 import { isTasksQuestion } from "../../conf/fleet/tasks-question.ts";
+import type { CheckpointStore } from "../checkpoint/checkpoint-store.ts";
 import type { Sink } from "../sink/port.ts";
 import type { Supervisor } from "../task/supervisor.ts";
 import type { Answer } from "./answerer.ts";
@@ -10,13 +11,16 @@ import { tasksAnswer } from "./task-figures.ts";
 export interface AnswerDeps extends MatchDeps, Omit<TailDeps, "hasTask"> {
   readonly supervisor: Pick<Supervisor, "tasks">;
   readonly sink: Pick<Sink, "topic">;
+  readonly checkpoints: Pick<CheckpointStore, "wereLeftOpen">;
 }
 
 /** The one place that knows the kinds of questions. Undefined: this is none of them. */
 export async function answerOf(question: Uint8Array, deps: AnswerDeps): Promise<Answer | undefined> {
-  const { supervisor, sink, clock } = deps;
-  if (isTasksQuestion(question))
-    return JSON.stringify(tasksAnswer(supervisor.tasks, { sink, atMs: clock.monotonicMs() }));
+  const { supervisor, sink, checkpoints, clock } = deps;
+  if (isTasksQuestion(question)) {
+    const answer = tasksAnswer(supervisor.tasks, { sink, atMs: clock.monotonicMs() });
+    return JSON.stringify({ ...answer, ...(checkpoints.wereLeftOpen && { followsUncleanStop: true }) });
+  }
   const tail = readTailQuestion(question);
   if (tail === undefined) return await matchFiles(question, deps);
   const { answerTail } = await import("./live-tail.ts");

@@ -1,5 +1,6 @@
 import {
   TASK_FILES_MAX,
+  TASK_ROTATED_MAX,
   TASKS_ANSWER_BYTES_MAX,
   type TaskFigures,
   type TasksAnswer,
@@ -11,11 +12,11 @@ import type { TailTask, TaskStatus } from "../task/types.ts";
 
 const PROBLEMS_OF_TASK_MAX = 5;
 /** For all of an answer but its tasks. */
-const FRAME_BYTES = 100;
+const FRAME_BYTES = 128;
 
 /** The tasks as they are now, the worst first, as many as fit. It asks the disk nothing. */
 export function tasksAnswer(
-  tasks: readonly Pick<TailTask, "status" | "files">[],
+  tasks: readonly Pick<TailTask, "status" | "files" | "rotatedFiles">[],
   { sink, atMs }: { readonly sink: Pick<Sink, "topic">; readonly atMs: number },
 ): TasksAnswer {
   const worstFirst = tasks
@@ -37,11 +38,25 @@ export function tasksAnswer(
       problems: problems.slice(0, PROBLEMS_OF_TASK_MAX),
       files: files.slice(0, TASK_FILES_MAX),
     };
-    bytes += Buffer.byteLength(JSON.stringify(figures)) + 1;
+    bytes += bytesOf(figures);
     if (bytes > TASKS_ANSWER_BYTES_MAX) break;
     told.push(figures);
   }
+  // What is done gets only the room that is left, so it pushes no task out.
+  for (const [place, figures] of told.entries()) {
+    const files = worstFirst[place]?.task.rotatedFiles?.() ?? [];
+    if (files.length === 0) continue;
+    const rotated = { count: files.length, newest: files.slice(0, TASK_ROTATED_MAX) };
+    bytes += bytesOf({ rotated });
+    if (bytes > TASKS_ANSWER_BYTES_MAX) break;
+    told[place] = { ...figures, rotated };
+  }
   return { atMs, tasks: told, leftOut: tasks.length - told.length };
+}
+
+/** With the comma before it. */
+function bytesOf(part: object): number {
+  return Buffer.byteLength(JSON.stringify(part)) + 1;
 }
 
 function figuresOf(status: TaskStatus): Omit<TaskFigures, "problems" | "files"> {

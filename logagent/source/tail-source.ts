@@ -1,11 +1,11 @@
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
-import type { FileProgress } from "../../conf/fleet/tasks-question.ts";
+import type { FileProgress, RotatedFile } from "../../conf/fleet/tasks-question.ts";
 import { FINAL_FLUSH } from "../framing/types.ts";
 import type { SourceContext } from "./context/source-context.ts";
 import type { FolderHints, Hint } from "./disk/folder-hints.ts";
 import type { Backlog } from "./following/backlog.ts";
-import { backlogOf, progressOf } from "./following/backlog.ts";
+import { backlogOf, progressOf, rotatedOf } from "./following/backlog.ts";
 import { closeFile } from "./following/closing.ts";
 import { Following } from "./following/following.ts";
 import { HeldFiles } from "./held/held-files.ts";
@@ -70,6 +70,10 @@ export class TailSource {
 
   get progress(): readonly FileProgress[] {
     return progressOf(this.#held);
+  }
+
+  get rotated(): readonly RotatedFile[] {
+    return rotatedOf(this.#held);
   }
 
   get isHeldByRate(): boolean {

@@ -1,6 +1,6 @@
 import { errorMessage } from "../../base/errors.ts";
 import type { FileEntry } from "../../conf/collect-config.ts";
-import type { FileProgress } from "../../conf/fleet/tasks-question.ts";
+import type { FileProgress, RotatedFile } from "../../conf/fleet/tasks-question.ts";
 import { SourceContext } from "../source/context/source-context.ts";
 import type { Hint, HintTarget } from "../source/disk/folder-hints.ts";
 import { TailSource } from "../source/tail-source.ts";
@@ -43,6 +43,10 @@ class RunningTailTask implements TailTask, PulseMember, HintTarget {
 
   files(): readonly FileProgress[] {
     return this.#source.progress;
+  }
+
+  rotatedFiles(): readonly RotatedFile[] {
+    return this.#source.rotated;
   }
 
   stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {

@@ -1,6 +1,6 @@
 import type { AgentConfig } from "../../conf/agent-config.ts";
 import type { Entry } from "../../conf/collect-config.ts";
-import type { FileProgress } from "../../conf/fleet/tasks-question.ts";
+import type { FileProgress, RotatedFile } from "../../conf/fleet/tasks-question.ts";
 import type { TailDeps } from "../source/context/tail-deps.ts";
 
 export type { TailDeps };
@@ -25,6 +25,8 @@ export interface TailTask {
   readonly status: TaskStatus;
   /** How far each of its files is shipped. Absent: it reads no files. */
   files?(): readonly FileProgress[];
+  /** Those that have nothing left to ship, the newest first. */
+  rotatedFiles?(): readonly RotatedFile[];
   /**
    * Stops reading at once. With `drain`, waits for the acknowledgement of what was read until the signal is aborted.
    * Checkpoints of what was acknowledged are written in both cases. Idempotent.

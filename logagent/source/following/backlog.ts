@@ -1,4 +1,4 @@
-import type { FileProgress } from "../../../conf/fleet/tasks-question.ts";
+import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-question.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import type { ContentLedger } from "../context/content-ledger.ts";
 import type { HeldFiles } from "../held/held-files.ts";
@@ -45,4 +45,21 @@ export function progressOf({ files, lanes }: HeldFiles): FileProgress[] {
     const size = Math.max(offset, file?.size ?? record.seen);
     return generation.isLive || offset < size ? [{ path, size, offset, isRotated: !generation.isLive }] : [];
   });
+}
+
+/** The rotated files that have nothing left to ship, the newest first. The checkpoints know them, also those of earlier runs. */
+export function rotatedOf({ files, lanes, context }: HeldFiles): RotatedFile[] {
+  const live = new Set(
+    [...lanes.generations].flatMap((generation) =>
+      generation.isLive ? (files.get(generation)?.recordOnDisk ?? generation.record ?? []) : [],
+    ),
+  );
+  const livePaths = new Set([...live].map(({ path }) => path));
+  // A file that was only deleted has no successor.
+  const hasLeft = ({ path, leftAtMs, isGone }: CheckpointRecord) =>
+    livePaths.has(path) || (leftAtMs !== undefined && isGone !== true);
+  return [...context.deps.checkpoints.recordsOf(context.entry.path)]
+    .filter((one) => !live.has(one) && hasLeft(one) && one.offset >= one.seen && one.account.acked > 0)
+    .sort((a, b) => (b.writtenAtMs ?? b.seenAtMs) - (a.writtenAtMs ?? a.seenAtMs))
+    .map(({ path, account, writtenAtMs }) => ({ path, bytesShipped: account.acked, writtenAtMs }));
 }
