@@ -2,7 +2,7 @@ import { z } from "zod";
 import { action, type Part } from "../http/part.ts";
 import { FORGET_ACTION, type ForgetHosts } from "../protocol/fleet.ts";
 import { HEADER_TOPIC } from "../protocol/wire.ts";
-import { Boards } from "./board.ts";
+import type { Boards } from "./board.ts";
 import { fleetTopic } from "./fleet-topic.ts";
 import { headerTopic } from "./header-topic.ts";
 import { GONE_HOSTS_MAX } from "./roster.ts";
@@ -10,8 +10,7 @@ import { GONE_HOSTS_MAX } from "./roster.ts";
 const forgetSchema: z.ZodType<ForgetHosts> = z.strictObject({ ids: z.array(z.string()).max(GONE_HOSTS_MAX) });
 
 /** The view Fleet, and the header of all views. */
-export function fleetPart(): Part {
-  const boards = new Boards();
+export function fleetPart(boards: Boards): Part {
   return {
     topics: {
       fleet: (visit) => fleetTopic(visit, boards.of(visit)),

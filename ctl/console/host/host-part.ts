@@ -1,14 +1,18 @@
 import { TAIL_DOOR } from "../../../conf/fleet/tail-question.ts";
+import type { Boards } from "../fleet/board.ts";
 import type { Part } from "../http/part.ts";
 import { hostTopic } from "./host-topic.ts";
 import { LinesDoor } from "./lines-door.ts";
 import { tailTopic } from "./tail-topic.ts";
 
 /** The views Host and Live tail. */
-export function hostPart(): Part {
+export function hostPart(boards: Boards): Part {
   const door = new LinesDoor();
   return {
-    topics: { host: hostTopic, tail: (visit, params) => tailTopic(door, visit, params) },
+    topics: {
+      host: (visit, params) => hostTopic(boards, visit, params),
+      tail: (visit, params) => tailTopic(door, visit, params),
+    },
     doors: { [TAIL_DOOR]: (request, response) => door.serve(request, response) },
   };
 }
