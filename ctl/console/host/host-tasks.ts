@@ -1,7 +1,7 @@
 /** The tasks of a host: what its lists, its status and the agent's last answer say of each, put together. */
 
 import { z } from "zod";
-import type { TaskFigures } from "../../../conf/fleet/tasks-question.ts";
+import { TASK_FILES_MAX, type TaskFigures } from "../../../conf/fleet/tasks-question.ts";
 import { isDerivedPath } from "../../../conf/written-entry.ts";
 import { adviceFor, severityRank } from "../../agents/advice.ts";
 import { agentTasks } from "../../agents/agent-tasks.ts";
@@ -59,7 +59,7 @@ export function knownTasks(
   const rates = linesPerSecond(asked);
   const tasks = [...told.values()].map((figures) => {
     const entry = byPath.get(figures.path);
-    const { problems, files = [], fileCount = 0 } = figures;
+    const { problems, files = [] } = figures;
     const [state, cause] = judge(figures, entry?.rateLimit);
     const worst = worstFirst([...problems.map((problem) => finding(problem)), ...(cause ? [cause] : [])])[0];
     const shown: HostTask = {
@@ -73,7 +73,8 @@ export function knownTasks(
       linesPerSecond: rates.get(figures.path),
       linesDropped: figures.linesDropped,
       files,
-      moreFiles: Math.max(0, fileCount - files.length),
+      moreFiles: unnamedFiles(figures),
+      rotated: figures.rotated,
     };
     return { shown, problems, cause };
   });
@@ -81,6 +82,12 @@ export function knownTasks(
   // Not by the number of bytes: the rows would change places all the time.
   const lags = ({ shown }: KnownTask) => shown.severity !== undefined && (shown.bytesBehind ?? 0) > 0;
   return tasks.sort((a, b) => rank(a) - rank(b) || Number(lags(b)) - Number(lags(a)));
+}
+
+/** A rotated file stays open for a while, and is then in `fileCount`. A short list of files does not lack it: it has a row of its own. */
+function unnamedFiles({ files = [], fileCount = 0, rotated }: Figures): number {
+  const toldApart = files.length < TASK_FILES_MAX ? (rotated?.count ?? 0) : 0;
+  return Math.max(0, fileCount - files.length - toldApart);
 }
 
 /** Its cause says why it is behind. */

@@ -7,8 +7,9 @@ import { explain } from "../../explain/explanation.ts";
 import type { FleetKeys, KnownKeys } from "../../fleet/fleet-keys.ts";
 import { fleetHost, fleetHosts } from "../../fleet/hosts.ts";
 import { hostHint, namesOf } from "../../fleet/known-names.ts";
-import type { LiveKeys } from "../../fleet/live-keys.ts";
+import { type LiveKeys, mayTouch } from "../../fleet/live-keys.ts";
 import { readRunningLists } from "../../fleet/running-lists.ts";
+import type { Boards } from "../fleet/board.ts";
 import type { ViewParams, Visit } from "../http/part.ts";
 import { Refusal } from "../http/refusal.ts";
 import type { HostMessage } from "../protocol/host.ts";
@@ -19,25 +20,31 @@ import { type Asked, keepAsking } from "./task-figures.ts";
 const PAUSE_MS = { least: 200, most: 5_000 } as const;
 
 /** The topic `host/ID`. The agent is asked for as long as it runs, and a page that is not visible has no stream. */
-export async function* hostTopic(visit: Visit, params: ViewParams): AsyncGenerator<HostMessage> {
+export async function* hostTopic(
+  boards: Boards,
+  visit: Visit,
+  params: ViewParams,
+): AsyncGenerator<HostMessage> {
   const { clock, prefix, signal } = visit;
   const id = hostIdOf(params);
-  // A login that may read only this host has no fleet to follow.
-  const live = await unlessDenied(visit.fleet());
+  const live = await fleetIfAny(visit);
   const pause = new Wakeable(clock);
   const folders = [`${prefix}/${id}/`, groupsFolder(prefix)];
   using _listener = live?.listen((keys) => {
-    if (keys?.some((key) => folders.some((folder) => key.startsWith(folder))) !== false) pause.wake();
+    if (mayTouch(keys, (key) => folders.some((folder) => key.startsWith(folder)))) pause.wake();
   });
   const over = new AbortController();
   let asked: Asked = { kind: "asking" };
   let asking: Promise<void> | undefined;
   let wasAlive = false;
+  const isDownInFleet = () =>
+    live !== undefined && boards.of(visit).look(live, visit).rows.get(id)?.isGone === true;
   try {
     for (let sent = ""; !signal.aborted; await pause.pause(PAUSE_MS.most, signal)) {
       const read = await readHost(visit, { id, live, asked });
       if (read.kind === "host") wasAlive = read.health !== "down";
-      const message: HostMessage = read.kind === "unknown" && wasAlive ? { kind: "gone" } : read;
+      const message: HostMessage =
+        read.kind === "unknown" && (wasAlive || isDownInFleet()) ? { kind: "gone" } : read;
       if (message.kind === "host" && message.agent !== undefined)
         asking ??= keepAsking({ ...visit, signal: AbortSignal.any([signal, over.signal]) }, id, (news) => {
           asked = news;
@@ -51,6 +58,16 @@ export async function* hostTopic(visit: Visit, params: ViewParams): AsyncGenerat
   } finally {
     over.abort(new Error("nobody looks at the host"));
     await asking;
+  }
+}
+
+/** Undefined: the login may read only this host, or the console has no room for one more fleet. The host's keys are then read at each look. */
+async function fleetIfAny(visit: Visit): Promise<LiveKeys | undefined> {
+  try {
+    return await unlessDenied(visit.fleet());
+  } catch (error) {
+    if (error instanceof Refusal && error.code === "busy") return undefined;
+    throw error;
   }
 }
 

@@ -14,6 +14,11 @@ const TASKS_SHOWN_MAX = 200;
 const CAUSES_SHOWN_MAX = 10;
 /** Advice that is followed in a list. "The agent's config" is its own file. */
 const IS_ABOUT_A_LIST = /\bthe config\b|\bentr(?:y|ies)\b|\bpatterns?\b|\bpath is right\b/;
+const UNCLEAN_STOP: Finding = {
+  severity: "note",
+  problem: "the agent's last run ended without a clean stop, as after a kill, a crash or a power cut",
+  next: "it went on from its checkpoints, so some lines may have come twice; if nobody killed it, read its log and the kernel's",
+};
 
 export function hostView(report: AgentReport, explanation: Explanation, lastAsked: Asked): HostView {
   const { id, status, configState } = report;
@@ -33,6 +38,8 @@ export function hostView(report: AgentReport, explanation: Explanation, lastAske
   const agent = status && agentOf({ status, ageMs: report.ageMs }, tasks, asked);
   const lag = status && agent && lagNow(status, agent, asked);
   const findings = findingsOf(report, explanation, { tasks, lag });
+  if (asked.kind === "answered" && asked.answer.followsUncleanStop)
+    findings.push({ ...UNCLEAN_STOP, lists: [] });
   return {
     kind: "host",
     id,

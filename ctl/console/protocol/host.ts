@@ -1,7 +1,7 @@
 /** The topic `host/ID`. One host is small, so each message is the whole. */
 import type { Health } from "./fleet.ts";
 
-/** "gone": its agent has ended during this visit, and its status was its only key. */
+/** "gone": its agent has ended since this console saw it, and its status was its only key. */
 export type HostMessage =
   | HostView
   | { readonly kind: "gone" }
@@ -83,6 +83,8 @@ export interface HostTask {
   /** Those furthest behind first. */
   readonly files: readonly HostFile[];
   readonly moreFiles: number;
+  /** Its rotated files that have nothing left to ship. Undefined: the agent names none. */
+  readonly rotated?: { readonly count: number; readonly newest: readonly ShippedFile[] } | undefined;
 }
 
 export interface HostFile {
@@ -91,6 +93,14 @@ export interface HostFile {
   /** Every byte before it has arrived. */
   readonly offset: number;
   readonly isRotated: boolean;
+}
+
+export interface ShippedFile {
+  /** Before the rotation. */
+  readonly path: string;
+  /** By all runs of the agent. */
+  readonly bytesShipped: number;
+  readonly writtenAtMs?: number | undefined;
 }
 
 export interface UnusedEntry {

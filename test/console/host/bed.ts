@@ -56,7 +56,8 @@ export class Viewer<Message> implements AsyncDisposable {
     const store = { client, prefix: PREFIX, signal: this.#closing.signal };
     const fleet = () => (this.#fleet ??= LiveKeys.open(store));
     const world = { clock: systemClock, random: systemRandom, log: pino({ level: "silent" }) };
-    return { ...store, ...world, advertisedUrl, fleet } as Visit;
+    const storeAway: Visit["storeAway"] = () => undefined;
+    return { ...store, ...world, advertisedUrl, fleet, storeAway } as Visit;
   }
 
   async #pull(messages: AsyncIterable<Message>): Promise<void> {

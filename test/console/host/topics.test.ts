@@ -1,11 +1,15 @@
 import assert from "node:assert/strict";
-import { appendFileSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import path from "node:path";
 import { after, suite, test } from "node:test";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
 import { linesRightKey } from "../../../conf/fleet/tail-question.ts";
+import { Boards } from "../../../ctl/console/fleet/board.ts";
+import { fleetPart } from "../../../ctl/console/fleet/fleet-part.ts";
 import { hostPart } from "../../../ctl/console/host/host-part.ts";
+import type { Topic } from "../../../ctl/console/http/part.ts";
+import { Refusal } from "../../../ctl/console/http/refusal.ts";
 import type { HostView } from "../../../ctl/console/protocol/host.ts";
 import type { TailMessage } from "../../../ctl/console/protocol/tail.ts";
 import { agentRights } from "../../../ctl/enroll/agent-rights.ts";
@@ -97,7 +101,8 @@ const db = stack.use(
 await put("old/collect_config", [{ path: slow, topic: "slow" }]);
 await put("old/status", statusOf({ ip: "old" }));
 
-const { topics = {}, doors = {} } = hostPart();
+const boards = new Boards();
+const { topics = {}, doors = {} } = hostPart(boards);
 const door = stack.use(await serve((request, response) => void doors.lines?.(request, response)));
 const as = (client = root, advertisedUrl = door.url) => ({ client, advertisedUrl });
 const host = (id: string, who = as()) => new Viewer<HostView>(topics.host ?? assert.fail(), who, id);
@@ -164,6 +169,24 @@ suite("hostTopic()", { concurrency: true }, () => {
     await viewer.until(({ agent }) => assert.equal(agent?.linesDelivered, statusOf().totals.linesAcked));
     await root.delete(`${PREFIX}/brief/status`, call);
     await viewer.until((message) => assert.deepEqual(message, { kind: "gone" }));
+  });
+
+  test("says at once that a host is gone which Fleet remembers as down", async () => {
+    await put("short/status", statusOf({ ip: "short", instance: { id: "b2", host: "short", pid: 7 } }));
+    await using fleet = new Viewer(fleetPart(boards).topics?.fleet ?? assert.fail(), as(), "");
+    await fleet.until(() => assert.match(JSON.stringify(fleet.messages), /"short"/));
+    await root.delete(`${PREFIX}/short/status`, call);
+    await fleet.until(() => assert.match(JSON.stringify(fleet.messages), /"id":"short"[^}]*"isGone":true/));
+    await using viewer = host("short");
+    await viewer.until((message) => assert.deepEqual(message, { kind: "gone" }));
+  });
+
+  test("shows a host when the console has no room for one more fleet", async () => {
+    const fleet = () => Promise.reject(new Refusal("busy", "Too many users look at this console."));
+    const crowded: Topic = (visit, params) => (topics.host ?? assert.fail())({ ...visit, fleet }, params);
+    await using viewer = new Viewer<HostView>(crowded, as(), "web");
+    await viewer.until(({ figures }) => assert.equal(figures, "live"));
+    assert.doesNotMatch(JSON.stringify(viewer.messages), /clean stop|"rotated"/);
   });
 
   test("says that there is no such host", async () => {
@@ -265,5 +288,13 @@ suite("tailTopic()", () => {
     await shows("rotated");
     await web.restart();
     await shows("started");
+
+    await using ofHost = host("web");
+    await ofHost.until(({ tasks, findings }) => {
+      const { rotated, moreFiles } = tasks.find((task) => task.path === app) ?? assert.fail();
+      const shipped = rotated?.newest.map((file) => [file.path, file.bytesShipped]);
+      assert.deepEqual([shipped, moreFiles], [[[app, statSync(`${app}.1`).size]], 0]);
+      assert.doesNotMatch(JSON.stringify(findings), /clean stop/);
+    });
   });
 });

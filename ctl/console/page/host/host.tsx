@@ -71,7 +71,7 @@ function Unknown({ id, hint }: { readonly id: string; readonly hint: string }) {
         {printable(sentence(`The store has neither a list nor a status for it${hint}`))} An agent that starts
         appears here by itself.
       </p>
-      <a href={hrefOf(["fleet"], { q: id })}>See whether the fleet has it as down</a>
+      <a href={hrefOf(["fleet"], { q: id })}>Look for it in the fleet</a>
     </Empty>
   );
 }

@@ -1,6 +1,13 @@
 import { printable } from "../../../../base/printable.ts";
-import type { HostFile, HostTask, HostView, Severity, UnusedEntry } from "../../protocol/host.ts";
-import { bytesText, countedText, rateText, sentence } from "../parts/format.ts";
+import type {
+  HostFile,
+  HostTask,
+  HostView,
+  Severity,
+  ShippedFile,
+  UnusedEntry,
+} from "../../protocol/host.ts";
+import { bytesText, countedText, dateText, rateText, sentence } from "../parts/format.ts";
 import { Badge, Card, Empty, Meter, type Tone } from "../parts/parts.tsx";
 import { editorHref, listText, tailHref } from "./links.ts";
 
@@ -51,7 +58,7 @@ export function Tasks({ host }: { readonly host: HostView }) {
 }
 
 function Task({ host: { id, health }, task }: { readonly host: HostView; readonly task: HostTask }) {
-  const { list, state, severity, files, moreFiles, linesDropped = 0, linesPerSecond } = task;
+  const { list, state, severity, files, moreFiles, rotated, linesDropped = 0, linesPerSecond } = task;
   const path = printable(task.path);
   const tone = severity ? TONES[severity] : state === "running" ? "good" : "plain";
   return (
@@ -83,12 +90,20 @@ function Task({ host: { id, health }, task }: { readonly host: HostView; readonl
           Live tail
         </a>
       )}
-      {files.length > 0 && (
+      {(files.length > 0 || rotated) && (
         <ul class="files small" aria-label={`Files of ${path}`}>
           {files.map((file, index) => (
             <File key={index} file={file} tone={tone === "good" ? "plain" : tone} />
           ))}
           {moreFiles > 0 && <li class="muted">and {countedText(moreFiles, "file")} more</li>}
+          {rotated?.newest.map((file, index) => (
+            <Shipped key={`rotated ${index}`} file={file} />
+          ))}
+          {rotated && rotated.count > rotated.newest.length && (
+            <li class="muted">
+              and {countedText(rotated.count - rotated.newest.length, "older rotated file")}
+            </li>
+          )}
         </ul>
       )}
     </li>
@@ -117,6 +132,20 @@ function File({
       <Meter label="Delivered" share={size === 0 ? 1 : offset / size} tone={tone} />
       <span class="number" title={`Byte ${offset} of ${size}`}>
         {offset < size ? `${bytesText(offset)} of ${bytesText(size)}` : `all ${bytesText(size)}`}
+      </span>
+    </li>
+  );
+}
+
+function Shipped({ file: { path, bytesShipped, writtenAtMs } }: { readonly file: ShippedFile }) {
+  return (
+    <li>
+      <span class="name">
+        {printable(path)} <span class="tag">rotated</span>
+      </span>
+      <span>{writtenAtMs !== undefined && `written ${dateText(writtenAtMs)}`}</span>
+      <span class="number" title={countedText(bytesShipped, "byte")}>
+        {bytesText(bytesShipped)} shipped
       </span>
     </li>
   );
