@@ -1,6 +1,7 @@
-import { rename } from "node:fs/promises";
+import { rename, stat } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { styleText } from "node:util";
+import { bytesText } from "../../ctl/console/page/parts/format.ts";
 import type { Account } from "./account.ts";
 import type { Destination } from "./destination.ts";
 import { CONFIG_KEY, type LocalHost } from "./local-host.ts";
@@ -62,7 +63,9 @@ export async function tellStory(stage: Stage): Promise<number> {
   await host.startAgent();
 
   heading("8. The programs end, and every line is looked for");
-  return printAccount(await settle(stage, writers));
+  const lost = printAccount(await settle(stage, writers));
+  await printRotated(host);
+  return lost;
 }
 
 /** Until the person ends it. The console's address is the last thing that it prints. */
@@ -81,7 +84,9 @@ export async function stayUp({ host, destination, signal }: Stage): Promise<void
     showLine(`${logctl} endpoint status -w table`);
     showLine(`npx logagent preview ${host.log("try")}`);
     showLine(`curl http://${http}/metrics`);
-    heading("See it in a browser: the host, its files, its lines as they go, and the changes of its list");
+    heading("See it in a browser");
+    say("The host has its files, the rotated ones with their sizes, a note on the kill, and a live tail.");
+    say("Change has the history of its list, with the put.");
     showConsole("The console is at", url);
   }, signal);
 }
@@ -95,6 +100,8 @@ async function begin({ host, destination, stays }: Stage): Promise<Actor> {
     await host.startConsole();
     showConsole("Watch the story in the console:", host.addresses.url);
   }
+  // The history knows nothing of a put that is older than its first change.
+  await host.apply([], "the host begins with an empty list");
   const agent = await host.startAgent();
   say(
     `The agent asked for ${CONFIG_KEY} and watches it. The list is empty: it tails nothing. Its lines will go to ${destination.title}.`,
@@ -176,4 +183,12 @@ function printAccount(accounts: readonly Account[]): number {
   if (lost > 0) say(styleText("red", `${lost} lines were lost.`));
   else say("Nothing was lost. A line that came twice was not checkpointed yet when the agent was killed.");
   return lost;
+}
+
+/** Nothing writes to these files any more. So the console goes on showing the same figures, in the same words. */
+async function printRotated(host: LocalHost): Promise<void> {
+  for (const name of PROGRAMS) {
+    const { size } = await stat(`${host.log(name)}.1`);
+    say(`The rotated ${name}.log holds ${bytesText(size)}.`);
+  }
 }

@@ -26,9 +26,17 @@ test("npm start -- --keep ends with the address of a console that shows what it 
     await tab.screenshot("tour-1-fleet");
 
     await row.getByRole("link").click();
-    for (const name of ["app", "api"])
-      await page.getByRole("list", { name: new RegExp(`^Files of .*/${name}\\.log$`) }).waitFor();
-    await tab.screenshot("tour-2-host");
+    for (const name of ["app", "api"]) {
+      const told = new RegExp(`The rotated ${name}\\.log holds ([1-9].*B)\\.`).exec(tour.output());
+      const files = page.getByRole("list", { name: new RegExp(`^Files of .*/${name}\\.log$`) });
+      const rotated = files.getByRole("listitem").filter({ has: page.getByText("rotated", { exact: true }) });
+      await rotated
+        .getByText(`${told?.[1] ?? assert.fail(tour.output())} shipped`, { exact: true })
+        .waitFor();
+      assert.deepEqual([await rotated.count(), await files.getByRole("listitem").count()], [1, 2]);
+    }
+    await page.getByText("last run ended without a clean stop").waitFor();
+    await tab.screenshots("tour-2-host");
 
     await page.getByRole("link", { name: /^Live tail of .*app\.log$/ }).click();
     await page
@@ -40,6 +48,12 @@ test("npm start -- --keep ends with the address of a console that shows what it 
     await page.getByRole("link", { name: "Change", exact: true }).click();
     for (const text of ["api.log joins", "app.log leaves", "app.log comes back"])
       await page.locator("summary").filter({ hasText: text }).waitFor();
+    const put = page.locator("details").filter({ has: page.getByText("by hand", { exact: true }) });
+    await put.locator("summary").click();
+    await put
+      .getByText(/app\.log/)
+      .first()
+      .waitFor();
     await tab.screenshot("tour-4-history");
   }
   assert.match(tour.output(), LAST_LINE);
