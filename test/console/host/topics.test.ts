@@ -294,7 +294,7 @@ suite("tailTopic()", () => {
       const { rotated, moreFiles } = tasks.find((task) => task.path === app) ?? assert.fail();
       const shipped = rotated?.newest.map((file) => [file.path, file.bytesShipped]);
       assert.deepEqual([shipped, moreFiles], [[[app, statSync(`${app}.1`).size]], 0]);
-      assert.doesNotMatch(JSON.stringify(findings), /clean stop/);
+      assert.match(JSON.stringify(findings), /without a clean stop/);
     });
   });
 });
