@@ -1,4 +1,4 @@
-import { changePart } from "./change/change.ts";
+import { changePart } from "./change/change-part.ts";
 import { Boards } from "./fleet/board.ts";
 import { fleetPart } from "./fleet/fleet-part.ts";
 import { hostPart } from "./host/host-part.ts";

@@ -1,6 +1,7 @@
 import { keyOfSetting, settingOfKey } from "../../../conf/fleet/keys.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { FleetKeys } from "../../fleet/fleet-keys.ts";
+import { mayTouch } from "../../fleet/live-keys.ts";
 import { hostsByState } from "../../rollout/gates/hosts-by-state.ts";
 import { Lookout } from "../../rollout/gates/lookout.ts";
 import { type History, readEdits, readHistory } from "../../rollout/history/history.ts";
@@ -47,7 +48,7 @@ export class Ledger {
   /** A put by hand shows in the history too. */
   noteKeys(keys: readonly string[] | undefined): void {
     const isPlainSetting = (key: string) => settingOfKey(this.#ports.prefix, key)?.isStaged === false;
-    if (keys === undefined || keys.some(isPlainSetting)) this.#told = undefined;
+    if (mayTouch(keys, isPlainSetting)) this.#told = undefined;
   }
 
   /** Resolves with what tells the page's parts from the keys of the fleet. Throws what the client throws, but for a missing right. */

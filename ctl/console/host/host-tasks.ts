@@ -11,7 +11,7 @@ import type { ExplainedEntry } from "../../explain/explanation.ts";
 import { formatBytes } from "../../go-text.ts";
 import type { HostTask } from "../protocol/host.ts";
 import { heldByRate, LAG_MS_MAX, slowDestination } from "./health.ts";
-import type { Asked } from "./task-figures.ts";
+import type { Asked } from "./keep-asking.ts";
 
 const NO_FILE = "waiting for file";
 

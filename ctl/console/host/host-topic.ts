@@ -14,7 +14,7 @@ import type { ViewParams, Visit } from "../http/part.ts";
 import { Refusal } from "../http/refusal.ts";
 import type { HostMessage } from "../protocol/host.ts";
 import { hostView } from "./host-view.ts";
-import { type Asked, keepAsking } from "./task-figures.ts";
+import { type Asked, keepAsking } from "./keep-asking.ts";
 
 /** Between two looks at the keys: at least, and at most. */
 const PAUSE_MS = { least: 200, most: 5_000 } as const;

@@ -7,8 +7,8 @@ import type { Explanation } from "../../explain/explanation.ts";
 import type { HostAgent, HostFinding, HostView, ListName } from "../protocol/host.ts";
 import { healthOf, lagOf } from "./health.ts";
 import { explainsLag, type KnownTask, knownTasks } from "./host-tasks.ts";
+import type { Asked } from "./keep-asking.ts";
 import { inPageWords } from "./page-words.ts";
-import type { Asked } from "./task-figures.ts";
 
 const TASKS_SHOWN_MAX = 200;
 const CAUSES_SHOWN_MAX = 10;
