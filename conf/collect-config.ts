@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { containerFields } from "./container-field.ts";
+import { deliveryField } from "./delivery-field.ts";
 import { excludePathsField, pathField } from "./entry-paths.ts";
 import { type Journal, journalField } from "./journal-field.ts";
 import { lineRuleFields } from "./line-rules.ts";
@@ -32,6 +33,7 @@ const entryFields = {
     .describe(
       "Where a file that is present when the entry is first applied is read from; later files are read from 0.",
     ),
+  delivery: deliveryField,
   headers: z.boolean().default(true).describe("Kafka headers ip, path and pos on each record."),
   maxLineBytes: z
     .int()
@@ -52,6 +54,7 @@ const ONLY_FOR_FILES = {
   path: true,
   excludePaths: true,
   pathPattern: true,
+  delivery: true,
   container: true,
   encoding: true,
   multiline: true,

@@ -1,4 +1,5 @@
 import { type Entry, isFileEntry } from "./collect-config.ts";
+import { deliveryRefusal } from "./delivery-field.ts";
 import { excludedPatterns } from "./excluded-patterns.ts";
 import { shownValue } from "./field-issues.ts";
 import { fillEntry } from "./fill-entry.ts";
@@ -12,6 +13,8 @@ export interface ListRules {
   /** Patterns of the paths that may be read. */
   readonly allow: readonly string[];
   readonly variables: Variables;
+  /** The type of its sink. Undefined: it is not known. */
+  readonly sink?: string | undefined;
 }
 
 /**
@@ -19,14 +22,14 @@ export interface ListRules {
  * list, whose entries they also hold against each other. `isLastGood`: as for {@link fillEntry}.
  */
 export function listChecks(
-  { allow, variables }: ListRules,
+  { allow, variables, sink }: ListRules,
   options: { readonly isLastGood?: boolean } = {},
 ): readonly EntryCheck[] {
   const findingsOf = checksByKind({ patterns: allow });
   const check: EntryCheck = (entry) => {
     const { entry: filled, refusal, warnings = [] } = fillEntry(entry, variables, options);
     if (refusal !== undefined) return { refusal };
-    const findings = findingsOf(filled);
+    const findings: readonly EntryFinding[] = [...findingsOf(filled), { refusal: deliveryRefusal(filled, sink) }];
     const refused = findings.find((finding) => finding.refusal !== undefined)?.refusal;
     const isSame = filled.path === entry.path;
     return {

@@ -52,6 +52,7 @@ const OTHER_NAMES: Readonly<Record<string, readonly string[]>> = {
     "tailfiles",
     "position",
   ],
+  delivery: ["exactlyonce", "guarantee", "deliveryguarantee", "semantics", "transactional"],
   maxLineBytes: ["maxlogsize", "maxlinesize", "maxbytes", "maxmessagebytes", "buffermaxsize"],
   longLines: ["skiplonglines"],
   encoding: ["charset", "codec"],

@@ -9,7 +9,9 @@ import { type EntryCheck, type MergedConfig, parseLists } from "../../conf/parse
 import { POD_STAND_INS } from "../../conf/pod-variables.ts";
 import type { Variables } from "../../conf/variables-in-text.ts";
 
-type Asking = Pick<AgentConfig, "allow" | "variables" | "ip" | "machineName">;
+type Asking = Pick<AgentConfig, "allow" | "variables" | "ip" | "machineName"> & {
+  readonly sink?: Pick<AgentConfig["sink"], "type">;
+};
 
 /** Who asks. */
 interface Reader {
@@ -41,7 +43,7 @@ export function entryChecks(config: Asking, reader: Reader = {}): readonly Entry
 
 /** What an agent with this config holds a list against. */
 export function listRules(config: Asking, { ip }: Pick<Reader, "ip"> = {}): ListRules {
-  return { allow: config.allow, variables: variablesOf(config, ip) };
+  return { allow: config.allow, variables: variablesOf(config, ip), sink: config.sink?.type };
 }
 
 /** What the agent with this config knows by name. */
