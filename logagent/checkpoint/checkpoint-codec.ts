@@ -76,7 +76,7 @@ function encodeRecord(record: CheckpointRecord): string {
 }
 
 /** A later life can tell whether the bytes before it are still the same. */
-function toldTo({ offset, fingerprint, furthest }: CheckpointRecord): number {
+export function toldTo({ offset, fingerprint, furthest }: CheckpointRecord): number {
   return Math.max(offset, fingerprint.length, furthest?.to ?? 0);
 }
 

@@ -1,10 +1,6 @@
 import { join } from "node:path";
-import type { Clock } from "../../base/clock.ts";
-import type { Disk } from "../../base/disk.ts";
 import { ignoreDiskFull } from "../../base/errors.ts";
 import { systemLater } from "../../base/later.ts";
-import type { Logger } from "../../base/log.ts";
-import type { Random } from "../../base/random.ts";
 import { runInSlices } from "../../base/steps.ts";
 import { addRemoved, newAccount, type RemovedSums } from "./account.ts";
 import { AppliedEntries } from "./applied-entries.ts";
@@ -12,7 +8,6 @@ import { type CheckpointContent, encodeInSteps, snapshotOf } from "./checkpoint-
 import { CheckpointWriter } from "./checkpoint-writer.ts";
 import { mintFileId } from "./file-id.ts";
 import { FreshRecords } from "./fresh-records.ts";
-import type { Folders } from "./inodes-in.ts";
 import { LongGone } from "./long-gone.ts";
 import type { Loss, LossRecord } from "./loss.ts";
 import { LossJournal } from "./loss-journal.ts";
@@ -22,17 +17,10 @@ import { changeFolder, cutBack, doubt, passOver, reach, renewId, see, unsee } fr
 import { RecordIndex } from "./record-index.ts";
 import type { LifeEvent } from "./record-life.ts";
 import { applyEvent } from "./record-life.ts";
+import type { CheckpointStoreOptions } from "./store-options.ts";
 import { writeNewest } from "./write-newest.ts";
 
-export interface CheckpointStoreOptions {
-  readonly folder: string;
-  readonly disk: Disk;
-  /** Lists folders, to find files that were not held for a long time. */
-  readonly folders: Folders;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-}
+export type { CheckpointStoreOptions };
 
 /**
  * Keeps the shipping progress of each file, in memory and on disk. The task that holds a file changes its record in place, and calls
@@ -43,6 +31,8 @@ export class CheckpointStore implements AsyncDisposable {
   readonly lostEverything: boolean;
   /** The run before this one did not close the checkpoints that were found. */
   readonly wereLeftOpen: boolean;
+  /** Hears of each record that is added, changed or removed, and of the path of each entry that is applied. */
+  onChange: ((changed: CheckpointRecord | string) => void) | undefined;
   readonly #options: CheckpointStoreOptions;
   readonly #records = new RecordIndex();
   readonly #applied: AppliedEntries;
@@ -101,6 +91,16 @@ export class CheckpointStore implements AsyncDisposable {
     return this.#records.all();
   }
 
+  get(id: string): CheckpointRecord | undefined {
+    return this.#records.get(id);
+  }
+
+  /** Adds a record whose id is durable elsewhere. */
+  adopt(record: CheckpointRecord): void {
+    this.#records.add(record);
+    this.touch(record);
+  }
+
   /** Returns the records of the files that this entry shipped last. */
   recordsOf(entryPath: string): Iterable<CheckpointRecord> {
     return this.#records.ofEntry(entryPath);
@@ -110,7 +110,7 @@ export class CheckpointStore implements AsyncDisposable {
   assign(record: CheckpointRecord, { entry, topic }: Pick<CheckpointRecord, "entry" | "topic">): void {
     this.#records.assign(record, entry);
     record.topic = topic;
-    this.touch();
+    this.touch(record);
   }
 
   /** Returns the records with this inode and birth time. Those of the same device come first. */
@@ -128,7 +128,7 @@ export class CheckpointStore implements AsyncDisposable {
       foundAtMs: this.#options.clock.wallMs(),
     };
     this.#records.add(record);
-    this.touch();
+    this.touch(record);
     this.#fresh.add(record, this.#writer.version);
     this.#writer.hurry();
     return record;
@@ -148,33 +148,33 @@ export class CheckpointStore implements AsyncDisposable {
   setFingerprint(record: CheckpointRecord, fingerprint: BytesHash): void {
     if (record.fingerprint.length === 0) this.#fresh.add(record, this.#writer.version + 1);
     record.fingerprint = fingerprint;
-    this.touch();
+    this.touch(record);
   }
 
   /** Applies an event to a record. */
   note(record: CheckpointRecord, event: LifeEvent): void {
-    if (applyEvent(record, event)) this.touch();
+    if (applyEvent(record, event)) this.touch(record);
   }
 
   /** Raises the seen size to `size`. */
   saw(record: CheckpointRecord, size: number): void {
-    if (see(record, size)) this.touch();
+    if (see(record, size)) this.touch(record);
   }
 
   /** Lowers the seen size to `size`. The bytes after it are preallocated, and not written yet. */
   unwritten(record: CheckpointRecord, size: number): void {
-    if (unsee(record, size)) this.touch();
+    if (unsee(record, size)) this.touch(record);
   }
 
   /** Skips all seen bytes. `tail` is the hash of the last ones. */
   passOver(record: CheckpointRecord, tail: BytesHash): void {
     passOver(record, tail);
-    this.touch();
+    this.touch(record);
   }
 
   /** Records a size that was seen while the content could not be compared. */
   doubted(record: CheckpointRecord, size: number): void {
-    if (doubt(record, size)) this.touch();
+    if (doubt(record, size)) this.touch(record);
   }
 
   /** Counts the doubted size as seen. Call this when the file is gone. */
@@ -185,17 +185,17 @@ export class CheckpointStore implements AsyncDisposable {
 
   /** Records the folder in which a file was found, under any name. */
   foundIn(record: CheckpointRecord, folder: string): void {
-    if (changeFolder(record, folder)) this.touch();
+    if (changeFolder(record, folder)) this.touch(record);
   }
 
   /** Records that a file was sent or seen up to `to`. `tail` is the hash of the bytes before that offset. */
   reached(record: CheckpointRecord, to: number, tail: BytesHash): void {
-    if (reach(record, to, tail)) this.touch();
+    if (reach(record, to, tail)) this.touch(record);
   }
 
   /** Records that a file has shrunk to `size`. The bytes up to `read` are unchanged. */
   cutBack(record: CheckpointRecord, size: number, read: Pick<CheckpointRecord, "offset" | "tail">): void {
-    if (cutBack(record, size, read)) this.touch();
+    if (cutBack(record, size, read)) this.touch(record);
   }
 
   /** The last few losses, newest first. */
@@ -205,7 +205,7 @@ export class CheckpointStore implements AsyncDisposable {
 
   /** Records a loss. The loss record reaches the disk before any checkpoint that counts it. */
   lost(record: CheckpointRecord, loss: Loss): LossRecord {
-    this.touch();
+    this.touch(record);
     return this.#losses.note(record, loss, this.#options.clock.wallMs());
   }
 
@@ -218,7 +218,7 @@ export class CheckpointStore implements AsyncDisposable {
   reidentify(record: CheckpointRecord, file: FileIdentity): void {
     this.#records.reidentify(record, file);
     applyEvent(record, { kind: "found" });
-    this.touch();
+    this.touch(record);
   }
 
   /** Forgets a file that is gone, or whose content was replaced. */
@@ -226,7 +226,7 @@ export class CheckpointStore implements AsyncDisposable {
     if (!this.#records.remove(record)) return;
     addRemoved(this.#removed, record.account);
     this.#fresh.remove(record);
-    this.touch();
+    this.touch(record);
   }
 
   /** Gives every record a new id. Offsets stay. No task may run meanwhile. */
@@ -252,12 +252,13 @@ export class CheckpointStore implements AsyncDisposable {
 
   markApplied(entryPath: string, atMs: number = this.#options.clock.wallMs()): void {
     this.#applied.mark(entryPath, atMs);
-    this.touch();
+    this.touch(entryPath);
   }
 
   /** Schedules a write after a change. It follows within a second, or later if there are thousands of records. */
-  touch(): void {
+  touch(changed?: CheckpointRecord | string): void {
     this.#writer.touch();
+    if (changed !== undefined) this.onChange?.(changed);
   }
 
   /** Resolves when a record, or everything changed so far, is durable or could not be written (see `failure`). Never rejects. */

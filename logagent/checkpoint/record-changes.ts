@@ -68,4 +68,6 @@ export function renewId(record: CheckpointRecord, id: string, removed: RemovedSu
   const account = newAccount(record.seen, record.offset);
   addRemoved(removed, { ...record.account, seen: record.account.seen - account.seen });
   Object.assign(record, { id, account });
+  delete record.mirrored;
+  delete record.committed;
 }

@@ -13,6 +13,10 @@ export class RecordIndex {
     return this.#byId.values();
   }
 
+  get(id: string): CheckpointRecord | undefined {
+    return this.#byId.get(id);
+  }
+
   ofEntry(entryPath: string): Iterable<CheckpointRecord> {
     return this.#byEntry.get(entryPath) ?? [];
   }

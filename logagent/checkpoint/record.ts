@@ -86,6 +86,10 @@ export interface CheckpointRecord extends FileIdentity {
   unclear?: readonly string[];
   /** When the record was made, milliseconds since the Unix epoch. Records of older agents do not have it. */
   readonly foundAtMs?: number;
+  /** Exactly once: the serial of the last position that each session made of this record. It names two sessions at most. */
+  mirrored?: Readonly<Record<string, number>>;
+  /** Exactly once: the last position that is known to be committed. */
+  committed?: { readonly identity: string; readonly serial: number };
 }
 
 export type LossReason =
@@ -128,7 +132,11 @@ export function isUnjudged({ isPacked, isResting, seen }: CheckpointRecord): boo
 }
 
 /** Is the content parted from its inode? The file has another content, or it is deleted and had no birth time. */
-export function isParted({ cutBy, isGone, birthtimeNs }: CheckpointRecord): boolean {
+export function isParted({
+  cutBy,
+  isGone,
+  birthtimeNs,
+}: Pick<CheckpointRecord, "cutBy" | "isGone" | "birthtimeNs">): boolean {
   return cutBy !== undefined || (isGone === true && birthtimeNs === 0n);
 }
 

@@ -1,4 +1,4 @@
-import type { Delivery, Sink } from "../sink/port.ts";
+import type { Delivery } from "../sink/port.ts";
 import type { TailDeps } from "../task/types.ts";
 
 /** Sees a delivery on its way to the sink. It must not throw, nor keep the bytes. */
@@ -18,7 +18,7 @@ export class Taps {
   }
 
   /** The sink as tasks see it. Their rules have run before they deliver, so no tap sees what those redact or leave out. */
-  before(sink: Sink): TailDeps["sink"] {
+  before(sink: TailDeps["sink"]): TailDeps["sink"] {
     return {
       deliver: (delivery, options) => {
         for (const [tap, path] of this.#taps) if (path === delivery.file.entry) tap(delivery);

@@ -1,5 +1,6 @@
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
+import { isExactlyOnce } from "../../conf/delivery-field.ts";
 import type { FileProgress, RotatedFile } from "../../conf/fleet/tasks-question.ts";
 import { FINAL_FLUSH } from "../framing/types.ts";
 import type { SourceContext } from "./context/source-context.ts";
@@ -180,8 +181,10 @@ export class TailSource {
       this.#context.deps.openFiles.withdraw(generation.key);
       this.#held.lanes.remove(generation);
     }
-    const { deps, settling } = this.#context;
-    deps.sink.letGo?.({ topics: this.topics, files: settling.dispensable() });
+    const { entry, deps, settling } = this.#context;
+    // A commit after this would move no checkpoint, and the next task would find the same lines in a copy.
+    const files = isExactlyOnce(entry) ? [...settling.ledgers.values()] : settling.dispensable();
+    deps.sink.letGo?.({ topics: this.topics, files });
     settling.close();
   }
 

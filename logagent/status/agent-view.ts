@@ -28,6 +28,7 @@ export interface Condition {
     | "identity-not-written"
     | "identity-contested"
     | "own-config-unused"
+    | "positions-vanished"
     | "silent-since-change";
   readonly detail: string;
 }

@@ -39,6 +39,8 @@ export function startLoadedTask<Kind extends Entry, Deps extends Pick<TailDeps, 
     get status() {
       return task?.status ?? status;
     },
+    files: () => task?.files?.() ?? [],
+    rotatedFiles: () => task?.rotatedFiles?.() ?? [],
     stop(options) {
       status = { ...status, state: "stopped" };
       stopping.abort("stopped");

@@ -1,6 +1,7 @@
 import { invariant } from "../../../base/invariant.ts";
 import type { CheckpointStore } from "../../checkpoint/checkpoint-store.ts";
 import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
+import { see } from "../../checkpoint/record-changes.ts";
 import { isLineStart, type LinePosition } from "../../framing/types.ts";
 import type { ShippedFile } from "../../sink/port.ts";
 import { AckedRanges } from "./acked-ranges.ts";
@@ -96,6 +97,17 @@ export class ContentLedger implements ShippedFile {
     this.#wakeWhenSettled();
   }
 
+  /** A copy of the record as it will be when all before `to` is acknowledged. `to` is the end of a pending delivery. */
+  recordAt(to: number): CheckpointRecord {
+    const pending = this.#pending.find((one) => one.to === to);
+    invariant(pending !== undefined, "a position is at the end of a pending delivery");
+    const { position: _, ...record } = this.record;
+    const { tail, position } = pending;
+    const state = { ...record, account: { ...record.account }, offset: to, tail };
+    see(state, to);
+    return isLineStart(position) ? state : { ...state, position };
+  }
+
   acked(from: number, to: number, lines: number): void {
     this.#options.totals.bytesAcked += to - from;
     this.#options.totals.linesAcked += lines;
@@ -134,7 +146,7 @@ export class ContentLedger implements ShippedFile {
       this.record.tail = reached.tail;
       if (isLineStart(reached.position)) delete this.record.position;
       else this.record.position = reached.position;
-      this.#options.checkpoints.touch();
+      this.#options.checkpoints.touch(this.record);
     }
     this.#wakeWhenSettled();
   }

@@ -26,7 +26,7 @@ export function closeFile(file: TailedFile, held: HeldFiles, stamp?: FileStamp):
   held.release(file);
   if (!handOn(file, context)) closeSync(file.fd);
   if (file.isDeleted && file.isShipped) checkpoints.note(record, { kind: "deleted" });
-  checkpoints.touch();
+  checkpoints.touch(record);
 }
 
 /** Closes a file to let others go first, if a scan can find it again. False: it stays open. */

@@ -19,7 +19,7 @@ export function reportUnclear(findings: Findings, { lanes, context }: HeldFiles)
     const paths = ofLane.slice(0, UNCLEAR_PER_RECORD_MAX).map(({ path }) => path);
     if (record === undefined || paths.every((path) => record.unclear?.includes(path))) continue;
     record.unclear = paths;
-    context.deps.checkpoints.touch();
+    context.deps.checkpoints.touch(record);
   }
   context.problems.replace("unclear ", new Map(files.map((file) => [file.path, unclearNote(file)])));
 }

@@ -1,0 +1,130 @@
+import { z } from "zod";
+import { CodedError } from "../../base/errors.ts";
+import { toldTo } from "../checkpoint/checkpoint-codec.ts";
+import type { CheckpointRecord } from "../checkpoint/record.ts";
+import { keyPrefixOf, type Position } from "../sink/transactional-port.ts";
+
+export const POSITION_VERSION = 1;
+
+/** A checkpoint record without what belongs to one data folder. */
+export type SharedRecord = Omit<CheckpointRecord, "account" | "isUnsure" | "mirrored" | "committed">;
+
+/** Names one value in the topic. */
+export interface Stamp {
+  /** The session that wrote it. */
+  readonly writer: string;
+  /** Goes up with each value of an identity, over all sessions. */
+  readonly serial: number;
+}
+
+export interface FilePosition extends Stamp {
+  readonly kind: "file";
+  readonly key: string;
+  readonly record: SharedRecord;
+}
+
+/** Says that an entry was applied. `from: end` then skips nothing more. */
+export interface EntryMark extends Stamp {
+  readonly kind: "entry";
+  readonly key: string;
+  readonly path: string;
+  readonly appliedAtMs: number;
+}
+
+export type Decoded = FilePosition | EntryMark | { readonly kind: "unreadable"; readonly key: string };
+
+export function fileKey(identity: string, { ino, birthtimeNs, fingerprint, id }: SharedRecord): string {
+  return `${keyPrefixOf(identity)}file/${ino}/${birthtimeNs}/${fingerprint.hash}/${id}`;
+}
+
+export function entryKey(identity: string, path: string): string {
+  return `${keyPrefixOf(identity)}entry/${path}`;
+}
+
+export function sharedOf(record: CheckpointRecord): SharedRecord {
+  const {
+    account: _account,
+    isUnsure: _isUnsure,
+    mirrored: _mirrored,
+    committed: _committed,
+    ...shared
+  } = record;
+  return { ...shared, seen: Math.min(record.seen, toldTo(record)) };
+}
+
+/** Two records with the same gist need no second write. A new time alone is no news, or an idle agent would write. */
+export function gistOf(record: SharedRecord): string {
+  const fields = Object.entries(asJson(record)).filter(
+    ([name]) => name !== "seenAtMs" && name !== "writtenAtMs",
+  );
+  return JSON.stringify(fields.sort(([a], [b]) => (a < b ? -1 : 1)));
+}
+
+export function encodeFile(record: SharedRecord, stamp: Stamp): Buffer {
+  return Buffer.from(JSON.stringify({ version: POSITION_VERSION, ...stamp, file: asJson(record) }));
+}
+
+export function encodeEntry(entry: Pick<EntryMark, "path" | "appliedAtMs">, stamp: Stamp): Buffer {
+  return Buffer.from(JSON.stringify({ version: POSITION_VERSION, ...stamp, entry }));
+}
+
+/** Throws CodedError "EPOSITION_VERSION" for a value of a newer agent. To pass over it would send its file again. */
+export function decodePosition(position: Position): Decoded {
+  const key = position.key.toString();
+  const json = parseJson(position.value);
+  const version = versionSchema.safeParse(json).data?.version ?? POSITION_VERSION;
+  if (version > POSITION_VERSION) {
+    throw new CodedError(
+      "EPOSITION_VERSION",
+      `Cannot read the position ${key}: format version ${version}, expected ${POSITION_VERSION} or less; upgrade the agent`,
+    );
+  }
+  const value = valueSchema.safeParse(json).data;
+  if (value === undefined) return { kind: "unreadable", key };
+  const { writer, serial } = value;
+  if ("entry" in value) return { kind: "entry", key, writer, serial, ...value.entry };
+  return { kind: "file", key, writer, serial, record: value.file as SharedRecord };
+}
+
+function asJson(record: SharedRecord): object {
+  const { dev, ino, birthtimeNs } = record;
+  return { ...record, dev: `${dev}`, ino: `${ino}`, birthtimeNs: `${birthtimeNs}` };
+}
+
+function parseJson(bytes: Buffer): unknown {
+  try {
+    return JSON.parse(bytes.toString());
+  } catch {
+    return undefined;
+  }
+}
+
+const count = z.int().min(0);
+const wide = z
+  .string()
+  .regex(/^-?\d+$/)
+  .transform(BigInt);
+const bytesHash = z.object({ length: count, hash: z.string() });
+const versionSchema = z.object({ version: z.int() });
+const stampSchema = versionSchema.extend({ writer: z.string(), serial: count });
+/** The optional fields of a record pass as they are, as in the checkpoints. */
+const fileSchema = z
+  .looseObject({
+    id: z.string().min(1),
+    dev: wide,
+    ino: wide,
+    birthtimeNs: wide,
+    path: z.string(),
+    entry: z.string(),
+    topic: z.string(),
+    fingerprint: bytesHash,
+    offset: count,
+    tail: bytesHash,
+    seen: count,
+    seenAtMs: z.number(),
+  })
+  .refine(({ seen, offset }) => seen >= offset);
+const valueSchema = z.union([
+  stampSchema.extend({ file: fileSchema }),
+  stampSchema.extend({ entry: z.object({ path: z.string(), appliedAtMs: z.number() }) }),
+]);

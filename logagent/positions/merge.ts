@@ -1,0 +1,149 @@
+import { newAccount } from "../checkpoint/account.ts";
+import type { CheckpointStore } from "../checkpoint/checkpoint-store.ts";
+import { type CheckpointRecord, isDone, isParted } from "../checkpoint/record.ts";
+import type { Decoded, FilePosition, SharedRecord } from "./format.ts";
+
+export interface MergeOptions {
+  readonly identity: string;
+  readonly checkpoints: CheckpointStore;
+  /** The path of the entry that the config gives this file to. */
+  readonly ownerOf: (record: SharedRecord) => string;
+  /** Does an entry with this path run at least once? The topic has no say about its files. */
+  readonly isAtLeastOnce: (entryPath: string) => boolean;
+}
+
+export interface Merged {
+  /** The newest position of each content. */
+  readonly files: ReadonlyMap<string, FilePosition>;
+  /** The highest serial that the topic or the checkpoints know. */
+  readonly serial: number;
+  /** The number of files whose committed position is no longer in the topic. */
+  readonly vanished: number;
+}
+
+/**
+ * Brings the checkpoints up to the committed positions. No exactly-once task may run meanwhile. Records change in place, because a
+ * deleted file that waits for its next task refers to its record.
+ */
+export function mergePositions(positions: readonly Decoded[], options: MergeOptions): Merged {
+  const { checkpoints, identity, ownerOf, isAtLeastOnce } = options;
+  const files = newestById(positions);
+  const isOurs = (record: SharedRecord) => !isAtLeastOnce(ownerOf(record));
+  const cached = [...checkpoints.records()];
+  const topicSerial = positions.reduce((most, one) => Math.max(most, "serial" in one ? one.serial : 0), 0);
+  const writers = new Set(cached.flatMap(({ mirrored = {} }) => Object.keys(mirrored)));
+  const isCacheStale = files.values().some(({ writer }) => !writers.has(writer));
+  let [serial, vanished] = [topicSerial, 0];
+  for (const record of cached.filter(({ id }) => !files.has(id))) {
+    const committed = record.committed?.identity === identity ? record.committed.serial : undefined;
+    delete record.mirrored;
+    delete record.committed;
+    serial = Math.max(serial, committed ?? 0);
+    if (!isOurs(record)) continue;
+    // A later writer has deleted its position, or may have shipped the same content under another id.
+    if (committed === undefined ? isCacheStale && isUntouched(record) : committed < topicSerial)
+      forget(record, checkpoints);
+    else if (committed !== undefined && (topicSerial === 0 || !isDone(record))) vanished += 1;
+  }
+  // Of two contents of one file, the later one stands later in the checkpoints.
+  const oldestFirst = [...files.values()].sort(
+    (a, b) => (a.record.foundAtMs ?? 0) - (b.record.foundAtMs ?? 0),
+  );
+  for (const position of oldestFirst) if (isOurs(position.record)) mergeFile(position, files, options);
+  for (const mark of positions) {
+    if (mark.kind !== "entry" || isAtLeastOnce(mark.path)) continue;
+    if (mark.appliedAtMs > (checkpoints.appliedAtMs(mark.path) ?? 0))
+      checkpoints.markApplied(mark.path, mark.appliedAtMs);
+  }
+  return { files, serial, vanished };
+}
+
+function newestById(positions: readonly Decoded[]): ReadonlyMap<string, FilePosition> {
+  const files = new Map<string, FilePosition>();
+  for (const position of positions) {
+    if (position.kind !== "file") continue;
+    if (position.serial > (files.get(position.record.id)?.serial ?? -1))
+      files.set(position.record.id, position);
+  }
+  return files;
+}
+
+function mergeFile(position: FilePosition, files: Merged["files"], options: MergeOptions): void {
+  const { checkpoints, identity, ownerOf } = options;
+  const { record: shared, writer, serial } = position;
+  let record = checkpoints.get(shared.id);
+  if (record !== undefined && hasSeen(record, position)) advance(record, shared);
+  else {
+    const rivals = rivalsOf(shared, options).filter(({ id }) => !files.has(id));
+    if (record === undefined && rivals.some((rival) => isShippedSince(rival, shared))) return;
+    for (const rival of rivals) forget(rival, checkpoints);
+    if (record === undefined) {
+      record = { ...shared, account: newAccount(shared.seen, shared.offset) };
+      checkpoints.adopt(record);
+    } else overwrite(record, shared, checkpoints);
+  }
+  // The topic says exactly what was sent.
+  if (record.offset === shared.offset) record.isUnsure = false;
+  record.mirrored = { [writer]: serial };
+  record.committed = { identity, serial };
+  checkpoints.assign(record, { entry: ownerOf(record), topic: record.topic });
+}
+
+/** Was the record saved after this position was made of it? Then it knows more of its file, though perhaps not of the commit. */
+function hasSeen({ mirrored, offset }: CheckpointRecord, { writer, serial, record }: FilePosition): boolean {
+  return offset > record.offset || (mirrored?.[writer] ?? -1) >= serial;
+}
+
+/** The records that stand for the same file. Without a birth time only the path tells a file from others with its number. */
+function rivalsOf(shared: SharedRecord, options: MergeOptions): readonly CheckpointRecord[] {
+  const { checkpoints, ownerOf, isAtLeastOnce } = options;
+  if (isParted(shared)) return [];
+  return checkpoints
+    .find(shared)
+    .filter(
+      (other) => (shared.birthtimeNs !== 0n || other.path === shared.path) && !isAtLeastOnce(ownerOf(other)),
+    );
+}
+
+/** Did the file ship without transactions after this position was written, further or with another content? */
+function isShippedSince(rival: CheckpointRecord, shared: SharedRecord): boolean {
+  const isLater = rival.account.acked > 0 && (rival.foundAtMs ?? 0) > shared.seenAtMs;
+  return isLater && (rival.offset > shared.offset || rival.fingerprint.hash !== shared.fingerprint.hash);
+}
+
+function isUntouched({ offset }: CheckpointRecord): boolean {
+  return offset === 0;
+}
+
+/** Its bytes are another record's matter, so they are not lost. */
+function forget(record: CheckpointRecord, checkpoints: CheckpointStore): void {
+  checkpoints.unwritten(record, record.offset);
+  checkpoints.remove(record);
+}
+
+/** Takes the offset from the topic, if that is further. */
+function advance(record: CheckpointRecord, { offset, tail, position }: SharedRecord): void {
+  if (offset <= record.offset) return;
+  const bytes = offset - record.offset;
+  Object.assign(record, { offset, tail, seen: Math.max(record.seen, offset) });
+  if (position === undefined) delete record.position;
+  else record.position = position;
+  settleAccount(record, bytes);
+}
+
+/** Takes all from the topic. The account and the entry stay. */
+function overwrite(record: CheckpointRecord, shared: SharedRecord, checkpoints: CheckpointStore): void {
+  const { account, entry, offset } = record;
+  checkpoints.reidentify(record, shared);
+  for (const field of Object.keys(record)) if (!(field in shared)) Reflect.deleteProperty(record, field);
+  Object.assign(record, shared, { account, entry });
+  settleAccount(record, shared.offset - offset);
+}
+
+/** Counts bytes as acknowledged whose commit the checkpoints have missed. */
+function settleAccount({ account, seen, offset }: CheckpointRecord, bytes: number): void {
+  account.acked += bytes;
+  account.framed = Math.max(account.framed, account.acked);
+  account.read = Math.max(account.read, account.framed);
+  account.seen = account.acked + account.lost + seen - offset;
+}
