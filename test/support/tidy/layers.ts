@@ -142,6 +142,8 @@ const PURE = [
   "logagent/identity/machine.ts",
   "logagent/memory/reading.ts",
   "logagent/sink/send-window.ts",
+  "logagent/sink/transactions/schedule.ts",
+  "logagent/sink/transactions/run-mark.ts",
   "logagent/sink/copy-bytes.ts",
   "logagent/sink/kafka/records/record-batch.ts",
   "logagent/sink/kafka/records/record-headers.ts",
