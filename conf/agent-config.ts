@@ -5,6 +5,7 @@ import { liveTailSection } from "./live-tail-section.ts";
 import { ownPath } from "./own-path.ts";
 import { readWord } from "./spelled-value.ts";
 import { syslogSection } from "./syslog-section.ts";
+import { transactionsSection } from "./transactions-section.ts";
 import { variablesField } from "./variables-field.ts";
 
 /** `host:port`; an IPv6 address stands in brackets. */
@@ -161,6 +162,7 @@ const sinkSchema = z
       .describe("Folder of the file sink: <topic>.log in it holds the lines of a topic."),
     tls: tlsSchema.prefault({}),
     sasl: saslSchema.prefault({}),
+    transactions: transactionsSection.prefault({}),
   })
   .refine(({ type, clusterId }) => type !== "kafkajs" || clusterId === "auto" || clusterId === "any", {
     path: ["clusterId"],

@@ -4,12 +4,9 @@ import { untilAborted } from "../../base/until-aborted.ts";
 import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../conf/agent-config.ts";
 import type { Destination } from "./destination.ts";
 import { FairBytes } from "./fair-bytes.ts";
-import { keyRuns } from "./key-runs.ts";
-import { keptBytesPerLine } from "./line-overhead.ts";
 import type { QueueDeps } from "./options.ts";
-import { partitionHash } from "./partition-for.ts";
 import type { Delivery, ShippedFile, Sink, TopicStatus } from "./port.ts";
-import type { Share } from "./topic-queues.ts";
+import { sharesOf } from "./shares.ts";
 import { TopicQueues } from "./topic-queues.ts";
 import { TroubleLog } from "./trouble-log.ts";
 
@@ -21,6 +18,19 @@ const LINGER_MS = 10;
 const SILENCE_MS = 2_000;
 const LINGER_AFTER_SILENCE_MS = 1;
 
+/** Another sink that lives on the memory of this one. */
+export interface Lodger {
+  readonly inFlightBytes: () => number;
+  readonly limitSpares: (bytes: number) => void;
+}
+
+/** What a lodger gets: the limit of bytes in flight, and the dead letters. */
+export interface Lodging {
+  readonly bytes: FairBytes;
+  readonly deps: QueueDeps;
+  readonly leave: () => void;
+}
+
 /**
  * The sink of every driver: admits deliveries within the limit of bytes in flight, and hands their lines to the queue of the
  * partition they belong to. A destination makes it a Kafka sink, a file sink and so on.
@@ -31,11 +41,13 @@ export class BatchedSink implements Sink {
   readonly #bytes: FairBytes;
   readonly #troubleLog: TroubleLog;
   readonly #topics = new Map<string, TopicQueues>();
+  readonly #lodgers = new Set<Lodger>();
   readonly #closing = new AbortController();
   #closed: Promise<void> | undefined;
   #lingeredAtMs = Number.NEGATIVE_INFINITY;
   #lingering: Promise<void> | undefined;
   #inFlightBytes = 0;
+  #spareBytes: number | undefined;
 
   constructor(options: {
     readonly destination: Destination;
@@ -51,7 +63,7 @@ export class BatchedSink implements Sink {
   }
 
   get inFlightBytes(): number {
-    return this.#inFlightBytes;
+    return this.#lodgers.values().reduce((sum, lodger) => sum + lodger.inFlightBytes(), this.#inFlightBytes);
   }
 
   /** What the limit is held against: memory charged for the lines, framing included. */
@@ -67,7 +79,19 @@ export class BatchedSink implements Sink {
   /** Admits no more than so many bytes in flight from now on, framing included; spare memory is given back. */
   limitInFlight(bytes: number): void {
     this.#bytes.resize(bytes);
-    this.#destination.limitSpares?.(Math.floor(bytes * SPARE_SHARE));
+    this.#spareBytes = bytes * SPARE_SHARE;
+    this.#shareSpares();
+  }
+
+  /** Shares the limits with another sink. The figures of this one then count the lines of both. */
+  lodge(lodger: Lodger): Lodging {
+    this.#lodgers.add(lodger);
+    this.#shareSpares();
+    const leave = () => {
+      this.#lodgers.delete(lodger);
+      this.#shareSpares();
+    };
+    return { bytes: this.#bytes, deps: this.#deps, leave };
   }
 
   async deliver(delivery: Delivery, options: { readonly signal: AbortSignal }): Promise<void> {
@@ -79,7 +103,7 @@ export class BatchedSink implements Sink {
       if (spans.to > spans.from) file.acked(spans.from, spans.to, 0);
       return;
     }
-    await this.#queuesOf(delivery.topic).accept(this.#sharesOf(delivery), options);
+    await this.#queuesOf(delivery.topic).accept(sharesOf(delivery, this.#destination), options);
     this.#inFlightBytes += spans.to - spans.from;
   }
 
@@ -125,6 +149,12 @@ export class BatchedSink implements Sink {
     await this.#destination.close();
   }
 
+  #shareSpares(): void {
+    if (this.#spareBytes === undefined) return;
+    const bytes = Math.floor(this.#spareBytes / (1 + this.#lodgers.size));
+    for (const keeper of [this.#destination, ...this.#lodgers]) keeper.limitSpares?.(bytes);
+  }
+
   #queuesOf(name: string): TopicQueues {
     let topic = this.#topics.get(name);
     if (topic === undefined) {
@@ -153,19 +183,5 @@ export class BatchedSink implements Sink {
       this.#lingering = undefined;
     });
     return this.#lingering;
-  }
-
-  #sharesOf(delivery: Delivery): readonly Share[] {
-    return keyRuns(delivery.spans).map(({ spans, key }) => {
-      const share = spans === delivery.spans ? delivery : { ...delivery, spans };
-      const lineOverheadBytes = this.#destination.lineOverheadBytes(share) + keptBytesPerLine(spans);
-      return {
-        delivery: share,
-        key,
-        hash: partitionHash(delivery.file, key),
-        lineOverheadBytes,
-        chargedBytes: spans.to - spans.from + spans.count * lineOverheadBytes,
-      };
-    });
   }
 }

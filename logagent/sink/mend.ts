@@ -15,7 +15,7 @@ export interface Mended {
 
 interface MendParts {
   readonly topic: string;
-  readonly destination: Destination;
+  readonly destination: Pick<Destination, "rewrite">;
   readonly deps: QueueDeps;
 }
 

@@ -14,7 +14,7 @@ import type { TroubleLog } from "./trouble-log.ts";
 
 /** A topic is asked about again after this time at most: its partitions may have grown. */
 export const DESCRIBE_AGAIN_MS = 5 * 60_000;
-const RETRY = { baseMs: 250, maxMs: 5_000 };
+export const DESCRIBE_BACKOFF = { baseMs: 250, maxMs: 5_000 };
 
 interface Trouble {
   readonly error: DeliveryError;
@@ -222,7 +222,7 @@ export class TopicQueues implements QueueHost {
           this.#admission.shut();
           this.trouble("topic", error);
         }
-        await sleepUnlessAborted(deps.clock, backoffMs(attempt, RETRY, deps.random), { signal });
+        await sleepUnlessAborted(deps.clock, backoffMs(attempt, DESCRIBE_BACKOFF, deps.random), { signal });
       }
     }
     this.#isDescribing = false;

@@ -1,0 +1,41 @@
+import { z } from "zod";
+
+/** The section `sink.transactions` of the agent's own file. It matters only to entries with `delivery: exactly-once`. */
+export const transactionsSection = z.strictObject({
+  lingerMs: z
+    .int()
+    .min(0)
+    .max(60_000)
+    .default(40)
+    .describe(
+      "How long a line waits for others before its transaction begins. Longer means fewer transactions for the brokers.",
+    ),
+  bytes: z
+    .int()
+    .min(64 * 1024)
+    .max(1024 ** 3)
+    .default(8 * 1024 * 1024)
+    .describe(
+      "A transaction begins at once when its uncompressed lines take this much memory, or a tenth of memory.maxInFlightBytes.",
+    ),
+  timeoutMs: z
+    .int()
+    .min(1_000)
+    .max(3_600_000)
+    .default(15_000)
+    .describe(
+      "The brokers abort a transaction that is open for longer. Consumers of its partitions wait this long for an agent that has died.",
+    ),
+  id: z
+    .string()
+    .regex(/^[!-~]{1,512}$/, "1 to 512 ASCII characters without spaces")
+    .optional()
+    .describe("The transactional id, which no other agent may have. Absent: logagent-<identity>."),
+  positionsTopic: z
+    .string()
+    .regex(/^(?!\.\.?$)[A-Za-z0-9._-]{1,249}$/, "a topic name of a-z A-Z 0-9 . _ -")
+    .optional()
+    .describe(
+      "The compacted topic of the files' positions. Agents may share one. Absent: logagent-positions-<identity>.",
+    ),
+});

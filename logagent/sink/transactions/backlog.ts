@@ -1,0 +1,163 @@
+import type { ShippedFile } from "../port.ts";
+import { sharesOf } from "../shares.ts";
+import type { StagedChanges } from "../transactional-port.ts";
+import type { Admitted } from "./parcel.ts";
+import type { SessionParts } from "./parts.ts";
+import type { Situation } from "./schedule.ts";
+import type { TopicParcel } from "./topic-parcels.ts";
+import { TopicParcels } from "./topic-parcels.ts";
+
+/** What a delivery without a line is charged, so that their number has a limit too. */
+const BLANK_BYTES = 1024;
+/** A topic gets a fifth of the memory. A transaction takes half of that at most, so the next one is gathered meanwhile. */
+const SHARE_OF_MEMORY = 1 / 10;
+/** A transaction that has timed out may have been too large for the line. It can shrink to one parcel. */
+const PARCELS_PER_TRANSACTION = 4;
+
+interface Flush {
+  /** Parcels and staged changes. */
+  readonly left: Set<object>;
+  readonly resolve: () => void;
+}
+
+/** All that a session has accepted and not committed: lines by topic, and staged changes. */
+export class Backlog {
+  readonly #parts: SessionParts;
+  readonly #onChange: () => void;
+  readonly #topics = new Map<string, TopicParcels>();
+  readonly #unwanted = new WeakSet<ShippedFile>();
+  readonly #flushes = new Set<Flush>();
+  /** Each with the moment since which it waits, the oldest first. */
+  #staged = new Map<StagedChanges, number>();
+  /** Those of the transaction that is open. */
+  #taken = new Map<StagedChanges, number>();
+  #hasUnwanted = false;
+
+  /** `onChange` is called when the next transaction may be due sooner. */
+  constructor(parts: SessionParts, onChange: () => void) {
+    this.#parts = parts;
+    this.#onChange = onChange;
+  }
+
+  get inFlightBytes(): number {
+    return this.#parcels().reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  get hasUnwanted(): boolean {
+    return this.#hasUnwanted;
+  }
+
+  topic(name: string): TopicParcels | undefined {
+    return this.#topics.get(name);
+  }
+
+  situation(): Situation<TopicParcel> {
+    const { deps, limits } = this.#parts;
+    return {
+      nowMs: deps.clock.monotonicMs(),
+      topics: [...this.#topics.values().filter(({ isCandidate }) => isCandidate)],
+      stagedSinceMs: this.#staged.values().next().value,
+      lingerMs: this.#flushes.size > 0 ? 0 : limits.lingerMs,
+      bytesMax: this.#transactionBytes,
+    };
+  }
+
+  /** Waits until the topic takes lines and has room. Once the session has ended or the file is let go, only the signal ends the wait. */
+  async accept(delivery: Admitted["delivery"], { signal }: { readonly signal: AbortSignal }): Promise<void> {
+    const { log, bytes, signal: ended } = this.#parts;
+    const topic = this.#topicOf(delivery.topic);
+    const shares = delivery.spans.count === 0 ? [] : sharesOf(delivery, log);
+    const chargedBytes =
+      shares.length === 0 ? BLANK_BYTES : shares.reduce((sum, share) => sum + share.chargedBytes, 0);
+    const isPaused = () => ended.aborted || !topic.takesLines || this.#unwanted.has(delivery.file);
+    while (!topic.tryAdmit(chargedBytes, isPaused)) {
+      await topic.admit(chargedBytes, { signal, isPaused });
+      if (!isPaused()) break;
+      bytes.give(topic.account, chargedBytes);
+    }
+    if (topic.append({ delivery, shares, chargedBytes }, this.#transactionBytes / PARCELS_PER_TRANSACTION))
+      this.#onChange();
+  }
+
+  stage(changes: StagedChanges): void {
+    if (this.#staged.has(changes)) return;
+    this.#staged.set(changes, this.#parts.deps.clock.monotonicMs());
+    this.#onChange();
+  }
+
+  /** The staged changes go into a transaction. `committed()` or `aborted()` follows. */
+  takeStaged(): readonly StagedChanges[] {
+    [this.#taken, this.#staged] = [this.#staged, new Map()];
+    return [...this.#taken.keys()];
+  }
+
+  committed(parcels: readonly TopicParcel[]): void {
+    const taken = [...this.#taken.keys()];
+    // Changes that were staged again in the meantime are still waited for.
+    this.#settled([...parcels, ...taken.filter((changes) => !this.#staged.has(changes))]);
+    this.#taken.clear();
+    for (const changes of taken) changes.committed();
+    for (const parcel of parcels) parcel.topic.committed(parcel);
+  }
+
+  aborted(): void {
+    for (const [changes, sinceMs] of this.#staged)
+      if (!this.#taken.has(changes)) this.#taken.set(changes, sinceMs);
+    [this.#staged, this.#taken] = [this.#taken, new Map()];
+  }
+
+  /** Resolves when all that it has now is committed or dropped. */
+  flush(): Promise<void> {
+    const left = new Set<object>([...this.#parcels(), ...this.#staged.keys(), ...this.#taken.keys()]);
+    if (left.size === 0) return Promise.resolve();
+    this.#onChange();
+    return new Promise((resolve) => this.#flushes.add({ left, resolve }));
+  }
+
+  /** The lines stay until `dropUnwanted()`. */
+  letGo(files: readonly ShippedFile[]): void {
+    for (const file of files) this.#unwanted.add(file);
+    this.#hasUnwanted = true;
+    this.#onChange();
+  }
+
+  /** No transaction may be open. */
+  async dropUnwanted(): Promise<void> {
+    this.#hasUnwanted = false;
+    for (const topic of this.#topics.values()) {
+      const before = [...topic.parcels];
+      await topic.drop((file) => this.#unwanted.has(file));
+      this.#settled(before.filter(({ chargedBytes }) => chargedBytes === 0));
+    }
+  }
+
+  /** The session is over, and no batch is on its way. */
+  discard(): void {
+    for (const topic of this.#topics.values()) topic.discard();
+    for (const { resolve } of this.#flushes) resolve();
+  }
+
+  get #transactionBytes(): number {
+    const { limits, bytes } = this.#parts;
+    return Math.min(limits.bytes, bytes.limitBytes * SHARE_OF_MEMORY);
+  }
+
+  #parcels(): IteratorObject<TopicParcel> {
+    return this.#topics.values().flatMap(({ parcels }) => parcels);
+  }
+
+  #settled(settled: readonly object[]): void {
+    for (const flush of this.#flushes) {
+      for (const one of settled) flush.left.delete(one);
+      if (flush.left.size > 0) continue;
+      this.#flushes.delete(flush);
+      flush.resolve();
+    }
+  }
+
+  #topicOf(name: string): TopicParcels {
+    const topic = this.#topics.get(name) ?? new TopicParcels(name, this.#parts, this.#onChange);
+    this.#topics.set(name, topic);
+    return topic;
+  }
+}

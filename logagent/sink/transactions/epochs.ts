@@ -1,0 +1,162 @@
+import type { CodedError } from "../../../base/errors.ts";
+import { invariant } from "../../../base/invariant.ts";
+import { DeliveryError } from "../destination.ts";
+import type { PositionChange, Producer, StoredPosition } from "../transaction-log.ts";
+import { ProducerLost } from "../transaction-log.ts";
+import type { Position, SessionTrouble } from "../transactional-port.ts";
+import { keyPrefixOf } from "../transactional-port.ts";
+import type { SessionParts } from "./parts.ts";
+import type { Verdict } from "./run-mark.ts";
+import { encodeMark, judge, markKeyOf, POSITIONS_GONE } from "./run-mark.ts";
+import { retryAtMs } from "./schedule.ts";
+
+/** A successor writes its mark right after it has fenced us. It gets this long before we look. */
+export const SUCCESSOR_GRACE_MS = 1_000;
+/** The topic in the metric of errors, for those that hold up all transactions. */
+const NO_TOPIC = "";
+
+/** The producers of one session, one after another, and the trouble that holds up all of its transactions. */
+export class Epochs {
+  readonly #parts: SessionParts;
+  readonly #run: string;
+  readonly #markKey: Buffer;
+  /** Logged since the trouble began. */
+  readonly #toldCodes = new Set<string>();
+  #producer: Producer | undefined;
+  #attempts = 0;
+  #committed = 0;
+  #failures = 0;
+  #trouble: SessionTrouble | undefined;
+
+  constructor(parts: SessionParts) {
+    this.#parts = parts;
+    this.#run = parts.deps.random.uint64().toString(16).padStart(16, "0");
+    this.#markKey = markKeyOf(parts.identity);
+  }
+
+  get trouble(): SessionTrouble | undefined {
+    return this.#trouble;
+  }
+
+  get producer(): Producer {
+    invariant(this.#producer !== undefined, "a session has a producer once it is open");
+    return this.#producer;
+  }
+
+  /** Fences all former runs, and reads what they have committed. It tries until it succeeds, and rejects when the session ends. */
+  async open(): Promise<readonly Position[]> {
+    const { log, identity, signal } = this.#parts;
+    await this.#persist(async () => {
+      this.#producer = await log.fence({ signal });
+      await this.#commitMark(this.#producer);
+    });
+    const stored = await this.#persist(() => log.read(Buffer.from(keyPrefixOf(identity)), { signal }));
+    this.committed();
+    return stored
+      .filter(({ key }) => !this.#markKey.equals(key))
+      .map(({ key, value }) => ({ key: Buffer.from(key), value: Buffer.from(value) }));
+  }
+
+  /** The mark of the next transaction. */
+  nextMark(): PositionChange {
+    this.#attempts += 1;
+    return { key: this.#markKey, value: encodeMark({ run: this.#run, transaction: this.#attempts }) };
+  }
+
+  /** The transaction with the last mark is committed. */
+  committed(): void {
+    const { clock, logger } = this.#parts.deps;
+    if (this.#trouble !== undefined)
+      logger.info({ heldUpMs: clock.wallMs() - this.#trouble.sinceMs }, "Transactions go on");
+    this.#committed = this.#attempts;
+    this.#failures = 0;
+    this.#trouble = undefined;
+    this.#toldCodes.clear();
+  }
+
+  /**
+   * The producer is lost. Takes a new one, unless a successor has shown itself, and finds out what became of the open transaction.
+   * `wasAsked`: its commit was asked for. It tries until it knows, and rejects when the session ends.
+   */
+  async recover(lost: ProducerLost, { wasAsked }: { readonly wasAsked: boolean }): Promise<Verdict> {
+    const { log, deps, counts, signal } = this.#parts;
+    const own = {
+      run: this.#run,
+      committed: this.#committed,
+      doubted: wasAsked ? this.#attempts : undefined,
+    };
+    const look = async () => judge(this.#markIn(await log.read(this.#markKey, { signal })), own);
+    counts.fenced += 1;
+    this.#report(lost);
+    await deps.clock.sleep(SUCCESSOR_GRACE_MS, { signal });
+    return await this.#persist(async () => {
+      try {
+        const first = await look();
+        if (first.kind === "superseded") return first;
+        this.#producer = await log.fence({ signal });
+        // Until the fence, our commit or one of a successor could still happen.
+        return await look();
+      } catch (error) {
+        if (isTopicGone(error)) return POSITIONS_GONE;
+        throw error;
+      }
+    });
+  }
+
+  /** Reports trouble, and waits for the back-off. */
+  async backOff(error: DeliveryError | ProducerLost): Promise<void> {
+    const { deps, signal } = this.#parts;
+    const nowMs = deps.clock.monotonicMs();
+    this.#report(error);
+    await deps.clock.sleep(retryAtMs(error, this.#failures++, { nowMs, random: deps.random }) - nowMs, {
+      signal,
+    });
+  }
+
+  /** The mark comes before the positions are read, so a former run soon sees that it has a successor. */
+  async #commitMark(producer: Producer): Promise<void> {
+    const { signal } = this.#parts;
+    try {
+      await producer.put([this.nextMark()]);
+      await producer.commit({ signal });
+    } catch (error) {
+      // An open transaction would hold up the other readers of the topic during the back-off.
+      if (error instanceof DeliveryError) await producer.abort({ signal });
+      throw error;
+    }
+  }
+
+  #markIn(stored: readonly StoredPosition[]): Uint8Array | undefined {
+    return stored.find(({ key }) => this.#markKey.equals(key))?.value;
+  }
+
+  async #persist<T>(attempt: () => Promise<T>): Promise<T> {
+    for (;;) {
+      this.#parts.signal.throwIfAborted();
+      try {
+        return await attempt();
+      } catch (error) {
+        this.#parts.signal.throwIfAborted();
+        if (!(error instanceof DeliveryError || error instanceof ProducerLost)) throw error;
+        await this.backOff(error);
+      }
+    }
+  }
+
+  #report(error: CodedError): void {
+    const { clock, logger, observer } = this.#parts.deps;
+    const { code, message: reason } = error;
+    observer?.onError({ topic: NO_TOPIC, code });
+    this.#trouble = { code, reason, sinceMs: this.#trouble?.sinceMs ?? clock.wallMs() };
+    if (this.#toldCodes.has(code)) return;
+    this.#toldCodes.add(code);
+    if (error instanceof DeliveryError && error.remedy === "wait")
+      logger.error({ code, reason }, "Transactions cannot be made and wait");
+    else logger.warn({ code, reason }, "Transactions are held up, trying again");
+  }
+}
+
+/** Does an error about the positions topic say that it was deleted? Only a new session makes it again. */
+export function isTopicGone(error: unknown): boolean {
+  return error instanceof DeliveryError && error.code === "UNKNOWN_TOPIC_OR_PARTITION";
+}

@@ -1,0 +1,188 @@
+import type { BatchLedger } from "../batch-ledger.ts";
+import type { Batch, DeliveryError } from "../destination.ts";
+import type { Mended } from "../mend.ts";
+import { partitionOf } from "../partition-for.ts";
+import type { Delivery, ShippedFile } from "../port.ts";
+import type { Share } from "../topic-queues.ts";
+import type { PositionedFile } from "../transactional-port.ts";
+
+/** What a parcel asks of its topic. */
+export interface ParcelHost {
+  readonly name: string;
+  readonly partitions: number;
+  newBatch(compression: Delivery["compression"]): Batch;
+  prepare(batch: Batch): Promise<void>;
+}
+
+export interface Piece {
+  readonly partition: number;
+  readonly batch: Batch;
+}
+
+/** A delivery that is cut by partition, with the memory that was taken for it. */
+export interface Admitted {
+  readonly delivery: Delivery & { readonly file: PositionedFile };
+  readonly shares: readonly Share[];
+  readonly chargedBytes: number;
+}
+
+/** What a parcel has of one file. */
+interface Stretch {
+  to: number;
+  bytes: number;
+  chargedBytes: number;
+  /** The deliveries without a line. */
+  readonly blanks: { readonly from: number; readonly to: number }[];
+}
+
+interface SetAside {
+  readonly lines: BatchLedger;
+  readonly reason: string;
+}
+
+/** Whole deliveries of one topic, as batches. A transaction takes all of a parcel or nothing, so each file's position is the end of a delivery. */
+export class Parcel<H extends ParcelHost = ParcelHost> {
+  readonly topic: H;
+  /** When its first delivery came, in monotonic milliseconds. */
+  readonly sinceMs: number;
+  readonly #stretches = new Map<PositionedFile, Stretch>();
+  readonly #open = new Map<
+    number,
+    { readonly batch: Batch; readonly compression: Delivery["compression"] }
+  >();
+  readonly #preparing: Promise<void>[] = [];
+  #pieces: Piece[] = [];
+  #setAside: SetAside[] = [];
+  #bytes = 0;
+  #chargedBytes = 0;
+  #isClosed = false;
+
+  constructor(topic: H, sinceMs: number) {
+    this.topic = topic;
+    this.sinceMs = sinceMs;
+  }
+
+  /** Bytes of the files. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get chargedBytes(): number {
+    return this.#chargedBytes;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** The batches of a closed parcel. Those of a partition are in order. */
+  get pieces(): readonly Piece[] {
+    return this.#pieces;
+  }
+
+  /** Each file, with the end of its last delivery. */
+  *ends(): Generator<readonly [PositionedFile, number]> {
+    for (const [file, { to }] of this.#stretches) yield [file, to];
+  }
+
+  holds(isMeant: (file: ShippedFile) => boolean): boolean {
+    return this.#stretches.keys().some(isMeant);
+  }
+
+  append({ delivery: { file, spans }, shares, chargedBytes }: Admitted): void {
+    const { from, to } = spans;
+    const stretch = this.#stretches.get(file) ?? { to, bytes: 0, chargedBytes: 0, blanks: [] };
+    this.#stretches.set(file, stretch);
+    stretch.to = to;
+    stretch.bytes += to - from;
+    stretch.chargedBytes += chargedBytes;
+    this.#bytes += to - from;
+    this.#chargedBytes += chargedBytes;
+    if (spans.count === 0) stretch.blanks.push({ from, to });
+    for (const share of shares) this.#encode(share);
+  }
+
+  /** It takes no more deliveries, and its last batches are compressed. Idempotent. */
+  close(): void {
+    this.#isClosed = true;
+    for (const partition of this.#open.keys()) this.#closeBatch(partition);
+  }
+
+  /** Closes it, and resolves when its batches can be sent. */
+  async prepared(): Promise<void> {
+    this.close();
+    await Promise.all(this.#preparing);
+  }
+
+  /** Lines that are set aside count as rejected only with the commit, because the position passes them only then. */
+  replace(piece: Piece, { parts, setAside }: Mended, error: DeliveryError): void {
+    this.#replace(piece, parts);
+    if (setAside !== undefined) this.#setAside.push({ lines: setAside, reason: error.message });
+  }
+
+  /** Takes the lines of some files out. */
+  async drop(isUnwanted: (file: ShippedFile) => boolean): Promise<void> {
+    const dropped = new Set<ShippedFile>(this.#stretches.keys().filter(isUnwanted));
+    const wantedOf = (ledger: BatchLedger) => ledger.linesWhere((_, file) => !dropped.has(file));
+    await this.prepared();
+    for (const piece of [...this.#pieces]) {
+      const wanted = wantedOf(piece.batch.ledger);
+      if (wanted.length === piece.batch.ledger.lines) continue;
+      this.#replace(piece, wanted.length === 0 ? [] : [await piece.batch.select(wanted)]);
+    }
+    this.#setAside = this.#setAside.map(({ lines, reason }) => ({
+      lines: lines.select(wantedOf(lines)),
+      reason,
+    }));
+    for (const [file, { bytes, chargedBytes }] of this.#stretches) {
+      if (!dropped.has(file)) continue;
+      this.#stretches.delete(file);
+      this.#bytes -= bytes;
+      this.#chargedBytes -= chargedBytes;
+    }
+  }
+
+  /** It is committed. */
+  acknowledge(): void {
+    for (const { lines, reason } of this.#setAside) lines.rejected(reason);
+    for (const { batch } of this.#pieces) batch.ledger.acked();
+    for (const [file, { blanks }] of this.#stretches)
+      for (const { from, to } of blanks) file.acked(from, to, 0);
+  }
+
+  /** Gives the memory of its batches back. None of them may be on its way. */
+  release(): void {
+    for (const { batch } of [...this.#pieces, ...this.#open.values()]) batch.release();
+  }
+
+  #encode({ delivery, hash, lineOverheadBytes }: Share): void {
+    const { compression, spans } = delivery;
+    const partition = partitionOf(hash, this.topic.partitions);
+    if (this.#open.get(partition)?.compression !== compression) this.#closeBatch(partition);
+    for (let first = 0; first < spans.count; ) {
+      const open = this.#open.get(partition) ?? { batch: this.topic.newBatch(compression), compression };
+      this.#open.set(partition, open);
+      first = open.batch.append(delivery, { first, lineOverheadBytes });
+      if (first < spans.count) this.#closeBatch(partition);
+    }
+  }
+
+  #closeBatch(partition: number): void {
+    const batch = this.#open.get(partition)?.batch;
+    if (batch === undefined) return;
+    this.#open.delete(partition);
+    this.#pieces.push({ partition, batch });
+    const preparing = this.topic.prepare(batch);
+    // It is looked at when its turn comes. A failure until then is not unhandled.
+    preparing.catch(() => undefined);
+    this.#preparing.push(preparing);
+  }
+
+  #replace(old: Piece, parts: readonly Batch[]): void {
+    const { partition } = old;
+    this.#pieces = this.#pieces.flatMap((piece) =>
+      piece === old ? parts.map((batch) => ({ partition, batch })) : piece,
+    );
+    old.batch.release();
+  }
+}

@@ -1,0 +1,243 @@
+import { backoffMs } from "../../../base/backoff.ts";
+import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { invariant } from "../../../base/invariant.ts";
+import type { Batch, TopicInfo } from "../destination.ts";
+import { DeliveryError } from "../destination.ts";
+import type { ByteAccount } from "../fair-bytes.ts";
+import { mend } from "../mend.ts";
+import { UNPREPARED_BYTES_MAX } from "../partition-queue.ts";
+import type { Delivery, ShippedFile, TopicStatus } from "../port.ts";
+import { DESCRIBE_AGAIN_MS, DESCRIBE_BACKOFF } from "../topic-queues.ts";
+import type { Admitted, ParcelHost, Piece } from "./parcel.ts";
+import { Parcel } from "./parcel.ts";
+import type { SessionParts } from "./parts.ts";
+import { retryAtMs } from "./schedule.ts";
+
+export type TopicParcel = Parcel<TopicParcels>;
+
+/** One topic within a session: what is known of it, and its lines that are not committed. */
+export class TopicParcels implements ParcelHost {
+  readonly name: string;
+  readonly account: ByteAccount;
+  /** The oldest first. Only the last one may be open. */
+  readonly parcels: TopicParcel[] = [];
+  readonly #parts: SessionParts;
+  readonly #onDescribed: () => void;
+  #info: TopicInfo | undefined;
+  #describedAtMs = 0;
+  #isDescribing = false;
+  #isStale = true;
+  #trouble: { readonly reason: string; readonly sinceMs: number } | undefined;
+  #trialAtMs: number | undefined;
+  #failures = 0;
+  #unpreparedBytes = 0;
+  #waitingDeliveries = 0;
+
+  constructor(name: string, parts: SessionParts, onDescribed: () => void) {
+    this.name = name;
+    this.#parts = parts;
+    this.#onDescribed = onDescribed;
+    this.account = parts.bytes.newAccount();
+  }
+
+  get status(): TopicStatus {
+    if (this.#trouble !== undefined) return { kind: "waiting", ...this.#trouble };
+    return this.#info === undefined ? { kind: "unknown" } : { kind: "ready", warnings: this.#info.warnings };
+  }
+
+  get partitions(): number {
+    return this.#known.partitions;
+  }
+
+  get trialAtMs(): number | undefined {
+    return this.#trialAtMs;
+  }
+
+  /** Has it lines that a transaction can take? */
+  get isCandidate(): boolean {
+    return this.parcels.length > 0 && !this.#isStale;
+  }
+
+  get takesLines(): boolean {
+    return !this.#isStale && this.#trouble === undefined && this.#unpreparedBytes < UNPREPARED_BYTES_MAX;
+  }
+
+  /** Takes memory for a delivery. Returns false if it has to wait. */
+  tryAdmit(chargedBytes: number, isPaused: () => boolean): boolean {
+    const { bytes, deps } = this.#parts;
+    if (deps.clock.monotonicMs() - this.#describedAtMs > DESCRIBE_AGAIN_MS && !this.#isStale)
+      void this.#describe();
+    return bytes.tryTake(this.account, chargedBytes, isPaused);
+  }
+
+  async admit(
+    chargedBytes: number,
+    options: { readonly signal: AbortSignal; readonly isPaused: () => boolean },
+  ): Promise<void> {
+    this.#waitingDeliveries += 1;
+    if (this.#isStale) void this.#describe();
+    try {
+      await this.#parts.bytes.take(this.account, chargedBytes, options);
+    } finally {
+      this.#waitingDeliveries -= 1;
+    }
+  }
+
+  /** Returns true if a parcel was begun or has become full. */
+  append(admitted: Admitted, parcelBytes: number): boolean {
+    const last = this.parcels.at(-1);
+    const parcel = last?.isClosed === false ? last : new Parcel(this, this.#parts.deps.clock.monotonicMs());
+    if (parcel !== last) this.parcels.push(parcel);
+    parcel.append(admitted);
+    if (parcel.chargedBytes >= parcelBytes) parcel.close();
+    return parcel !== last || parcel.isClosed;
+  }
+
+  newBatch(compression: Delivery["compression"]): Batch {
+    return this.#parts.log.newBatch(this.#known, compression);
+  }
+
+  async prepare(batch: Batch): Promise<void> {
+    const { chargedBytes } = batch.ledger;
+    this.#unpreparedBytes += chargedBytes;
+    await batch.prepare();
+    this.#unpreparedBytes -= chargedBytes;
+    this.#parts.bytes.wake();
+  }
+
+  committed(parcel: TopicParcel): void {
+    invariant(this.parcels[0] === parcel, "the parcels of a topic are committed in order");
+    this.#recovered();
+    this.#remove(parcel);
+    parcel.acknowledge();
+  }
+
+  /** A batch has failed, and its transaction is aborted. Resolves to true if it was mended. */
+  async failed(parcel: TopicParcel, piece: Piece, error: DeliveryError): Promise<boolean> {
+    const { log, deps, troubleLog } = this.#parts;
+    if (!error.needsMending) {
+      this.#holdUp(error);
+      return false;
+    }
+    deps.observer?.onError({ topic: this.name, code: error.code });
+    try {
+      const mended = await mend(piece.batch, error, { topic: this.name, destination: log, deps });
+      parcel.replace(piece, mended, error);
+      const { setAside } = mended;
+      if (setAside !== undefined)
+        troubleLog.refused(this.name, { error, lineBytes: setAside.bytes, lines: setAside.lines });
+    } catch (thrown) {
+      if (!(thrown instanceof DeliveryError)) throw thrown;
+      this.#holdUp(thrown);
+      return false;
+    }
+    this.#trialAtMs = Math.max(this.#trialAtMs ?? 0, deps.clock.monotonicMs());
+    if (error.isTopicStale) this.#refresh();
+    return true;
+  }
+
+  /** No transaction may be open. */
+  async drop(isUnwanted: (file: ShippedFile) => boolean): Promise<void> {
+    for (const parcel of this.parcels.filter((one) => one.holds(isUnwanted))) {
+      const { chargedBytes } = parcel;
+      await parcel.drop(isUnwanted);
+      this.#parts.bytes.give(this.account, chargedBytes - parcel.chargedBytes);
+      if (parcel.chargedBytes === 0) this.#remove(parcel);
+    }
+    // Without lines no trial would end the trouble.
+    if (this.parcels.length === 0 && (this.#isUnused || !this.#isStale)) this.#forgetTrouble();
+  }
+
+  /** The session is over, and no batch is on its way. */
+  discard(): void {
+    for (const parcel of [...this.parcels]) this.#remove(parcel);
+    this.#forgetTrouble();
+  }
+
+  get #known(): TopicInfo {
+    invariant(this.#info !== undefined, "a topic takes lines after it was described");
+    return this.#info;
+  }
+
+  get #isUnused(): boolean {
+    return this.#parts.signal.aborted || this.parcels.length + this.#waitingDeliveries === 0;
+  }
+
+  #remove(parcel: TopicParcel): void {
+    this.parcels.splice(this.parcels.indexOf(parcel), 1);
+    parcel.release();
+    this.#parts.bytes.give(this.account, parcel.chargedBytes);
+  }
+
+  #holdUp(error: DeliveryError): void {
+    this.#report(error);
+    this.#trialAtMs = this.#retryAtMs(error, this.#failures++);
+    if (error.isTopicStale) this.#refresh();
+  }
+
+  #report(error: DeliveryError): void {
+    const { deps, troubleLog } = this.#parts;
+    deps.observer?.onError({ topic: this.name, code: error.code });
+    troubleLog.failed(this.name, error);
+    this.#trouble = { reason: error.message, sinceMs: this.#trouble?.sinceMs ?? deps.clock.wallMs() };
+  }
+
+  #forgetTrouble(): void {
+    this.#parts.troubleLog.letGo(this.name);
+    this.#recovered();
+    this.#parts.bytes.wake();
+  }
+
+  #recovered(): void {
+    this.#parts.troubleLog.over(this.name);
+    this.#trouble = undefined;
+    this.#trialAtMs = undefined;
+    this.#failures = 0;
+  }
+
+  #retryAtMs(error: DeliveryError, failures: number): number {
+    const { clock, random } = this.#parts.deps;
+    return retryAtMs(error, failures, { nowMs: clock.monotonicMs(), random });
+  }
+
+  #refresh(): void {
+    this.#isStale = true;
+    void this.#describe();
+  }
+
+  /** Tries until it succeeds, or until nobody needs the topic. Rejects for bugs only, which end the process. */
+  async #describe(): Promise<void> {
+    if (this.#isDescribing) return;
+    const { log, deps, signal } = this.#parts;
+    this.#isDescribing = true;
+    for (let failures = 0; !this.#isUnused; failures++) {
+      try {
+        this.#described(await log.describe(this.name, { signal }));
+        break;
+      } catch (error) {
+        if (this.#isUnused) break;
+        if (!(error instanceof DeliveryError)) throw error;
+        // An answer that has only aged holds up no line.
+        if (this.#isStale) this.#report(error);
+        await sleepUnlessAborted(deps.clock, backoffMs(failures, DESCRIBE_BACKOFF, deps.random), { signal });
+      }
+    }
+    this.#isDescribing = false;
+  }
+
+  #described(info: TopicInfo): void {
+    const { deps, bytes } = this.#parts;
+    for (const warning of info.warnings.filter((one) => this.#info?.warnings.includes(one) !== true))
+      deps.logger.warn(
+        { topic: this.name, warning },
+        "An acknowledged line of this topic can be lost with one broker",
+      );
+    if (info.partitions !== this.#info?.partitions) this.parcels.at(-1)?.close();
+    this.#info = info;
+    this.#describedAtMs = deps.clock.monotonicMs();
+    this.#isStale = false;
+    if (this.#trialAtMs === undefined || this.parcels.length === 0) this.#recovered();
+    bytes.wake();
+    this.#onDescribed();
+  }
+}

@@ -1,0 +1,157 @@
+import { setMaxListeners } from "node:events";
+import { CodedError } from "../../../base/errors.ts";
+import type { Abortable } from "../../../base/until-aborted.ts";
+import { untilAborted } from "../../../base/until-aborted.ts";
+import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../../conf/agent-config.ts";
+import { FairBytes } from "../fair-bytes.ts";
+import type { QueueDeps } from "../options.ts";
+import type { Delivery, ShippedFile, TopicStatus } from "../port.ts";
+import type { TransactionLog } from "../transaction-log.ts";
+import type {
+  PositionedFile,
+  Session,
+  SessionLoss,
+  SessionState,
+  StagedChanges,
+  TransactionalSink,
+  TransactionCounts,
+} from "../transactional-port.ts";
+import { TroubleLog } from "../trouble-log.ts";
+import { Committer } from "./committer.ts";
+import type { SinkParts, TransactionLimits } from "./parts.ts";
+
+export interface TransactionSinkOptions {
+  readonly identity: string;
+  /** The sink closes it. */
+  readonly log: TransactionLog;
+  readonly limits: TransactionLimits;
+  readonly deps: QueueDeps;
+  /** The memory that it shares with other sinks. Absent: it has the default limit to itself. */
+  readonly bytes?: FairBytes;
+  readonly onClose?: () => void;
+}
+
+/** The transactional sink over any {@link TransactionLog}. It keeps one session after another, and lets no file pass from one to the next. */
+export class TransactionSink implements TransactionalSink {
+  readonly #parts: SinkParts;
+  readonly #onClose: (() => void) | undefined;
+  readonly #closing = new AbortController();
+  /** Counts the sessions. */
+  #session = 0;
+  readonly #sessionOf = new WeakMap<ShippedFile, number>();
+  #committer: Committer | undefined;
+  #phase: SessionState["kind"] = "closed";
+  #loss: SessionLoss | undefined;
+  #closed: Promise<void> | undefined;
+
+  constructor({
+    bytes = new FairBytes(MAX_IN_FLIGHT_BYTES_DEFAULT),
+    onClose,
+    ...given
+  }: TransactionSinkOptions) {
+    const counts = { committed: 0, aborted: 0, fenced: 0, commitSeconds: 0 };
+    this.#parts = { ...given, bytes, counts, troubleLog: new TroubleLog(given.deps) };
+    this.#onClose = onClose;
+    // Each delivery that waits is a listener.
+    setMaxListeners(0, this.#closing.signal);
+  }
+
+  get state(): SessionState {
+    const kind = this.#phase;
+    return kind === "closed" ? { kind, loss: this.#loss } : { kind, trouble: this.#committer?.trouble };
+  }
+
+  get counts(): TransactionCounts {
+    return { ...this.#parts.counts };
+  }
+
+  get inFlightBytes(): number {
+    return this.#committer?.backlog.inFlightBytes ?? 0;
+  }
+
+  async open({ signal }: Abortable): Promise<Session> {
+    signal.throwIfAborted();
+    this.#closing.signal.throwIfAborted();
+    const lost = Promise.withResolvers<SessionLoss>();
+    const before = this.#committer?.end();
+    const committer = new Committer(this.#parts, (loss) => {
+      this.#enter("closed", loss);
+      lost.resolve(loss);
+    });
+    this.#committer = committer;
+    this.#session += 1;
+    this.#enter("opening");
+    try {
+      const positions = await untilAborted(committer.open(before), { signal });
+      this.#closing.signal.throwIfAborted();
+      if (this.#committer !== committer)
+        throw new CodedError("ECANCELED", "Cannot open a session: another one was opened");
+      this.#enter("open");
+      return { positions, lost: lost.promise };
+    } catch (error) {
+      void committer.end();
+      if (this.#committer === committer) this.#enter("closed");
+      throw error;
+    }
+  }
+
+  async deliver(delivery: Delivery & { readonly file: PositionedFile }, options: Abortable): Promise<void> {
+    const { file, spans } = delivery;
+    options.signal.throwIfAborted();
+    this.#closing.signal.throwIfAborted();
+    if (!this.#sessionOf.has(file) && this.#session > 0) this.#sessionOf.set(file, this.#session);
+    const backlog = this.#sessionOf.get(file) === this.#session ? this.#open?.backlog : undefined;
+    if (backlog !== undefined && spans.count === 0 && spans.to === spans.from) return;
+    await untilAborted(
+      backlog?.accept(delivery, options) ?? untilAborted(new Promise(() => undefined), options),
+      this.#closing,
+    );
+  }
+
+  stage(changes: StagedChanges): void {
+    this.#open?.backlog.stage(changes);
+  }
+
+  /** It resolves as well when the session is lost, because nothing is left to wait for. */
+  async flush(options: Abortable): Promise<void> {
+    const signal = AbortSignal.any([options.signal, this.#closing.signal]);
+    signal.throwIfAborted();
+    await untilAborted(Promise.resolve(this.#open?.backlog.flush()), { signal });
+  }
+
+  topic(name: string): TopicStatus {
+    if (this.#phase === "closed") return { kind: "unknown" };
+    const trouble = this.#committer?.trouble;
+    if (trouble !== undefined) return { kind: "waiting", reason: trouble.reason, sinceMs: trouble.sinceMs };
+    return this.#committer?.backlog.topic(name)?.status ?? { kind: "unknown" };
+  }
+
+  letGo({ files }: { readonly topics: readonly string[]; readonly files: readonly ShippedFile[] }): void {
+    this.#open?.letGo(files);
+  }
+
+  close(): Promise<void> {
+    this.#closed ??= this.#close();
+    return this.#closed;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  get #open(): Committer | undefined {
+    return this.#phase === "open" ? this.#committer : undefined;
+  }
+
+  #enter(phase: SessionState["kind"], loss?: SessionLoss): void {
+    this.#phase = phase;
+    this.#loss = loss;
+  }
+
+  async #close(): Promise<void> {
+    this.#closing.abort(new CodedError("ESINKCLOSED", "Cannot deliver: the sink is closed"));
+    this.#enter("closed");
+    await Promise.all([this.#committer?.end(), this.#parts.log.close()]);
+    this.#onClose?.();
+  }
+}
