@@ -47,6 +47,7 @@ export class Session {
   readonly #closing = new AbortController();
   #running: Promise<unknown> | undefined;
   #hasRivals = false;
+  #isConnected = true;
 
   constructor(sender: Sender, deps: MemberDeps, events: SessionEvents) {
     const { store, config, disk, clock, random, log } = deps;
@@ -79,6 +80,11 @@ export class Session {
     return conditions;
   }
 
+  /** No other agent shows itself under this identity. Without the store nobody can tell. */
+  get isAlone(): boolean {
+    return this.#isConnected && this.status.holdsKey && !this.#hasRivals;
+  }
+
   /** Resolves after `close()`. Rejects only for a bug. */
   async run(): Promise<void> {
     const { signal } = this.#closing;
@@ -92,6 +98,7 @@ export class Session {
   }
 
   connectionChanged(state: ConnectionState): void {
+    this.#isConnected = state.kind === "connected";
     this.config.connectionChanged(state);
     if (state.kind === "connected") this.status.doubt();
   }

@@ -47,6 +47,11 @@ export class SessionTask implements TailTask {
     };
   }
 
+  /** Undefined: nobody has stopped it. */
+  get stopped(): Promise<void> | undefined {
+    return this.#stopped;
+  }
+
   files(): readonly FileProgress[] {
     return this.#running?.task.files?.() ?? [];
   }

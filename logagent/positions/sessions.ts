@@ -40,6 +40,7 @@ export interface SessionsDeps {
 /** Runs the exactly-once tasks of one identity, session after session. No task looks at a file before the topic's positions are merged. */
 export class Sessions {
   readonly #deps: SessionsDeps;
+  readonly #before: Promise<void>;
   readonly #tasks = new Set<SessionTask>();
   readonly #closing = new AbortController();
   #current: (TaskSession & { readonly mirror: Mirror }) | undefined;
@@ -48,8 +49,10 @@ export class Sessions {
   #hindrance: string | undefined;
   #vanished = 0;
 
-  constructor(deps: SessionsDeps) {
+  /** The first session waits for `before`. */
+  constructor(deps: SessionsDeps, before: Promise<void> = Promise.resolve()) {
     this.#deps = deps;
+    this.#before = before;
   }
 
   get conditions(): readonly Condition[] {
@@ -70,8 +73,13 @@ export class Sessions {
       this.#current.mirror.include(entry.path);
       task.join(this.#current);
     }
-    this.#running ??= this.#run(this.#closing.signal);
+    this.#running ??= this.#before.then(() => this.#run(this.#closing.signal));
     return task;
+  }
+
+  /** Resolves when the tasks that are stopping now have stopped. */
+  async whenTasksStopped(): Promise<void> {
+    await Promise.allSettled(this.#tasks.values().map((task) => task.stopped));
   }
 
   /** Commits the last changes of the checkpoints until the signal is aborted. Then it ends the session and its tail tasks. Idempotent. */

@@ -111,6 +111,11 @@ export class StatusWriter {
     return this.#conflict;
   }
 
+  /** Its last write of the key has succeeded, under the lease that it holds now. */
+  get holdsKey(): boolean {
+    return !this.#conflict && this.#written !== undefined && this.#written.lease === this.#deps.lease.id;
+  }
+
   /** The config or the lease changed: looks after `delayMs`. A further change may bring that time forward, and never puts it off. */
   changed(delayMs = 0): void {
     const nowMs = this.#deps.clock.monotonicMs();
