@@ -4,13 +4,16 @@ import type { ProducerStamp } from "./producer-stamp.ts";
 /** Bytes of a record batch before its records. */
 export const BATCH_HEADER_BYTES = 61;
 /** Offset of the attributes: the checksum covers everything from here on. */
-const CHECKED_FROM = 21;
+export const CHECKED_FROM = 21;
 /** Bytes that the field `batchLength` does not count: base offset, and itself. */
-const UNCOUNTED_BYTES = 12;
+export const UNCOUNTED_BYTES = 12;
 
 /** Bits 0 to 2 of the attributes. */
 export const COMPRESSION_CODES = { none: 0, gzip: 1, zstd: 4 } as const;
 export type Compression = keyof typeof COMPRESSION_CODES;
+
+/** Bit 4 of the attributes. */
+export const TRANSACTIONAL_BIT = 0x10;
 
 /** No idempotence: -1 in all three. */
 export const NO_PRODUCER: ProducerStamp = { producerId: -1n, epoch: -1, baseSequence: -1 };
@@ -33,7 +36,8 @@ export function sealBatchHeader(batch: {
   header.writeInt32BE(BATCH_HEADER_BYTES - UNCOUNTED_BYTES + records.length, 8);
   header.writeInt32BE(-1, 12); // partition leader epoch: likewise
   header.writeInt8(2, 16); // magic
-  header.writeInt16BE(COMPRESSION_CODES[batch.compression], CHECKED_FROM);
+  const kind = stamp.transaction === undefined ? 0 : TRANSACTIONAL_BIT;
+  header.writeInt16BE(COMPRESSION_CODES[batch.compression] | kind, CHECKED_FROM);
   header.writeInt32BE(count - 1, 23); // last offset delta
   header.writeBigInt64BE(BigInt(batch.baseTimestampMs), 27);
   header.writeBigInt64BE(BigInt(batch.maxTimestampMs), 35);

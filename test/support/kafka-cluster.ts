@@ -16,6 +16,7 @@ const SETTINGS: Settings = {
   "auto.create.topics.enable": "false",
   "group.initial.rebalance.delay.ms": "0",
   "offsets.topic.num.partitions": "1",
+  "transaction.state.log.num.partitions": "1",
   "log.cleaner.dedupe.buffer.size": "4194304",
   "broker.session.timeout.ms": "4000",
   "broker.heartbeat.interval.ms": "500",

@@ -44,6 +44,9 @@ export async function startOldestKafka(): Promise<OldestKafka> {
     "group.initial.rebalance.delay.ms": "0",
     "offsets.topic.replication.factor": "1",
     "offsets.topic.num.partitions": "1",
+    "transaction.state.log.replication.factor": "1",
+    "transaction.state.log.min.isr": "1",
+    "transaction.state.log.num.partitions": "1",
     "log.cleaner.dedupe.buffer.size": "4194304",
   });
   const owned = stack.move();

@@ -65,6 +65,11 @@ export class KafkaDestination implements Destination {
         isFresh ? this.#cluster.producerIds.fresh() : this.#cluster.producerIds.shared();
   }
 
+  /** It is another one after the cluster was replaced. */
+  get cluster(): Cluster {
+    return this.#cluster;
+  }
+
   async describe(topic: string): Promise<TopicInfo> {
     const metadata = await this.#metadata(topic);
     const config = await this.#config(topic);

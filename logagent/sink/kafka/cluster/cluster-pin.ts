@@ -17,6 +17,8 @@ type Pin = z.output<typeof pinSchema>;
  * The first cluster that answers at one of `sink.brokers` is ours, and a file remembers it.
  */
 export class ClusterPin {
+  /** The sinks of one agent share the file, so their checks take turns. */
+  static #last: Promise<unknown> = Promise.resolve();
   readonly #options: KafkaOptions;
   readonly #logger: Logger;
   readonly #onReplaced: () => void;
@@ -24,7 +26,6 @@ export class ClusterPin {
   #id: string | undefined;
   /** The file has `#id`. Only then does a missing file mean that a person has removed it. */
   #isSaved = false;
-  #last: Promise<unknown> = Promise.resolve();
 
   /** `onReplaced` is called when another cluster becomes ours. */
   constructor(
@@ -41,12 +42,12 @@ export class ClusterPin {
 
   /** Rejects with DeliveryError if the id is another cluster's. `isConfigured`: the broker is one of `sink.brokers`. */
   check(id: string, { isConfigured }: { readonly isConfigured: boolean }): Promise<void> {
-    const checked = this.#last.then(async () => {
+    const checked = ClusterPin.#last.then(async () => {
       const ours = id !== this.#id && isConfigured ? await this.#wanted() : this.#id;
       if (ours !== undefined && ours !== id) throw this.#refusal({ id, ours, isConfigured });
       if (id !== this.#id || !this.#isSaved) await this.#adopt(id);
     });
-    this.#last = checked.catch(() => undefined);
+    ClusterPin.#last = checked.catch(() => undefined);
     return checked;
   }
 

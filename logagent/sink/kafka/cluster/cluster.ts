@@ -9,6 +9,7 @@ import type { TopicAnswer } from "../protocol/metadata.ts";
 import { METADATA } from "../protocol/metadata.ts";
 import type { PartitionResult } from "../protocol/produce.ts";
 import { INIT_PRODUCER_ID } from "../protocol/session.ts";
+import type { TopicShape } from "../protocol/topic-admin.ts";
 import { CREATE_TOPICS, DESCRIBE_CONFIGS } from "../protocol/topic-admin.ts";
 import type { KafkaBatch } from "../records/kafka-batch.ts";
 import type { Question } from "./ask-any.ts";
@@ -121,14 +122,37 @@ export class Cluster {
   }
 
   /** A topic that exists already is fine. */
-  async createTopic(topic: string): Promise<void> {
+  async createTopic(topic: string, shape: TopicShape = {}): Promise<void> {
     const what = `Cannot create topic ${topic} on ${this.#name}`;
     await this.#ask(async (connection, broker) => {
       requireApi(CREATE_TOPICS, connection, `${what}: ${broker.name}`);
-      const answer = await connection.request(CREATE_TOPICS, { topic, brokers: this.#advertised.length });
+      const answer = await connection.request(CREATE_TOPICS, {
+        ...shape,
+        topic,
+        brokers: this.#advertised.length,
+      });
       if (answer.errorCode !== CODES.NONE && answer.errorCode !== CODES.TOPIC_ALREADY_EXISTS)
         throw protocolError(answer.errorCode, what, answer);
     }, this.#controller);
+  }
+
+  /** As the last metadata has it. */
+  leaderOf(target: SendTarget): Leader | undefined {
+    return this.#leaders.of(target);
+  }
+
+  /** Asks the broker at `address`, or without one any broker. */
+  ask<Answer>(question: Question<Answer>, address?: string): Promise<Answer> {
+    if (address === undefined) return this.#ask(question);
+    return askAny([this.#node(address).broker], question, {
+      clock: this.#parts.deps.clock,
+      name: this.#name,
+    });
+  }
+
+  /** The leader of a partition has failed. Other brokers are asked who leads. */
+  doubtLeader(target: SendTarget): void {
+    this.#doubt(this.#leaders.of(target));
   }
 
   close(reason: Error): void {

@@ -144,7 +144,7 @@ export class ProduceRequests {
     try {
       this.#deps.observer?.onRequest?.({ bytes: request.bytes, batches: request.batches.length });
       const sealed = this.#seal(request);
-      const response = await connection.request(produceApiFor(sealed.batches), sealed);
+      const response = await connection.request(produceApiFor(sealed.batches, sealed.transaction), sealed);
       this.#inFlight.delete(request);
       this.#limit.passed(request.bytes);
       this.#throttledUntilMs = Math.max(
@@ -168,6 +168,8 @@ export class ProduceRequests {
   #seal({ batches }: Request): ProduceRequest {
     return {
       timeoutMs: this.#replicaWaitMs,
+      // A transactional producer has connections of its own.
+      transaction: batches[0]?.stamp.transaction,
       batches: batches.map(({ address, batch, stamp }) => ({ ...address, parts: batch.seal(stamp) })),
     };
   }

@@ -14,6 +14,8 @@ export interface Api<Request, Response> {
   readonly versions: VersionRange;
   /** The first flexible version. Absent: none of ours is flexible. */
   readonly flexibleFrom?: number;
+  /** The header of the answer has no tags, also in a flexible version. */
+  readonly hasPlainHeader?: boolean;
   write(writer: WireWriter, request: Request, version: number): void;
   read(reader: WireReader, version: number): Response;
 }
@@ -50,7 +52,7 @@ export function encodeRequest<Request>(
 /** `body` is all behind the correlation id. Throws CodedError "EKAFKAFRAME". */
 export function decodeResponse<Response>(api: Api<never, Response>, body: Buffer, version: number): Response {
   const reader = new WireReader(body, layoutOf(api, version));
-  reader.tags();
+  if (api.hasPlainHeader !== true) reader.tags();
   return api.read(reader, version);
 }
 

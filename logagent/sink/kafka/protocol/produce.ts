@@ -1,3 +1,4 @@
+import type { TransactionMark } from "../../../hot-path/producer-stamp.ts";
 import type { Api } from "./api.ts";
 import type { WireReader } from "./wire.ts";
 import { NO_UUID } from "./wire.ts";
@@ -5,6 +6,8 @@ import { NO_UUID } from "./wire.ts";
 const ACKS_ALL = -1;
 /** From this version on, a request names its topics by their ids (KIP-516). */
 const TOPIC_IDS_FROM = 13;
+/** From this version on, a request in a transaction asks for transaction version 2 (KIP-890). */
+export const ADDS_PARTITIONS_FROM = 12;
 /** KIP-110. */
 export const ZSTD_FROM = 7;
 
@@ -17,6 +20,7 @@ export interface PartitionAddress {
 export interface ProduceRequest {
   /** How long the broker waits for its replicas. */
   readonly timeoutMs: number;
+  readonly transaction?: TransactionMark | undefined;
   /** One for each partition at most. The parts are the header and the records. */
   readonly batches: readonly (PartitionAddress & { readonly parts: readonly Buffer[] })[];
 }
@@ -42,8 +46,8 @@ export const PRODUCE: Api<ProduceRequest, ProduceResponse> = {
   key: 0,
   versions: { min: 3, max: 13 },
   flexibleFrom: 9,
-  write(writer, { timeoutMs, batches }, version) {
-    writer.string(null); // transactional id
+  write(writer, { timeoutMs, transaction, batches }, version) {
+    writer.string(transaction?.id ?? null);
     writer.int16(ACKS_ALL).int32(timeoutMs);
     writer.structs([...Map.groupBy(batches, (batch) => topicKey(batch, version))], ([topic, ofTopic]) => {
       if (version >= TOPIC_IDS_FROM) writer.uuid(topic);
@@ -65,9 +69,22 @@ export const PRODUCE: Api<ProduceRequest, ProduceResponse> = {
 };
 
 /** If the id of a topic is not known, only the versions with names will do. */
-export function produceApiFor(batches: readonly PartitionAddress[]): typeof PRODUCE {
-  if (batches.every(({ topicId }) => topicId !== NO_UUID)) return PRODUCE;
-  return { ...PRODUCE, versions: { ...PRODUCE.versions, max: TOPIC_IDS_FROM - 1 } };
+export function produceApiFor(
+  batches: readonly PartitionAddress[],
+  transaction?: TransactionMark,
+): typeof PRODUCE {
+  const { min, max } = PRODUCE.versions;
+  if (transaction?.isVersion2 === false)
+    return { ...PRODUCE, versions: { min, max: ADDS_PARTITIONS_FROM - 1 } };
+  const hasIds = batches.every(({ topicId }) => topicId !== NO_UUID);
+  if (hasIds && transaction === undefined) return PRODUCE;
+  return {
+    ...PRODUCE,
+    versions: {
+      min: transaction === undefined ? min : ADDS_PARTITIONS_FROM,
+      max: hasIds ? max : TOPIC_IDS_FROM - 1,
+    },
+  };
 }
 
 function topicKey({ topic, topicId }: PartitionAddress, version: number): string {

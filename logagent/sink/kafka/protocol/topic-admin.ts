@@ -37,19 +37,29 @@ export const DESCRIBE_CONFIGS: Api<
   },
 };
 
-/** Creates one topic with the brokers' defaults. `brokers` is their number. */
+/** What a new topic has in the place of the brokers' defaults. */
+export interface TopicShape {
+  readonly partitions?: number;
+  readonly configs?: Readonly<Record<string, string>>;
+}
+
+/** Creates one topic. `brokers` is their number. */
 export const CREATE_TOPICS: Api<
-  { readonly topic: string; readonly brokers: number },
+  TopicShape & { readonly topic: string; readonly brokers: number },
   { readonly errorCode: number; readonly errorMessage: string }
 > = {
   name: "CreateTopics",
   key: 19,
   versions: { min: 2, max: 4 },
-  write(writer, { topic, brokers }, version) {
+  write(writer, { topic, brokers, partitions, configs = {} }, version) {
     writer.int32(1).string(topic);
-    if (version >= 4) writer.int32(-1).int16(-1);
-    else writer.int32(WITHOUT_DEFAULTS.partitions).int16(Math.min(brokers, WITHOUT_DEFAULTS.replicasMax));
-    writer.int32(0).int32(0); // no assignments, no configs
+    if (version >= 4) writer.int32(partitions ?? -1).int16(-1);
+    else
+      writer
+        .int32(partitions ?? WITHOUT_DEFAULTS.partitions)
+        .int16(Math.min(brokers, WITHOUT_DEFAULTS.replicasMax));
+    writer.int32(0); // no assignments
+    writer.structs(Object.entries(configs), ([key, value]) => writer.string(key).string(value));
     writer.int32(CREATE_TIMEOUT_MS).boolean(false); // not only a check
   },
   read(reader) {

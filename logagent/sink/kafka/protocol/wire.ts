@@ -163,6 +163,14 @@ export class WireReader {
     }
   }
 
+  /** Like `tags`, but it keeps the fields, by their tags. */
+  taggedFields(): ReadonlyMap<number, WireReader> {
+    const fields = new Map<number, WireReader>();
+    for (let left = this.#isFlexible ? this.#varint() : 0; left > 0; left--)
+      fields.set(this.#varint(), new WireReader(this.#take(this.#varint()), { isFlexible: true }));
+    return fields;
+  }
+
   /** Returns the position before the skipped bytes. */
   skip(bytes: number): number {
     const at = this.#at;

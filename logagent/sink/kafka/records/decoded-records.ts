@@ -15,34 +15,27 @@ export interface RecordFields {
 /** Reads what `RecordBatchEncoder` wrote. */
 export function readRecords(records: Buffer): RecordFields[] {
   const all: RecordFields[] = [];
-  let at = 0;
-  const varint = () => {
-    let zigzag = 0;
-    for (let scale = 1, byte = 0x80; byte >= 0x80; scale *= 0x80) {
-      byte = records.readUInt8(at++);
-      zigzag += (byte & 0x7f) * scale;
-    }
-    return zigzag % 2 === 0 ? zigzag / 2 : -(zigzag + 1) / 2;
-  };
-  const sized = () => {
-    const length = Math.max(0, varint());
-    at += length;
-    return records.subarray(at - length, at);
-  };
-  while (at < records.length) {
-    const end = varint() + at;
-    at += 1; // attributes
-    const timestampDelta = varint();
-    varint(); // offset delta
-    const keyAt = at;
-    sized();
-    const value = sized();
-    const keyAndValue = records.subarray(keyAt, at);
-    const headerCount = varint();
-    all.push({ timestampDelta, keyAndValue, value, headerCount, headers: records.subarray(at, end) });
-    at = end;
+  const cursor = new RecordCursor(records);
+  while (cursor.at < records.length) {
+    const end = cursor.varint() + cursor.at;
+    cursor.at += 1; // attributes
+    const timestampDelta = cursor.varint();
+    cursor.varint(); // offset delta
+    const keyAt = cursor.at;
+    cursor.sized();
+    const value = cursor.sized() ?? records.subarray(0, 0);
+    const keyAndValue = records.subarray(keyAt, cursor.at);
+    const headerCount = cursor.varint();
+    all.push({ timestampDelta, keyAndValue, value, headerCount, headers: records.subarray(cursor.at, end) });
+    cursor.at = end;
   }
   return all;
+}
+
+/** Undefined stands for Kafka's null. */
+export function keyAndValueOf({ keyAndValue }: RecordFields): Record<"key" | "value", Buffer | undefined> {
+  const cursor = new RecordCursor(keyAndValue);
+  return { key: cursor.sized(), value: cursor.sized() };
 }
 
 /** Encodes records into a new buffer. Their offset deltas begin at 0. */
@@ -80,4 +73,29 @@ export function withHeader(
     headerCount: record.headerCount + 1,
     headers: Buffer.concat([record.headers, ...header.map(field)]),
   };
+}
+
+class RecordCursor {
+  at = 0;
+  readonly #bytes: Buffer;
+
+  constructor(bytes: Buffer) {
+    this.#bytes = bytes;
+  }
+
+  varint(): number {
+    let zigzag = 0;
+    for (let scale = 1, byte = 0x80; byte >= 0x80; scale *= 0x80) {
+      byte = this.#bytes.readUInt8(this.at++);
+      zigzag += (byte & 0x7f) * scale;
+    }
+    return zigzag % 2 === 0 ? zigzag / 2 : -(zigzag + 1) / 2;
+  }
+
+  sized(): Buffer | undefined {
+    const length = this.varint();
+    if (length < 0) return undefined;
+    this.at += length;
+    return this.#bytes.subarray(this.at - length, this.at);
+  }
 }

@@ -73,6 +73,11 @@ export class KafkaBatch implements TimedBatch {
     });
   }
 
+  /** Of the prepared records. */
+  get count(): number {
+    return this.#records().count;
+  }
+
   /** Size of the prepared records. */
   get recordsBytes(): number {
     return this.#records().bytes.length;

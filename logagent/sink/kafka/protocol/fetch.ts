@@ -1,0 +1,82 @@
+import type { SendTarget } from "../../destination.ts";
+import type { Api } from "./api.ts";
+
+const CONSUMER = -1;
+const NO_LEADER_EPOCH = -1;
+const READ_UNCOMMITTED = 0;
+const READ_COMMITTED = 1;
+const EDGES = { start: -2n, end: -1n };
+
+/** An edge of one partition. Its end is the high watermark, which lies behind open transactions too. */
+export const LIST_OFFSETS: Api<
+  SendTarget & { readonly edge: keyof typeof EDGES },
+  { readonly errorCode: number; readonly offset: number }
+> = {
+  name: "ListOffsets",
+  key: 2,
+  versions: { min: 2, max: 5 },
+  write(writer, { topic, partition, edge }, version) {
+    writer.int32(CONSUMER).int8(READ_UNCOMMITTED);
+    writer.int32(1).string(topic).int32(1).int32(partition);
+    if (version >= 4) writer.int32(NO_LEADER_EPOCH);
+    writer.int64(EDGES[edge]);
+  },
+  read(reader) {
+    reader.skip(8); // throttle time, count of topics
+    reader.string(); // name
+    reader.skip(8); // count of partitions, index
+    const errorCode = reader.int16();
+    reader.int64(); // time stamp
+    return { errorCode, offset: Number(reader.int64()) };
+  },
+};
+
+export interface AbortedTransaction {
+  readonly producerId: bigint;
+  readonly firstOffset: number;
+}
+
+export interface Fetched {
+  /** Record batches. The last one may be cut short. */
+  readonly batches: Buffer;
+  /** Those that reach into the batches. */
+  readonly aborted: readonly AbortedTransaction[];
+}
+
+const NOTHING: Fetched = { batches: Buffer.alloc(0), aborted: [] };
+
+/** Reads one partition with `read_committed`, without a fetch session. */
+export const FETCH: Api<
+  SendTarget & { readonly offset: number; readonly bytesMax: number; readonly waitMs: number },
+  Fetched & { readonly errorCode: number }
+> = {
+  name: "Fetch",
+  key: 1,
+  versions: { min: 4, max: 10 },
+  write(writer, { topic, partition, offset, bytesMax, waitMs }, version) {
+    writer.int32(CONSUMER).int32(waitMs).int32(1).int32(bytesMax).int8(READ_COMMITTED);
+    if (version >= 7) writer.int32(0).int32(-1); // no session
+    writer.int32(1).string(topic).int32(1).int32(partition);
+    if (version >= 9) writer.int32(NO_LEADER_EPOCH);
+    writer.int64(BigInt(offset));
+    if (version >= 5) writer.int64(-1n); // start of a follower's log
+    writer.int32(bytesMax);
+    if (version >= 7) writer.int32(0); // no topics to forget
+  },
+  read(reader, version) {
+    reader.int32(); // throttle time
+    const requestCode = version >= 7 ? reader.int16() : 0;
+    if (version >= 7) reader.int32(); // session
+    // A broker that throttles answers without topics.
+    if (reader.int32() <= 0) return { ...NOTHING, errorCode: requestCode };
+    reader.string(); // name
+    reader.skip(8); // count of partitions, index
+    const errorCode = reader.int16();
+    reader.skip(version >= 5 ? 24 : 16); // high watermark, last stable offset, start of the log
+    const aborted = reader.structs(() => ({
+      producerId: reader.int64(),
+      firstOffset: Number(reader.int64()),
+    }));
+    return { errorCode, aborted, batches: reader.bytes() };
+  },
+};

@@ -1,0 +1,119 @@
+import type { HostPort } from "../../../../base/host-port.ts";
+import type { ProducerIdentity, SendTarget } from "../../destination.ts";
+import type { Api } from "./api.ts";
+import { API_VERSIONS, INIT_PRODUCER_ID } from "./session.ts";
+
+const KEY_OF_TRANSACTION = 1;
+const FINALIZED_FEATURES_TAG = 2;
+/** From this version on, EndTxn asks for transaction version 2 (KIP-890). */
+const NEW_EPOCH_FROM = 5;
+
+/** A producer as its coordinator knows it. `id` is the transactional id. */
+export interface Transactor extends ProducerIdentity {
+  readonly id: string;
+}
+
+export interface Coded {
+  readonly errorCode: number;
+}
+
+/** The level of each feature that the cluster has finalized (KIP-584). */
+export const FEATURES: Api<undefined, ReadonlyMap<string, number>> = {
+  ...API_VERSIONS,
+  versions: { min: 3, max: 3 },
+  flexibleFrom: 3,
+  hasPlainHeader: true,
+  write: (writer) => writer.string("logagent").string("unknown"), // name and version of the client
+  read(reader) {
+    if (reader.int16() !== 0) return new Map();
+    reader.structs(() => reader.skip(6)); // versions of the requests
+    reader.int32(); // throttle time
+    const finalized = reader.taggedFields().get(FINALIZED_FEATURES_TAG);
+    return new Map(
+      finalized?.structs(() => {
+        const feature = [finalized.string(), finalized.int16()] as const;
+        finalized.int16(); // lowest level
+        return feature;
+      }),
+    );
+  },
+};
+
+/** Asks which broker coordinates a transactional id. */
+export const FIND_COORDINATOR: Api<string, Coded & HostPort> = {
+  name: "FindCoordinator",
+  key: 10,
+  versions: { min: 1, max: 3 },
+  flexibleFrom: 3,
+  write: (writer, id) => writer.string(id).int8(KEY_OF_TRANSACTION),
+  read(reader) {
+    reader.int32(); // throttle time
+    const errorCode = reader.int16();
+    reader.string(); // error message
+    reader.int32(); // node id
+    return { errorCode, host: reader.string(), port: reader.int32() };
+  },
+};
+
+/** Takes the next epoch of a transactional id, whoever has the present one. */
+export const INIT_TRANSACTIONS: Api<
+  { readonly id: string; readonly timeoutMs: number },
+  Coded & ProducerIdentity
+> = {
+  ...INIT_PRODUCER_ID,
+  write(writer, { id, timeoutMs }, version) {
+    writer.string(id).int32(timeoutMs);
+    if (version >= 3) writer.int64(-1n).int16(-1); // no earlier id and epoch
+  },
+};
+
+/** Answers with a code for each partition. Later versions are for brokers. */
+export const ADD_PARTITIONS: Api<
+  Transactor & { readonly targets: readonly SendTarget[] },
+  readonly (SendTarget & Coded)[]
+> = {
+  name: "AddPartitionsToTxn",
+  key: 24,
+  versions: { min: 0, max: 3 },
+  flexibleFrom: 3,
+  write(writer, { id, producerId, epoch, targets }) {
+    writer.string(id).int64(producerId).int16(epoch);
+    writer.structs([...Map.groupBy(targets, ({ topic }) => topic)], ([topic, ofTopic]) =>
+      writer.string(topic).array(ofTopic, ({ partition }) => writer.int32(partition)),
+    );
+  },
+  read(reader) {
+    reader.int32(); // throttle time
+    return reader
+      .structs(() => {
+        const topic = reader.string();
+        return reader.structs(() => ({ topic, partition: reader.int32(), errorCode: reader.int16() }));
+      })
+      .flat();
+  },
+};
+
+/** Before transaction version 2. */
+export const END_TRANSACTION: Api<
+  Transactor & { readonly isCommit: boolean },
+  Coded & { readonly next?: ProducerIdentity }
+> = {
+  name: "EndTxn",
+  key: 26,
+  versions: { min: 0, max: NEW_EPOCH_FROM - 1 },
+  flexibleFrom: 3,
+  write: (writer, { id, producerId, epoch, isCommit }) =>
+    writer.string(id).int64(producerId).int16(epoch).boolean(isCommit),
+  read(reader, version) {
+    reader.int32(); // throttle time
+    const errorCode = reader.int16();
+    if (version < NEW_EPOCH_FROM) return { errorCode };
+    return { errorCode, next: { producerId: reader.int64(), epoch: reader.int16() } };
+  },
+};
+
+/** The answer has the identity for the next transaction. */
+export const END_TRANSACTION_2: typeof END_TRANSACTION = {
+  ...END_TRANSACTION,
+  versions: { min: NEW_EPOCH_FROM, max: NEW_EPOCH_FROM },
+};

@@ -1,0 +1,47 @@
+import { BatchLedger } from "../../batch-ledger.ts";
+import type { PositionChange } from "../../transaction-log.ts";
+import { varlong } from "../protocol/varint.ts";
+import type { RecordFields } from "./decoded-records.ts";
+import { writeRecords } from "./decoded-records.ts";
+import { HeaderTemplates, KafkaBatch } from "./kafka-batch.ts";
+import { RECORD_OVERHEAD_BYTES_MAX } from "./record-batch.ts";
+
+/** A broker takes a record without a time whatever its limits are. So a wrong clock does not stop the positions. */
+const NO_TIMESTAMP = -1;
+const EMPTY = Buffer.alloc(0);
+
+/** Prepared batches with the changes in their order. Only a single record makes one larger than `recordsBytesMax`. */
+export function positionBatches(changes: readonly PositionChange[], recordsBytesMax: number): KafkaBatch[] {
+  const groups: RecordFields[][] = [];
+  let room = 0;
+  for (const { key, value } of changes) {
+    const keyAndValue = Buffer.concat([
+      varlong(key.length),
+      key,
+      varlong(value?.length ?? -1),
+      value ?? EMPTY,
+    ]);
+    const bytes = keyAndValue.length + RECORD_OVERHEAD_BYTES_MAX;
+    if (bytes > room) {
+      groups.push([]);
+      room = recordsBytesMax;
+    }
+    room -= bytes;
+    groups.at(-1)?.push({ timestampDelta: 0, keyAndValue, value: EMPTY, headerCount: 0, headers: EMPTY });
+  }
+  return groups.map(batchOf);
+}
+
+function batchOf(records: readonly RecordFields[]): KafkaBatch {
+  const prepared = {
+    bytes: writeRecords(records),
+    compression: "none",
+    count: records.length,
+    baseTimestampMs: NO_TIMESTAMP,
+    maxTimestampMs: NO_TIMESTAMP,
+  } as const;
+  return new KafkaBatch(
+    { compression: "none", templates: new HeaderTemplates() },
+    { ledger: new BatchLedger(), prepared },
+  );
+}

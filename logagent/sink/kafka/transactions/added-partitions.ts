@@ -1,0 +1,67 @@
+import type { SendTarget } from "../../destination.ts";
+import { CODES } from "../outcomes.ts";
+import type { Transactor } from "../protocol/transactions.ts";
+import { ADD_PARTITIONS } from "../protocol/transactions.ts";
+import type { Coordinator } from "./coordinator.ts";
+
+interface Gathered {
+  readonly targets: SendTarget[];
+  /** By `keyOf`. */
+  readonly codes: Promise<ReadonlyMap<string, number>>;
+}
+
+export function keyOf({ topic, partition }: SendTarget): string {
+  return `${topic}/${partition}`;
+}
+
+/** The partitions of one transaction before version 2. The coordinator has to know each before it gets a batch. */
+export class AddedPartitions {
+  readonly #coordinator: Coordinator;
+  readonly #transactor: Transactor;
+  readonly #added = new Map<string, SendTarget>();
+  #gathered: Gathered | undefined;
+
+  constructor(coordinator: Coordinator, transactor: Transactor) {
+    this.#coordinator = coordinator;
+    this.#transactor = transactor;
+  }
+
+  /** Partitions that are named at one time share a request. */
+  async add(target: SendTarget): Promise<void> {
+    const key = keyOf(target);
+    while (!this.#added.has(key)) {
+      this.#gathered ??= this.#gather();
+      this.#gathered.targets.push(target);
+      const codes = await this.#gathered.codes;
+      const code = codes.get(key) ?? CODES.UNKNOWN_SERVER_ERROR;
+      // Another partition was refused. The next request is without it.
+      if (code === CODES.OPERATION_NOT_ATTEMPTED && codes.values().some((other) => other !== code)) continue;
+      this.#coordinator.check(
+        code,
+        `Cannot add partition ${target.partition} of topic ${target.topic} to a transaction`,
+      );
+      this.#added.set(key, target);
+    }
+  }
+
+  /** Resolves only if the transaction is still open, and its epoch is still ours. */
+  async confirm(): Promise<void> {
+    const targets = [...this.#added.values().take(1)];
+    const [code = CODES.INVALID_TXN_STATE] = (await this.#request(targets)).values();
+    this.#coordinator.check(code, "Cannot abort a transaction");
+  }
+
+  #gather(): Gathered {
+    const targets: SendTarget[] = [];
+    const codes = Promise.resolve().then(() => {
+      this.#gathered = undefined;
+      return this.#request(targets);
+    });
+    return { targets, codes };
+  }
+
+  async #request(targets: readonly SendTarget[]): Promise<ReadonlyMap<string, number>> {
+    const results = await this.#coordinator.request(ADD_PARTITIONS, { ...this.#transactor, targets });
+    return new Map(results.map((result) => [keyOf(result), result.errorCode]));
+  }
+}

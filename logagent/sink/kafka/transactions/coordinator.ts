@@ -1,0 +1,108 @@
+import { hostPortText } from "../../../../base/host-port.ts";
+import type { ProducerIdentity } from "../../destination.ts";
+import { DeliveryError } from "../../destination.ts";
+import type { TransactionLogOptions } from "../../transaction-log.ts";
+import type { Question } from "../cluster/ask-any.ts";
+import type { Broker } from "../cluster/broker.ts";
+import type { Cluster } from "../cluster/cluster.ts";
+import type { KafkaConnection } from "../connection/connection.ts";
+import { CODES } from "../outcomes.ts";
+import type { Api } from "../protocol/api.ts";
+import {
+  ADD_PARTITIONS,
+  END_TRANSACTION,
+  END_TRANSACTION_2,
+  FEATURES,
+  FIND_COORDINATOR,
+  INIT_TRANSACTIONS,
+} from "../protocol/transactions.ts";
+import { coordinatorError } from "./transaction-errors.ts";
+
+/** The broker that coordinates our transactional id. Each method makes one attempt, and rejects with DeliveryError or ProducerLost. */
+export class Coordinator {
+  readonly #cluster: Cluster;
+  readonly #options: TransactionLogOptions;
+  /** `host:port`. Undefined: it is looked up first. */
+  #address: string | undefined;
+  #lastAsked: Broker | undefined;
+
+  constructor(cluster: Cluster, options: TransactionLogOptions) {
+    this.#cluster = cluster;
+    this.#options = options;
+  }
+
+  /** Has the cluster finalized transaction version 2 (KIP-890)? */
+  hasVersion2(): Promise<boolean> {
+    return this.#ask(async (connection) => {
+      if (!speaks(connection, FEATURES) || !speaks(connection, END_TRANSACTION_2)) return false;
+      return ((await connection.request(FEATURES, undefined)).get("transaction.version") ?? 0) >= 2;
+    });
+  }
+
+  /** Fences whoever has the present epoch. While it aborts an open transaction, the answer is CONCURRENT_TRANSACTIONS. */
+  async nextEpoch(): Promise<ProducerIdentity> {
+    const { errorCode, ...identity } = await this.request(INIT_TRANSACTIONS, this.#options);
+    this.check(errorCode, `Cannot take the transactional id ${this.#options.id}`);
+    return identity;
+  }
+
+  /** Pass each code of the answer to `check`. */
+  request<Request, Response>(api: Api<Request, Response>, request: Request): Promise<Response> {
+    return this.#ask((connection) => connection.request(api, request));
+  }
+
+  /** Throws the error that a code stands for. */
+  check(code: number, what: string): void {
+    if (code === CODES.NONE) return;
+    if (code !== CODES.CONCURRENT_TRANSACTIONS) this.#address = undefined;
+    // A renewed certificate or token may have the right.
+    if (code === CODES.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) this.#lastAsked?.renew();
+    throw coordinatorError(code, what, this.#options);
+  }
+
+  async #ask<Answer>(question: Question<Answer>): Promise<Answer> {
+    const address = this.#address ?? (await this.#find());
+    this.#address = address;
+    try {
+      return await this.#cluster.ask((connection, broker) => {
+        this.#lastAsked = broker;
+        return question(connection, broker);
+      }, address);
+    } catch (error) {
+      this.#address = undefined;
+      throw error;
+    }
+  }
+
+  #find(): Promise<string> {
+    const { id } = this.#options;
+    return this.#cluster.ask(async (connection, broker) => {
+      const lacking = [FIND_COORDINATOR, INIT_TRANSACTIONS, ADD_PARTITIONS, END_TRANSACTION].find(
+        (api) => !speaks(connection, api),
+      );
+      if (lacking !== undefined)
+        throw new DeliveryError(
+          "UNSUPPORTED_VERSION",
+          `${broker.name} has no transactions, because it lacks the request ${lacking.name}: turn them on there, or use delivery: at-least-once`,
+          { remedy: "wait" },
+        );
+      const { errorCode, ...address } = await connection.request(FIND_COORDINATOR, id);
+      if (errorCode === CODES.NONE) return hostPortText(address);
+      throw coordinatorError(
+        errorCode,
+        `Cannot find the coordinator of the transactional id ${id}`,
+        this.#options,
+      );
+    });
+  }
+}
+
+function speaks(connection: KafkaConnection, api: Api<never, unknown>): boolean {
+  try {
+    connection.versionOf(api);
+    return true;
+  } catch (error) {
+    if (error instanceof DeliveryError) return false;
+    throw error;
+  }
+}

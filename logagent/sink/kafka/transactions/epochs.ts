@@ -1,0 +1,121 @@
+import { DeliveryError } from "../../destination.ts";
+import type { SinkDeps } from "../../options.ts";
+import { ProducerLost } from "../../transaction-log.ts";
+import { CODES } from "../outcomes.ts";
+import type { Transactor } from "../protocol/transactions.ts";
+import { END_TRANSACTION, END_TRANSACTION_2 } from "../protocol/transactions.ts";
+import type { AddedPartitions } from "./added-partitions.ts";
+import type { Coordinator } from "./coordinator.ts";
+import { Patience } from "./patience.ts";
+
+/** So long a silent coordinator is asked again. Then the session is lost, and the positions tell the outcome. */
+const END_PATIENCE_MS = 15_000;
+/** A broker that gets a batch before the last markers are written tries again after `add.partitions.to.txn.retry.backoff.ms`. */
+const BROKER_BACKOFF_MS = 20;
+
+type Ending = Transactor & { readonly isCommit: boolean };
+
+/** The producer's identity, and the ways in which a transaction ends. Methods reject with DeliveryError or ProducerLost. */
+export class Epochs {
+  readonly isVersion2: boolean;
+  /** An EndTxn of the present epoch may still be on its way. It would end the next transaction in its middle (KAFKA-17754). */
+  hasStrayEnd = false;
+  readonly #coordinator: Coordinator;
+  readonly #deps: SinkDeps;
+  #current: Transactor;
+  /** The last EndTxn of version 2, while its markers may not be written. */
+  #unsettled: { readonly request: Ending; readonly askedAtMs: number } | undefined;
+
+  constructor(
+    first: Transactor,
+    parts: { readonly coordinator: Coordinator; readonly deps: SinkDeps; readonly isVersion2: boolean },
+  ) {
+    this.#current = first;
+    this.#coordinator = parts.coordinator;
+    this.#deps = parts.deps;
+    this.isVersion2 = parts.isVersion2;
+  }
+
+  /** It is another object for each epoch. */
+  get current(): Transactor {
+    return this.#current;
+  }
+
+  async commit(signal: AbortSignal): Promise<void> {
+    await this.#insist(() => this.#end(true), signal);
+  }
+
+  async abort(signal: AbortSignal): Promise<void> {
+    await this.#insist(async () => {
+      // The coordinator calls a producer fenced that aborts before the last markers are written.
+      this.#coordinator.check(await this.#askUnsettled(), "Cannot abort a transaction");
+      await this.#end(false);
+    }, signal);
+  }
+
+  /**
+   * Aborts before version 2, where a batch may still be on its way. The markers of a plain abort have the old epoch, so a late
+   * batch would hang, or be committed with the next transaction (KAFKA-14053). Fencing ourselves gives them a new one.
+   */
+  async abortByFencing(partitions: AddedPartitions, signal: AbortSignal): Promise<void> {
+    await this.#insist(() => partitions.confirm(), signal);
+    const { id, producerId, epoch } = this.#current;
+    const next = await this.#insist(() => this.#coordinator.nextEpoch(), signal);
+    // One epoch goes to the abort, and one to us. Any further one may have been a successor's.
+    if (next.producerId !== producerId || next.epoch !== epoch + 2)
+      throw new ProducerLost(
+        "PRODUCER_FENCED",
+        `Cannot go on after an abort: the transactional id ${id} has epoch ${next.epoch}, expected ${epoch + 2}`,
+      );
+    this.#current = { id, ...next };
+  }
+
+  /** Asking for the last markers is quicker than the broker's own wait for them, if the coordinator is near. Never rejects. */
+  async awaitMarkers(): Promise<void> {
+    const { clock } = this.#deps;
+    while (
+      this.#unsettled !== undefined &&
+      clock.monotonicMs() - this.#unsettled.askedAtMs < BROKER_BACKOFF_MS
+    ) {
+      const code = await this.#askUnsettled().catch(() => CODES.NONE);
+      if (code === CODES.NONE) return;
+      await clock.sleep(1);
+    }
+  }
+
+  /** A repeat of the last EndTxn changes nothing. The result is CONCURRENT_TRANSACTIONS until its markers are written, then NONE. */
+  async #askUnsettled(): Promise<number> {
+    const unsettled = this.#unsettled;
+    if (unsettled === undefined) return CODES.NONE;
+    const { errorCode } = await this.#coordinator.request(END_TRANSACTION_2, unsettled.request);
+    if (errorCode === CODES.CONCURRENT_TRANSACTIONS) return errorCode;
+    if (this.#unsettled === unsettled) this.#unsettled = undefined;
+    return CODES.NONE;
+  }
+
+  async #end(isCommit: boolean): Promise<void> {
+    const request = { ...this.#current, isCommit };
+    const askedAtMs = this.#deps.clock.monotonicMs();
+    const { errorCode, next } = await this.#coordinator
+      .request(this.isVersion2 ? END_TRANSACTION_2 : END_TRANSACTION, request)
+      .catch((error: unknown) => {
+        if (!this.isVersion2 && error instanceof DeliveryError && error.mayBeWritten) this.hasStrayEnd = true;
+        throw error;
+      });
+    // No partition was added, so there is nothing to abort.
+    if (errorCode === CODES.INVALID_TXN_STATE && !isCommit && !this.isVersion2) return;
+    // In version 2 the abort after a timeout has this answer, because it takes just one epoch.
+    const isAborted = errorCode === CODES.INVALID_TXN_STATE;
+    this.#coordinator.check(
+      isAborted ? CODES.PRODUCER_FENCED : errorCode,
+      `Cannot ${isCommit ? "commit" : "abort"} a transaction`,
+    );
+    if (next === undefined) return;
+    this.#current = { id: request.id, ...next };
+    this.#unsettled = { request, askedAtMs };
+  }
+
+  #insist<Result>(attempt: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+    return new Patience(this.#deps, END_PATIENCE_MS).insist(attempt, signal);
+  }
+}

@@ -1,0 +1,239 @@
+import { errorCode, errorMessage } from "../../../../base/errors.ts";
+import { invariant } from "../../../../base/invariant.ts";
+import { untilAborted } from "../../../../base/until-aborted.ts";
+import type { Batch, SendTarget } from "../../destination.ts";
+import { DeliveryError } from "../../destination.ts";
+import type { SinkDeps } from "../../options.ts";
+import type { Cancellable, PositionChange, Producer, TransactionLogOptions } from "../../transaction-log.ts";
+import { ProducerLost } from "../../transaction-log.ts";
+import type { Cluster } from "../cluster/cluster.ts";
+import type { KafkaDestination } from "../kafka-destination.ts";
+import { KafkaBatch } from "../records/kafka-batch.ts";
+import { positionBatches } from "../records/position-batches.ts";
+import { AddedPartitions, keyOf } from "./added-partitions.ts";
+import type { Coordinator } from "./coordinator.ts";
+import type { Epochs } from "./epochs.ts";
+import { PartitionLane } from "./partition-lane.ts";
+import type { PositionsTopic } from "./positions-topic.ts";
+import { explained, withRemedy } from "./transaction-errors.ts";
+
+export interface ProducerParts {
+  readonly destination: KafkaDestination;
+  /** The one that gave the epoch. */
+  readonly cluster: Cluster;
+  readonly coordinator: Coordinator;
+  readonly epochs: Epochs;
+  readonly positions: PositionsTopic;
+  readonly options: TransactionLogOptions;
+  readonly deps: SinkDeps;
+}
+
+interface Transaction {
+  /** By `keyOf`. */
+  readonly lanes: Map<string, PartitionLane>;
+  readonly partitions: AddedPartitions;
+  /** Resolves when batches may go. */
+  readonly ready: Promise<void>;
+  /** A partition may hold more than was confirmed, or its numbers differ from ours. Only a new epoch mends that. */
+  isInDoubt: boolean;
+}
+
+/** One session of a transactional producer (KIP-98, KIP-890). */
+export class KafkaProducer implements Producer {
+  readonly #parts: ProducerParts;
+  /** The next number of each partition in the present epoch, by `keyOf`. */
+  readonly #sequences = new Map<string, number>();
+  #open: Transaction | undefined;
+  #lost: ProducerLost | undefined;
+
+  constructor(parts: ProducerParts) {
+    this.#parts = parts;
+  }
+
+  async send(target: SendTarget, batch: Batch): Promise<void> {
+    invariant(batch instanceof KafkaBatch, "a Kafka sink sends the batches it made");
+    this.#requireSession();
+    try {
+      await this.#laneOf(target).send(batch, batch.count);
+    } catch (error) {
+      if (error instanceof ProducerLost) throw this.#lose(error);
+      this.#requireSession();
+      if (!(error instanceof DeliveryError) || !isAboutProducer(error)) throw error;
+      if (this.#open !== undefined) this.#open.isInDoubt = true;
+      throw withRemedy(error, "again");
+    }
+  }
+
+  async put(records: readonly PositionChange[]): Promise<void> {
+    const { positions } = this.#parts;
+    const batches = positionBatches(records, positions.recordsBytesMax);
+    const results = await Promise.allSettled(batches.map((batch) => this.send(positions.target, batch)));
+    const failure: unknown = results.find((result) => result.status === "rejected")?.reason;
+    const loss = positions.lossAfter(failure);
+    if (loss !== undefined) throw this.#lose(loss);
+    if (failure === undefined) return;
+    throw failure instanceof DeliveryError && failure.needsMending ? withRemedy(failure, "wait") : failure;
+  }
+
+  async commit({ signal }: Cancellable): Promise<void> {
+    this.#requireSession();
+    const open = this.#open;
+    if (open === undefined) return;
+    invariant(
+      open.lanes.values().every((lane) => lane.isComplete),
+      "a transaction is committed after all its batches are confirmed",
+    );
+    // The partitions have every batch, so they drop a late repeat.
+    open.isInDoubt = false;
+    await this.#orLose(
+      this.#end(open, () => this.#parts.epochs.commit(signal)),
+      signal,
+    );
+  }
+
+  async abort({ signal }: Cancellable): Promise<void> {
+    await this.#orLose(this.#abort(signal), signal);
+    this.#requireSession();
+  }
+
+  /** Ends the session. Its open transaction is aborted if that can be done, because it would hold up readers until it times out. */
+  async retire({ signal }: Cancellable): Promise<void> {
+    this.#lose(new ProducerLost("ECANCELED", "The session of the transactional producer has ended"));
+    await this.abort({ signal }).catch(() => signal.throwIfAborted());
+  }
+
+  /** False: only `retire` is left. */
+  get isAlive(): boolean {
+    return this.#lost === undefined;
+  }
+
+  async #abort(signal: AbortSignal): Promise<void> {
+    const { epochs, cluster, destination } = this.#parts;
+    const open = this.#open;
+    if (open === undefined) return;
+    for (const lane of open.lanes.values()) lane.stop();
+    await Promise.all(open.lanes.values().map(({ idle }) => idle));
+    if (cluster !== destination.cluster) return;
+    await this.#end(open, () =>
+      open.isInDoubt && !epochs.isVersion2
+        ? epochs.abortByFencing(open.partitions, signal)
+        : epochs.abort(signal),
+    );
+  }
+
+  async #end(open: Transaction, end: () => Promise<void>): Promise<void> {
+    const { epochs } = this.#parts;
+    const before = epochs.current;
+    try {
+      await end();
+    } catch (error) {
+      // The transaction is no longer ours to end.
+      if (error instanceof ProducerLost) this.#open = undefined;
+      throw error;
+    }
+    this.#open = undefined;
+    if (epochs.current !== before) this.#sequences.clear();
+    else for (const [key, { sequence }] of open.lanes) this.#sequences.set(key, sequence);
+    if (epochs.hasStrayEnd)
+      this.#lose(
+        new ProducerLost(
+          "NETWORK_EXCEPTION",
+          "The end of a transaction had to be asked twice, so a new epoch is needed",
+        ),
+      );
+  }
+
+  async #orLose(work: Promise<void>, signal: AbortSignal): Promise<void> {
+    try {
+      await untilAborted(work, { signal });
+    } catch (cause) {
+      const lost = this.#lose(
+        cause instanceof ProducerLost
+          ? cause
+          : new ProducerLost(errorCode(cause) ?? "ECANCELED", errorMessage(cause), { cause }),
+      );
+      throw cause instanceof DeliveryError ? lost : cause;
+    }
+  }
+
+  #lose(reason: ProducerLost): ProducerLost {
+    this.#lost ??= reason;
+    for (const lane of this.#open?.lanes.values() ?? []) lane.stop();
+    return this.#lost;
+  }
+
+  #requireSession(): void {
+    if (this.#parts.cluster !== this.#parts.destination.cluster)
+      this.#lose(
+        new ProducerLost("CLUSTER_REPLACED", "The Kafka cluster was replaced, so a new epoch is needed"),
+      );
+    if (this.#lost !== undefined) throw this.#lost;
+  }
+
+  #laneOf(target: SendTarget): PartitionLane {
+    const { coordinator, epochs, deps } = this.#parts;
+    this.#open ??= {
+      lanes: new Map(),
+      partitions: new AddedPartitions(coordinator, epochs.current),
+      ready: epochs.awaitMarkers(),
+      isInDoubt: false,
+    };
+    const open = this.#open;
+    const key = keyOf(target);
+    const lane =
+      open.lanes.get(key) ??
+      new PartitionLane(target, this.#sequences.get(key) ?? 0, {
+        deps,
+        enter: (after) => this.#enter(open, target, after),
+        produce: (batch, baseSequence) => this.#produce(target, batch, baseSequence),
+        onDoubt: () => {
+          open.isInDoubt = true;
+        },
+      });
+    open.lanes.set(key, lane);
+    return lane;
+  }
+
+  async #enter(open: Transaction, target: SendTarget, after: DeliveryError | undefined): Promise<void> {
+    const { cluster, epochs } = this.#parts;
+    await open.ready;
+    if (after?.isTopicStale === true || cluster.leaderOf(target) === undefined)
+      await cluster.metadata(target.topic);
+    // A transaction can't end while one of its partitions has no leader. So such a one is not added.
+    if (!epochs.isVersion2) {
+      if (cluster.leaderOf(target)?.address === undefined) throw noLeader(cluster, target);
+      await open.partitions.add(target);
+    }
+  }
+
+  async #produce(target: SendTarget, batch: Batch, baseSequence: number): Promise<void> {
+    const { destination, cluster, epochs, options } = this.#parts;
+    const { id, producerId, epoch } = epochs.current;
+    const transaction = { id, isVersion2: epochs.isVersion2 };
+    try {
+      await destination.send(target, batch, {
+        producerId,
+        epoch,
+        baseSequence,
+        transaction,
+        issuer: cluster.producerIds,
+      });
+    } catch (error) {
+      const what = `Cannot deliver to partition ${target.partition} of topic ${target.topic}`;
+      throw explained(errorCode(error) ?? "", what, options) ?? error;
+    }
+  }
+}
+
+function isAboutProducer({ remedy }: DeliveryError): boolean {
+  return remedy === "next-epoch" || remedy === "new-producer";
+}
+
+function noLeader(cluster: Cluster, target: SendTarget): DeliveryError {
+  cluster.doubtLeader(target);
+  return new DeliveryError(
+    "LEADER_NOT_AVAILABLE",
+    `Cannot deliver to partition ${target.partition} of topic ${target.topic}: the partition has no leader`,
+    { remedy: "again", isTopicStale: true, mayBeWritten: false },
+  );
+}

@@ -1,0 +1,107 @@
+import { errorCode } from "../../../../base/errors.ts";
+import { untilAborted } from "../../../../base/until-aborted.ts";
+import type { SinkDeps } from "../../options.ts";
+import type {
+  Cancellable,
+  Producer,
+  StoredPosition,
+  TransactionLog,
+  TransactionLogOptions,
+} from "../../transaction-log.ts";
+import { ProducerLost } from "../../transaction-log.ts";
+import type { Cluster } from "../cluster/cluster.ts";
+import { KafkaDestination } from "../kafka-destination.ts";
+import type { KafkaOptions } from "../topic-facts.ts";
+import { Coordinator } from "./coordinator.ts";
+import { Epochs } from "./epochs.ts";
+import { KafkaProducer } from "./kafka-producer.ts";
+import { Patience } from "./patience.ts";
+import { PositionsReader } from "./positions-reader.ts";
+import { missingRights, PositionsTopic } from "./positions-topic.ts";
+import { withRemedy } from "./transaction-errors.ts";
+
+/** A coordinator creates its log, or aborts the former transaction, within this time. */
+const FENCE_PATIENCE_MS = 5_000;
+/** It is only ever written in a transaction that is aborted. */
+const PROBE = { key: Buffer.from("logagent-probe"), value: undefined };
+
+/** Kafka's transactions, through connections of their own. It connects to nothing before its first use. */
+export class KafkaTransactionLog extends KafkaDestination implements TransactionLog {
+  readonly #options: TransactionLogOptions;
+  readonly #brokers: readonly string[];
+  readonly #deps: SinkDeps;
+  #producer: KafkaProducer | undefined;
+  /** Where the positions ended after the last fencing. It is kept until they are read. */
+  #fencedAt: { readonly cluster: Cluster; readonly end: number } | undefined;
+
+  constructor(kafka: KafkaOptions, options: TransactionLogOptions, deps: SinkDeps) {
+    super(kafka, deps);
+    this.#options = options;
+    this.#brokers = kafka.brokers;
+    this.#deps = deps;
+  }
+
+  async fence({ signal }: Cancellable): Promise<Producer> {
+    try {
+      return await untilAborted(this.#fence(signal), { signal });
+    } catch (error) {
+      throw error instanceof ProducerLost ? withRemedy(error, "again") : error;
+    }
+  }
+
+  read(prefix: Uint8Array, { signal }: Cancellable): Promise<readonly StoredPosition[]> {
+    return untilAborted(this.#read(prefix, signal), { signal });
+  }
+
+  async #fence(signal: AbortSignal): Promise<Producer> {
+    const { cluster } = this;
+    const [options, deps] = [this.#options, this.#deps];
+    this.#fencedAt = undefined;
+    const positions = await this.#openPositions(cluster, signal);
+    const coordinator = new Coordinator(cluster, options);
+    const patience = new Patience(deps, FENCE_PATIENCE_MS);
+    const isVersion2 = await patience.insist(() => coordinator.hasVersion2(), signal);
+    const identity = await patience.insist(() => coordinator.nextEpoch(), signal);
+    const epochs = new Epochs({ id: options.id, ...identity }, { coordinator, deps, isVersion2 });
+    const producer = new KafkaProducer({
+      destination: this,
+      cluster,
+      coordinator,
+      epochs,
+      positions,
+      options,
+      deps,
+    });
+    this.#producer = producer;
+    // A leader that was deposed still answers readers, from a log without the last commits. But it can't confirm a write.
+    try {
+      await producer.put([PROBE]);
+      const reader = new PositionsReader({ cluster, target: positions.target, deps, signal });
+      this.#fencedAt = { cluster, end: await reader.offsetOf("end") };
+    } catch (error) {
+      await producer.retire({ signal });
+      throw errorCode(error) === "TOPIC_AUTHORIZATION_FAILED" ? missingRights(options.positionsTopic) : error;
+    }
+    await producer.abort({ signal });
+    deps.logger.info(
+      { transactionalId: options.id, epoch: identity.epoch, transactionVersion: isVersion2 ? 2 : 1 },
+      "The agent has taken its transactional id",
+    );
+    return producer;
+  }
+
+  async #read(prefix: Uint8Array, signal: AbortSignal): Promise<readonly StoredPosition[]> {
+    const { cluster } = this;
+    const { target } = await this.#openPositions(cluster, signal);
+    if (this.#producer?.isAlive === false) await this.#producer.retire({ signal });
+    const reader = new PositionsReader({ cluster, target, deps: this.#deps, signal });
+    const found = await reader.read(prefix, this.#fencedAt?.cluster === cluster ? this.#fencedAt.end : 0);
+    this.#fencedAt = undefined;
+    return found;
+  }
+
+  #openPositions(cluster: Cluster, signal: AbortSignal): Promise<PositionsTopic> {
+    const topic = this.#options.positionsTopic;
+    return PositionsTopic.open({ cluster, topic, brokers: this.#brokers, deps: this.#deps }, signal);
+  }
+}

@@ -1,0 +1,117 @@
+import type { Batch, SendTarget } from "../../destination.ts";
+import { DeliveryError } from "../../destination.ts";
+import type { SinkDeps } from "../../options.ts";
+import { SKIPPED } from "../../transaction-log.ts";
+import { isPassing, Patience } from "./patience.ts";
+
+/** A broker knows the last five batches of a producer again. */
+const IN_FLIGHT_MAX = 5;
+/** All other topics wait for the transaction, so a partition in trouble gets no more time. */
+const PATIENCE_MS = 2_000;
+const SEQUENCES = 2 ** 31;
+
+export interface LaneHost {
+  readonly deps: SinkDeps;
+  /** Makes the partition ready for batches. `after` is why the last attempt failed. */
+  enter(after: DeliveryError | undefined): Promise<void>;
+  produce(batch: Batch, baseSequence: number): Promise<void>;
+  /** The partition may hold a batch that is not counted, or may yet get one. */
+  onDoubt(): void;
+}
+
+interface Waiting extends PromiseWithResolvers<void> {
+  readonly batch: Batch;
+  readonly records: number;
+}
+
+/** The batches of one partition in one transaction. They are numbered, sent and repeated in order. */
+export class PartitionLane {
+  /** Of the first record that is not confirmed. */
+  sequence: number;
+  /** Resolves when no batch waits. */
+  idle: Promise<void> = Promise.resolve();
+  readonly #target: SendTarget;
+  readonly #host: LaneHost;
+  readonly #waiting: Waiting[] = [];
+  #isRunning = false;
+  #isStopped = false;
+  #hasConfirmed = false;
+
+  constructor(target: SendTarget, sequence: number, host: LaneHost) {
+    this.#target = target;
+    this.sequence = sequence;
+    this.#host = host;
+  }
+
+  get isComplete(): boolean {
+    return !this.#isStopped && this.#waiting.length === 0;
+  }
+
+  send(batch: Batch, records: number): Promise<void> {
+    const waiting = { ...Promise.withResolvers<void>(), batch, records };
+    this.#waiting.push(waiting);
+    if (!this.#isRunning) this.idle = this.#run();
+    return waiting.promise;
+  }
+
+  /** Batches that are not on their way are skipped. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true;
+    let trouble: { readonly error: DeliveryError; readonly patience: Patience } | undefined;
+    while (this.#waiting.length > 0 && !this.#isStopped) {
+      try {
+        await this.#host.enter(trouble?.error);
+        await this.#sendRound();
+        trouble = undefined;
+      } catch (error) {
+        if (isPassing(error)) {
+          trouble = { error, patience: trouble?.patience ?? new Patience(this.#host.deps, PATIENCE_MS) };
+          if (await trouble.patience.mayRetry()) continue;
+        }
+        this.#isStopped = true;
+        this.#waiting.shift()?.reject(error);
+      }
+    }
+    for (const { reject } of this.#waiting.splice(0)) reject(skipped(this.#target));
+    this.#isRunning = false;
+  }
+
+  /** Rejects with the error of the first batch that fails. */
+  async #sendRound(): Promise<void> {
+    // A broker that does not know the producer takes any number. So the second batch could overtake a first one that is refused.
+    const round = this.#waiting.slice(0, this.#hasConfirmed ? IN_FLIGHT_MAX : 1);
+    let next = this.sequence;
+    const results = await Promise.allSettled(
+      round.map(({ batch, records }) => {
+        const base = next;
+        next = (next + records) % SEQUENCES;
+        return this.#host.produce(batch, base);
+      }),
+    );
+    const failed = results.find((result) => result.status === "rejected");
+    const confirmed = failed === undefined ? results.length : results.indexOf(failed);
+    for (const { resolve, records } of this.#waiting.splice(0, confirmed)) {
+      this.sequence = (this.sequence + records) % SEQUENCES;
+      this.#hasConfirmed = true;
+      resolve();
+    }
+    if (failed === undefined) return;
+    if (results.slice(confirmed).some(mayBeWritten)) this.#host.onDoubt();
+    throw failed.reason;
+  }
+}
+
+function mayBeWritten(result: PromiseSettledResult<void>): boolean {
+  return (
+    result.status === "fulfilled" || (result.reason instanceof DeliveryError && result.reason.mayBeWritten)
+  );
+}
+
+function skipped({ topic, partition }: SendTarget): DeliveryError {
+  const message = `A batch for partition ${partition} of topic ${topic} was left out, because its transaction has failed`;
+  return new DeliveryError(SKIPPED, message, { remedy: "again", mayBeWritten: false });
+}

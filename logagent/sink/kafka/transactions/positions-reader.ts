@@ -1,0 +1,127 @@
+import { errorCode, errorMessage } from "../../../../base/errors.ts";
+import type { SendTarget } from "../../destination.ts";
+import { DeliveryError } from "../../destination.ts";
+import type { SinkDeps } from "../../options.ts";
+import type { StoredPosition } from "../../transaction-log.ts";
+import type { Cluster } from "../cluster/cluster.ts";
+import { protocolError } from "../kafka-errors.ts";
+import { CODES } from "../outcomes.ts";
+import type { Api } from "../protocol/api.ts";
+import type { Fetched } from "../protocol/fetch.ts";
+import { FETCH, LIST_OFFSETS } from "../protocol/fetch.ts";
+import type { Coded } from "../protocol/transactions.ts";
+import { committedRecords } from "../records/committed-records.ts";
+import { Patience } from "./patience.ts";
+import { missingRights } from "./positions-topic.ts";
+
+const FETCH_BYTES_MAX = 1024 * 1024;
+const FETCH_WAIT_MS = 200;
+/** For a leader that moves. */
+const PATIENCE_MS = 5_000;
+/** A read that does not advance for so long fails, so that the status tells why. */
+const STALLED_MS = 10_000;
+
+/** Reads the partition of the positions. Methods reject with DeliveryError. */
+export class PositionsReader {
+  readonly #cluster: Cluster;
+  readonly #target: SendTarget;
+  readonly #deps: SinkDeps;
+  readonly #signal: AbortSignal;
+  readonly #what: string;
+
+  constructor(parts: {
+    readonly cluster: Cluster;
+    readonly target: SendTarget;
+    readonly deps: SinkDeps;
+    readonly signal: AbortSignal;
+  }) {
+    this.#cluster = parts.cluster;
+    this.#target = parts.target;
+    this.#deps = parts.deps;
+    this.#signal = parts.signal;
+    this.#what = `Cannot read the positions topic ${parts.target.topic}`;
+  }
+
+  async offsetOf(edge: "start" | "end"): Promise<number> {
+    return (await this.#askLeader(LIST_OFFSETS, { ...this.#target, edge })).offset;
+  }
+
+  /** The last committed value of each key with the prefix. The log is known to reach `endMin`. */
+  async read(prefix: Uint8Array, endMin: number): Promise<readonly StoredPosition[]> {
+    const { clock } = this.#deps;
+    // The last stable offset would not do: an open transaction of another agent hides our commits behind it (KAFKA-10167).
+    const end = await this.offsetOf("end");
+    if (end < endMin) {
+      this.#cluster.doubtLeader(this.#target);
+      throw this.#error("STALE_LEADER", `its leader ends at offset ${end}, expected ${endMin} or more`);
+    }
+    const found = new Map<string, StoredPosition>();
+    let advancedAtMs = clock.monotonicMs();
+    for (let offset = await this.offsetOf("start"); offset < end; ) {
+      const request = { ...this.#target, offset, bytesMax: FETCH_BYTES_MAX, waitMs: FETCH_WAIT_MS };
+      const { changes, nextOffset = offset } = await this.#decode(await this.#askLeader(FETCH, request));
+      for (const { key, value } of changes) {
+        if (Buffer.compare(key.subarray(0, prefix.length), prefix) !== 0) continue;
+        // The copies let go of the answer.
+        const name = Buffer.from(key).toString("latin1");
+        if (value === undefined) found.delete(name);
+        else found.set(name, { key: Buffer.from(key), value: Buffer.from(value) });
+      }
+      if (nextOffset > offset) [offset, advancedAtMs] = [nextOffset, clock.monotonicMs()];
+      else if (clock.monotonicMs() - advancedAtMs >= STALLED_MS) throw this.#stalled(offset);
+    }
+    return [...found.values()];
+  }
+
+  async #decode(fetched: Fetched): ReturnType<typeof committedRecords> {
+    try {
+      return await committedRecords(fetched);
+    } catch (cause) {
+      throw new DeliveryError(errorCode(cause) ?? "EKAFKABATCH", `${this.#what}: ${errorMessage(cause)}`, {
+        remedy: "wait",
+        cause,
+      });
+    }
+  }
+
+  #askLeader<Request, Response extends Coded>(
+    api: Api<Request, Response>,
+    request: Request,
+  ): Promise<Response> {
+    let isStale = false;
+    return new Patience(this.#deps, PATIENCE_MS).insist(async () => {
+      if (isStale) {
+        this.#cluster.doubtLeader(this.#target);
+        await this.#cluster.metadata(this.#target.topic);
+      }
+      isStale = true;
+      const address = this.#cluster.leaderOf(this.#target)?.address;
+      if (address === undefined) throw protocolError(CODES.LEADER_NOT_AVAILABLE, this.#what);
+      return await this.#cluster.ask(async (connection) => {
+        const response = await connection.request(api, request);
+        if (response.errorCode === CODES.NONE) return response;
+        throw this.#refusal(response.errorCode);
+      }, address);
+    }, this.#signal);
+  }
+
+  #refusal(code: number): DeliveryError {
+    if (code === CODES.TOPIC_AUTHORIZATION_FAILED) return missingRights(this.#target.topic);
+    if (code === CODES.OFFSET_NOT_AVAILABLE)
+      return this.#error("OFFSET_NOT_AVAILABLE", "its new leader does not know the end of the log yet");
+    if (code === CODES.OFFSET_OUT_OF_RANGE)
+      return this.#error("OFFSET_OUT_OF_RANGE", "its log was cut meanwhile");
+    return protocolError(code, this.#what);
+  }
+
+  #stalled(offset: number): DeliveryError {
+    return this.#error(
+      "OPEN_TRANSACTION",
+      `a transaction is open at offset ${offset}. The brokers end it after its timeout. If this lasts, look for it with kafka-transactions.sh find-hanging`,
+    );
+  }
+
+  #error(code: string, why: string): DeliveryError {
+    return new DeliveryError(code, `${this.#what}: ${why}`, { remedy: "again" });
+  }
+}

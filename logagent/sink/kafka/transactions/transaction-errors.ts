@@ -1,0 +1,76 @@
+import { DeliveryError } from "../../destination.ts";
+import type { TransactionLogOptions } from "../../transaction-log.ts";
+import { ProducerLost } from "../../transaction-log.ts";
+import { protocolError } from "../kafka-errors.ts";
+import type { ErrorName } from "../outcomes.ts";
+import { outcomeOf } from "../outcomes.ts";
+
+interface Meaning {
+  /** `lost` ends the session. */
+  readonly remedy: "again" | "wait" | "lost";
+  readonly why: (options: TransactionLogOptions) => string;
+}
+
+const FENCED: Meaning = {
+  remedy: "lost",
+  why: ({ id, timeoutMs }) =>
+    `another agent has taken the transactional id ${id}, or the transaction was open for longer than sink.transactions.timeoutMs, ${timeoutMs} ms`,
+};
+
+/** Codes that mean something else in a transaction than for a plain producer. */
+const MEANINGS: Readonly<Record<string, Meaning>> = {
+  PRODUCER_FENCED: FENCED,
+  INVALID_PRODUCER_EPOCH: FENCED,
+  INVALID_PRODUCER_ID_MAPPING: {
+    remedy: "lost",
+    why: ({ id }) =>
+      `the transactional id ${id} has expired after the brokers' transactional.id.expiration.ms, or another agent has taken it`,
+  },
+  TRANSACTIONAL_ID_AUTHORIZATION_FAILED: {
+    remedy: "wait",
+    why: ({ id }) => `grant this agent Write and Describe on the transactional id ${id}`,
+  },
+  INVALID_TRANSACTION_TIMEOUT: {
+    remedy: "wait",
+    why: ({ timeoutMs }) =>
+      `sink.transactions.timeoutMs is ${timeoutMs}, which is above the brokers' transaction.max.timeout.ms: lower the one, or raise the other`,
+  },
+  COORDINATOR_NOT_AVAILABLE: {
+    remedy: "again",
+    why: () =>
+      "the topic __transaction_state is missing or has too few replicas in sync. Start the brokers that are down. A cluster of fewer than three brokers needs a lower transaction.state.log.replication.factor and transaction.state.log.min.isr",
+  },
+  CONCURRENT_TRANSACTIONS: {
+    remedy: "again",
+    why: () =>
+      "the brokers have not finished the transaction before this one. If this lasts, one of its partitions has no leader or too few replicas in sync",
+  },
+  TRANSACTION_COORDINATOR_FENCED: { remedy: "again", why: () => "the coordinator has moved" },
+} satisfies Partial<Record<ErrorName, Meaning>>;
+
+/** The error for a code in an answer of the coordinator. */
+export function coordinatorError(
+  code: number,
+  what: string,
+  options: TransactionLogOptions,
+): DeliveryError | ProducerLost {
+  return explained(outcomeOf(code).name, what, options) ?? protocolError(code, what);
+}
+
+/** Undefined: the code means the same as without transactions. */
+export function explained(
+  name: string,
+  what: string,
+  options: TransactionLogOptions,
+): DeliveryError | ProducerLost | undefined {
+  const meaning = MEANINGS[name];
+  if (meaning === undefined) return undefined;
+  const message = `${what}: ${name} (${meaning.why(options)})`;
+  if (meaning.remedy === "lost") return new ProducerLost(name, message);
+  return new DeliveryError(name, message, { remedy: meaning.remedy, mayBeWritten: false });
+}
+
+/** The same failure with another remedy. */
+export function withRemedy(error: DeliveryError | ProducerLost, remedy: "again" | "wait"): DeliveryError {
+  return new DeliveryError(error.code, error.message, { remedy, isTopicStale: true, cause: error });
+}
