@@ -1,0 +1,152 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { ProducerLost } from "../../../../logagent/sink/transaction-log.ts";
+import { Bed, failing, LINGER_MS, NEVER, once, PlacedFile, refusal } from "./bed.ts";
+
+const NO_ANSWER = new ProducerLost("ETIMEDOUT", "The coordinator does not answer");
+
+describe("TransactionSink.open()", () => {
+  it("returns the positions of its identity alone, without the run's mark", async () => {
+    const bed = new Bed();
+    bed.broker.positions.set("host/a", Buffer.from("7")).set("host2/a", Buffer.from("9"));
+    assert.deepEqual((await bed.opened()).positions, ["host/a=7"]);
+  });
+
+  it("says why it waits, and goes on by itself", async () => {
+    const bed = new Bed();
+    const sink = bed.sink();
+    bed.broker.hooks.fence = failing(refusal("TRANSACTIONAL_ID_AUTHORIZATION_FAILED", "wait"));
+    const opening = sink.open(NEVER);
+    await bed.clock.advance(5_000);
+    assert.partialDeepStrictEqual(sink.state, {
+      kind: "opening",
+      trouble: { code: "TRANSACTIONAL_ID_AUTHORIZATION_FAILED" },
+    });
+    bed.broker.hooks = {};
+    await bed.clock.advance(30_000);
+    await opening;
+    assert.deepEqual(sink.state, { kind: "open", trouble: undefined });
+  });
+
+  it("takes no line of a file of the session before", async () => {
+    const bed = new Bed();
+    const { sink } = await bed.opened();
+    const file = new PlacedFile("a");
+    await sink.deliver(file.next("t", ["dropped with its session"]), NEVER);
+    await sink.open(NEVER);
+    const stop = new AbortController();
+    const waiting = sink.deliver(file.next("t", ["behind a gap"]), stop);
+    await bed.clock.advance(10_000);
+    stop.abort(new Error("the task stops"));
+    await assert.rejects(waiting, /the task stops/);
+    assert.deepEqual([bed.broker.lines("t"), sink.inFlightBytes], [[], 0]);
+  });
+});
+
+describe("A TransactionSink that loses its producer", () => {
+  const cases: Readonly<Record<string, (bed: Bed) => Bed["broker"]["hooks"]>> = {
+    "to a timeout": ({ broker }) => ({ beforeCommit: once(() => broker.timeOut()) }),
+    "while it is idle": ({ broker }) => ({ describe: () => broker.timeOut() }),
+    "with a commit that did not arrive": () => ({ beforeCommit: once(failing(NO_ANSWER)) }),
+    "with a commit that was not answered": () => ({ afterCommit: once(failing(NO_ANSWER)) }),
+  };
+  for (const [name, hooksOf] of Object.entries(cases))
+    it(`${name} goes on, with each line once`, async () => {
+      const bed = new Bed();
+      const { sink, losses } = await bed.opened();
+      const file = new PlacedFile("a");
+      bed.broker.hooks = hooksOf(bed);
+      await sink.deliver(file.next("t", ["1"]), NEVER);
+      await bed.clock.advance(LINGER_MS);
+      assert.deepEqual([sink.topic("t").kind, file.settledBytes], ["waiting", 0]);
+      await sink.deliver(file.next("t", ["2"]), NEVER);
+      await bed.clock.advance(10_000);
+      assert.deepEqual(
+        [bed.broker.lines("t"), losses, sink.topic("t").kind, sink.counts.fenced],
+        [["1", "2"], [], "ready", 1],
+      );
+      file.assertComplete();
+    });
+
+  it("to a successor gives up, and does not fence it", async () => {
+    const bed = new Bed();
+    const { sink, losses } = await bed.opened();
+    const file = new PlacedFile("a");
+    await sink.deliver(file.next("t", ["1"]), NEVER);
+    await bed.opened();
+    await bed.clock.advance(60_000);
+    assert.deepEqual(
+      [losses, bed.broker.fences, bed.broker.lines("t"), file.settledBytes],
+      [["superseded"], 2, [], 0],
+    );
+    assert.deepEqual([sink.state.kind, sink.inFlightBytes], ["closed", 0]);
+  });
+
+  it("sends nothing again if a successor has come between its look and its new epoch", async () => {
+    const bed = new Bed();
+    const { sink, losses } = await bed.opened();
+    const successor = async () => {
+      const { sink: next } = await bed.opened();
+      await next.deliver(new PlacedFile("a").next("t", ["1"]), NEVER);
+      await next.flush(NEVER);
+    };
+    bed.broker.timeOut();
+    bed.broker.hooks.fence = once(successor);
+    await sink.deliver(new PlacedFile("a").next("t", ["1"]), NEVER);
+    await bed.clock.advance(60_000);
+    assert.deepEqual([losses, bed.broker.lines("t")], [["superseded"], ["1"]]);
+  });
+
+  it("and its positions ends the session", async () => {
+    const bed = new Bed();
+    const { sink, losses } = await bed.opened();
+    bed.broker.timeOut();
+    bed.broker.positions.clear();
+    await sink.deliver(new PlacedFile("a").next("t", ["1"]), NEVER);
+    await bed.clock.advance(10_000);
+    assert.deepEqual([losses, bed.broker.lines("t")], [["in-doubt"], []]);
+  });
+});
+
+describe("TransactionSink.letGo()", () => {
+  async function twoFiles() {
+    const bed = new Bed();
+    const { sink, losses } = await bed.opened();
+    const [gone, kept] = [new PlacedFile("gone"), new PlacedFile("kept")];
+    for (const file of [gone, kept, gone, kept]) await sink.deliver(file.next("t", [file.id]), NEVER);
+    return { bed, sink, losses, gone, kept, letGo: () => sink.letGo({ topics: ["t"], files: [gone] }) };
+  }
+
+  for (const moment of ["before", "within"] as const)
+    it(`drops the lines of its files alone, ${moment} their transaction`, async () => {
+      const { bed, sink, losses, gone, kept, letGo } = await twoFiles();
+      if (moment === "before") letGo();
+      else bed.broker.hooks.put = once(letGo);
+      await sink.flush(NEVER);
+      assert.deepEqual(
+        [bed.broker.lines("t"), bed.positionOf(gone), losses],
+        [[kept.id, kept.id], undefined, []],
+      );
+      assert.deepEqual([gone.settledBytes, sink.inFlightBytes], [0, 0]);
+      kept.assertComplete();
+    });
+
+  it("ends the session if the commit is asked for, and the next one has the position", async () => {
+    const { bed, sink, losses, gone, letGo } = await twoFiles();
+    bed.broker.hooks.beforeCommit = once(letGo);
+    await bed.clock.advance(LINGER_MS);
+    assert.deepEqual([losses, gone.settledBytes], [["in-doubt"], 0]);
+    const { positions } = await sink.open(NEVER);
+    assert.equal(String(positions.find(({ key }) => String(key) === gone.key)?.value), String(gone.length));
+  });
+
+  it("ends the trouble of a topic that has no lines left", async () => {
+    const { bed, sink, gone, kept } = await twoFiles();
+    bed.broker.hooks.send = failing(refusal("TOPIC_AUTHORIZATION_FAILED", "wait"));
+    await bed.clock.advance(LINGER_MS);
+    assert.equal(sink.topic("t").kind, "waiting");
+    sink.letGo({ topics: ["t"], files: [gone, kept] });
+    await sink.flush(NEVER);
+    assert.deepEqual([sink.topic("t").kind, sink.inFlightBytes], ["ready", 0]);
+  });
+});
