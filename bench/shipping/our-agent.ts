@@ -27,7 +27,8 @@ export function ourAgent(
     const config = {
       ip: "10.0.0.7",
       store: { endpoints: [endpoint] },
-      sink: { brokers: [broker] },
+      // With the positions of the last turn, the file would count as shipped.
+      sink: { brokers: [broker], transactions: { positionsTopic: `${topic}-positions` } },
       dataDir: join(folder, "data"),
       allow: [`${log.path}*`],
       http: "127.0.0.1:0",

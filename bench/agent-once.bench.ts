@@ -1,0 +1,91 @@
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import type { Entry } from "../conf/collect-config.ts";
+import { startKafka } from "../test/support/kafka.ts";
+import { temporaryFolder } from "../test/support/process.ts";
+import { startLogstore } from "../test/support/scene.ts";
+import type { Benchmark, Row } from "./runner/row.ts";
+import { inTurns } from "./runner/turns.ts";
+import { measureDelay } from "./shipping/line-delay.ts";
+import { accessLog, warm, writeLog } from "./shipping/log-text.ts";
+import type { Shipper } from "./shipping/measure.ts";
+import { measure } from "./shipping/measure.ts";
+import { ourAgent } from "./shipping/our-agent.ts";
+
+const FULL = { lines: 10e6, delaySeconds: 10 };
+const QUICK = { lines: 3e6, delaySeconds: 3 };
+const PEER = "at-least-once";
+const COMPRESSIONS = { "gzip (the default)": "gzip", zstd: "zstd" } as const;
+
+/** What `delivery: exactly-once` costs, beside the same agent without it. */
+export const benchmark: Benchmark = async (setting) => {
+  const { lines, delaySeconds } = setting.isQuick ? QUICK : FULL;
+  const folder = temporaryFolder("once");
+  const kafkaFolder = join(folder, "kafka");
+  const settings = { "log.segment.delete.delay.ms": "1" };
+  await using kafka = await startKafka({ dataDir: kafkaFolder, jvm: "full", heapMiB: 1024, settings });
+  await using store = await startLogstore();
+  const agent = { command: await setting.command("logagent"), endpoint: store.endpoint };
+  const race = <Figure extends string>(
+    fields: Partial<Entry>,
+    turn: (shipper: Shipper) => Promise<Record<Figure, number>>,
+  ) =>
+    inTurns(
+      {
+        peer: () => turn(ourAgent(agent, fields)),
+        ours: () => turn(ourAgent(agent, { ...fields, delivery: "exactly-once" })),
+      },
+      setting,
+    );
+
+  const rows: Row[] = [];
+  const log = writeLog(join(folder, "a.log"), accessLog(), { lines });
+  for (const [name, compression] of Object.entries(COMPRESSIONS)) {
+    const costs = await race({ compression }, (shipper) => {
+      warm(log);
+      return measure(shipper, { kafka, kafkaFolder, log, secondsMax: Number.POSITIVE_INFINITY });
+    });
+    rows.push(
+      {
+        work: `one file, ${name}`,
+        unit: "M lines a second",
+        better: "more",
+        ...pair(costs, "millionsPerSecond"),
+        goal: { ratio: 0.8 },
+      },
+      {
+        work: `its CPU, ${name}`,
+        unit: "M lines a CPU second",
+        better: "more",
+        ...pair(costs, "millionsPerCpuSecond"),
+      },
+      { work: `its peak memory, ${name}`, unit: "MB", better: "less", ...pair(costs, "peakMb") },
+    );
+  }
+  rmSync(log.path);
+  const delays = await race({}, (shipper) => measureDelay(shipper, { kafka, seconds: delaySeconds }));
+  for (const [name, figure] of [
+    ["median", "medianMs"],
+    ["99th percentile", "p99Ms"],
+  ] as const) {
+    const both = pair(delays, figure);
+    rows.push(
+      { work: `from the write to a read_committed consumer, ${name}`, unit: "ms", better: "less", ...both },
+      {
+        work: `added delay, ${name}`,
+        unit: "ms",
+        better: "less",
+        ours: both.ours - both.peer.figure,
+        goal: { figure: 100 },
+      },
+    );
+  }
+  return rows;
+};
+
+function pair<Figure extends string>(
+  figures: Record<"ours" | "peer", Record<Figure, number>>,
+  figure: Figure,
+) {
+  return { ours: figures.ours[figure], peer: { name: PEER, figure: figures.peer[figure] } };
+}
