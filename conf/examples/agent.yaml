@@ -76,6 +76,18 @@ sink:
     # Better set by its variable than in the file; with tokenUrl, the client secret. [LOGAGENT_SINK_SASL_PASSWORD]
     password: ""
 
+  transactions:
+    # How long a line waits for others before its transaction begins. Longer means fewer transactions for the brokers. [LOGAGENT_SINK_TRANSACTIONS_LINGER_MS]
+    lingerMs: 40
+    # A transaction begins at once when its uncompressed lines take this much memory, or a tenth of memory.maxInFlightBytes. [LOGAGENT_SINK_TRANSACTIONS_BYTES]
+    bytes: 8388608
+    # The brokers abort a transaction that is open for longer. Consumers of its partitions wait this long for an agent that has died. [LOGAGENT_SINK_TRANSACTIONS_TIMEOUT_MS]
+    timeoutMs: 15000
+    # The transactional id, which no other agent may have. Absent: logagent-<identity>. [LOGAGENT_SINK_TRANSACTIONS_ID]
+    # id:
+    # The compacted topic of the files' positions. Agents may share one. Absent: logagent-positions-<identity>. [LOGAGENT_SINK_TRANSACTIONS_POSITIONS_TOPIC]
+    # positionsTopic:
+
 # Folder of the checkpoints and the last good config; one agent only. [LOGAGENT_DATA_DIR]
 dataDir: /var/lib/logagent
 

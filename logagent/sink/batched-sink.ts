@@ -24,10 +24,9 @@ export interface Lodger {
   readonly limitSpares: (bytes: number) => void;
 }
 
-/** What a lodger gets: the limit of bytes in flight, and the dead letters. */
+/** What a lodger gets: the limit of bytes in flight. */
 export interface Lodging {
   readonly bytes: FairBytes;
-  readonly deps: QueueDeps;
   readonly leave: () => void;
 }
 
@@ -36,8 +35,9 @@ export interface Lodging {
  * partition they belong to. A destination makes it a Kafka sink, a file sink and so on.
  */
 export class BatchedSink implements Sink {
+  /** A lodger shares them, so that only one writer appends to the dead letters. */
+  readonly deps: QueueDeps;
   readonly #destination: Destination;
-  readonly #deps: QueueDeps;
   readonly #bytes: FairBytes;
   readonly #troubleLog: TroubleLog;
   readonly #topics = new Map<string, TopicQueues>();
@@ -55,7 +55,7 @@ export class BatchedSink implements Sink {
     readonly maxInFlightBytes?: number | undefined;
   }) {
     this.#destination = options.destination;
-    this.#deps = options.deps;
+    this.deps = options.deps;
     // Each topic that waits is a listener.
     setMaxListeners(0, this.#closing.signal);
     this.#troubleLog = new TroubleLog(options.deps);
@@ -91,7 +91,7 @@ export class BatchedSink implements Sink {
       this.#lodgers.delete(lodger);
       this.#shareSpares();
     };
-    return { bytes: this.#bytes, deps: this.#deps, leave };
+    return { bytes: this.#bytes, leave };
   }
 
   async deliver(delivery: Delivery, options: { readonly signal: AbortSignal }): Promise<void> {
@@ -161,7 +161,7 @@ export class BatchedSink implements Sink {
       topic = new TopicQueues(name, {
         bytes: this.#bytes,
         destination: this.#destination,
-        deps: this.#deps,
+        deps: this.deps,
         signal: this.#closing.signal,
         linger: () => this.#linger(),
         troubleLog: this.#troubleLog,
@@ -176,7 +176,7 @@ export class BatchedSink implements Sink {
 
   /** All partitions share one timer, so their batches share one request. */
   #linger(): Promise<void> {
-    const { clock } = this.#deps;
+    const { clock } = this.deps;
     const wasSilent = clock.monotonicMs() - this.#lingeredAtMs >= SILENCE_MS;
     this.#lingering ??= clock.sleep(wasSilent ? LINGER_AFTER_SILENCE_MS : LINGER_MS).then(() => {
       this.#lingeredAtMs = clock.monotonicMs();

@@ -20,7 +20,7 @@ export interface TransactionalSink extends Sink {
     delivery: Delivery & { readonly file: PositionedFile },
     options: { readonly signal: AbortSignal },
   ): Promise<void>;
-  /** Has the changes written by one of the next transactions. Staging the same object again before that adds nothing. `flush()` waits for it. */
+  /** Has the changes written by the next transaction. Staging the same object again before that adds nothing. `flush()` waits for it. */
   stage(changes: StagedChanges): void;
   letGo(task: { readonly topics: readonly string[]; readonly files: readonly ShippedFile[] }): void;
   readonly state: SessionState;
@@ -93,7 +93,7 @@ export interface SessionTrouble {
 export interface TransactionCounts {
   readonly committed: number;
   readonly aborted: number;
-  /** How often the broker has taken the epoch away, after a timeout or for a successor. */
+  /** How often the producer was lost: to a timeout, to a successor, or with the connection. */
   readonly fenced: number;
   /** From the first request of each committed transaction to its commit, summed up. */
   readonly commitSeconds: number;

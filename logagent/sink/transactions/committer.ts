@@ -6,9 +6,8 @@ import type { ShippedFile } from "../port.ts";
 import type { ProducerLost } from "../transaction-log.ts";
 import type { Position, SessionLoss, SessionTrouble } from "../transactional-port.ts";
 import { Backlog } from "./backlog.ts";
-import { Epochs, isTopicGone } from "./epochs.ts";
+import { Epochs } from "./epochs.ts";
 import type { SessionParts, SinkParts } from "./parts.ts";
-import { POSITIONS_GONE } from "./run-mark.ts";
 import { Schedule } from "./schedule.ts";
 import type { TopicParcel } from "./topic-parcels.ts";
 import { Transaction } from "./transaction.ts";
@@ -110,7 +109,7 @@ export class Committer {
     this.#transaction = transaction;
     await Promise.all(parcels.map((parcel) => parcel.prepared()));
     if (transaction.isCalledOff || signal.aborted) return;
-    const staged = isTrial ? [] : this.backlog.takeStaged();
+    const staged = this.backlog.takeStaged();
     const positions = [...staged.flatMap((changes) => changes.writes()), ...transaction.positions()];
     if (parcels.length + positions.length === 0) return this.backlog.committed([]);
     const beganAtMs = deps.clock.monotonicMs();
@@ -142,7 +141,6 @@ export class Committer {
     const { deps, counts } = this.#parts;
     counts.aborted += 1;
     this.backlog.aborted();
-    if (isTopicGone(ownFailure)) return this.#lose(POSITIONS_GONE);
     // When the positions fail too, passing trouble is that of the cluster, and no topic is singled out.
     const blamed = failures.filter(({ error }) => ownFailure === undefined || error.remedy !== "again");
     const heldUp = new Set<object>();

@@ -7,7 +7,7 @@ import type { Position, SessionTrouble } from "../transactional-port.ts";
 import { keyPrefixOf } from "../transactional-port.ts";
 import type { SessionParts } from "./parts.ts";
 import type { Verdict } from "./run-mark.ts";
-import { encodeMark, judge, markKeyOf, POSITIONS_GONE } from "./run-mark.ts";
+import { encodeMark, judge, markKeyOf } from "./run-mark.ts";
 import { retryAtMs } from "./schedule.ts";
 
 /** A successor writes its mark right after it has fenced us. It gets this long before we look. */
@@ -90,16 +90,11 @@ export class Epochs {
     this.#report(lost);
     await deps.clock.sleep(SUCCESSOR_GRACE_MS, { signal });
     return await this.#persist(async () => {
-      try {
-        const first = await look();
-        if (first.kind === "superseded") return first;
-        this.#producer = await log.fence({ signal });
-        // Until the fence, our commit or one of a successor could still happen.
-        return await look();
-      } catch (error) {
-        if (isTopicGone(error)) return POSITIONS_GONE;
-        throw error;
-      }
+      const first = await look();
+      if (first.kind === "superseded") return first;
+      this.#producer = await log.fence({ signal });
+      // Until the fence, our commit or one of a successor could still happen.
+      return await look();
     });
   }
 
@@ -154,9 +149,4 @@ export class Epochs {
       logger.error({ code, reason }, "Transactions cannot be made and wait");
     else logger.warn({ code, reason }, "Transactions are held up, trying again");
   }
-}
-
-/** Does an error about the positions topic say that it was deleted? Only a new session makes it again. */
-export function isTopicGone(error: unknown): boolean {
-  return error instanceof DeliveryError && error.code === "UNKNOWN_TOPIC_OR_PARTITION";
 }

@@ -22,7 +22,7 @@ export interface OwnHistory {
 /** `committed` and `aborted` speak of the transaction that was open. After both, the run may go on. */
 export type Verdict = { readonly kind: "committed" | "aborted" } | SessionLoss;
 
-export const POSITIONS_GONE: SessionLoss = {
+const POSITIONS_GONE: SessionLoss = {
   kind: "in-doubt",
   reason: "The positions topic has lost what this agent committed last. It was deleted or cut back.",
 };

@@ -34,7 +34,7 @@ export interface Situation<P> {
 }
 
 export type Plan<P> =
-  /** Of each topic it has the oldest parcels. A trial has one topic, and no staged changes. */
+  /** Of each topic it has the oldest parcels. A trial has one topic. */
   | { readonly kind: "transaction" | "trial"; readonly parcels: readonly P[] }
   /** Until something changes, or until this moment. */
   | { readonly kind: "wait"; readonly untilMs: number | undefined };

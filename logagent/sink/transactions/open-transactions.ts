@@ -1,0 +1,31 @@
+import type { BatchedSink } from "../batched-sink.ts";
+import { KafkaTransactionLog } from "../kafka/transactions/kafka-transaction-log.ts";
+import type { SinkOptions } from "../options.ts";
+import type { TransactionalSink } from "../transactional-port.ts";
+import { logOptionsOf } from "./names.ts";
+import { TransactionSink } from "./transaction-sink.ts";
+
+/**
+ * The transactional sink of an identity, on Kafka. It shares the memory, the dead letters and the observer of `host`, the agent's other
+ * sink. Returns at once and connects to nothing.
+ */
+export function openTransactions(
+  options: SinkOptions,
+  { host, identity }: { readonly host: BatchedSink; readonly identity: string },
+): TransactionalSink {
+  const { transactions } = options;
+  const log = new KafkaTransactionLog(options, logOptionsOf(transactions, identity), host.deps);
+  const { bytes, leave } = host.lodge({
+    inFlightBytes: () => sink.inFlightBytes,
+    limitSpares: (spareBytes) => log.limitSpares(spareBytes),
+  });
+  const sink: TransactionSink = new TransactionSink({
+    identity,
+    log,
+    limits: transactions,
+    deps: host.deps,
+    bytes,
+    onClose: leave,
+  });
+  return sink;
+}
