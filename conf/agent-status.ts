@@ -82,6 +82,8 @@ export const statusAcceptsSchema = z.object({
   allow: z.array(z.string()),
   /** By their names in lower case, `hostname` and `ip` among them; null: the value is long, or by its name a secret. */
   variables: z.record(z.string(), z.string().nullable()),
+  /** The type of its sink, if that has no transactions. */
+  sink: z.string().optional(),
 });
 
 /**

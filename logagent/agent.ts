@@ -12,6 +12,7 @@ import { CheckpointStore } from "./checkpoint/checkpoint-store.ts";
 import { listRules } from "./config/entry-checks.ts";
 import { lastGoodFile } from "./config/last-good.ts";
 import { DataFolder } from "./data-folder.ts";
+import type { ExactlyOnceOnDemand } from "./exactly-once-on-demand.ts";
 import { fitSlotsTo } from "./hot-path/slots.ts";
 import { FleetMember } from "./identity/fleet-member.ts";
 import { linuxMachine } from "./identity/linux-machine.ts";
@@ -19,6 +20,7 @@ import { garbageCollector, ownHeap } from "./memory/heap.ts";
 import { keepHeap } from "./memory/heap-keeper.ts";
 import { fullReadingBytes, memoryLimitBytes } from "./memory/limit-bytes.ts";
 import { MemoryLimit } from "./memory/memory-limit.ts";
+import { openAgentSink, openExactlyOnce, topicsOfBoth } from "./open-sinks.ts";
 import { openSupervisor } from "./open-supervisor.ts";
 import { dataPath } from "./own/data-files.ts";
 import { WrittenFiles } from "./own/written-files.ts";
@@ -26,10 +28,9 @@ import type { AnswerDeps } from "./questions/answer-of.ts";
 import type { AnswerOf } from "./questions/answerer.ts";
 import { Taps } from "./questions/taps.ts";
 import type { BatchedSink } from "./sink/batched-sink.ts";
-import { openSink } from "./sink/open-sink.ts";
-import type { SinkObserver } from "./sink/options.ts";
 import { MountTable } from "./source/disk/mount-table.ts";
 import { CHUNK_POOL_BYTES, ChunkPool } from "./source/shared/chunk-pool.ts";
+import { FileClaims } from "./source/shared/file-claims.ts";
 import { ScanQueue } from "./source/shared/scan-queue.ts";
 import type { AgentView, Condition } from "./status/agent-view.ts";
 import { buildStatus } from "./status/build-status.ts";
@@ -96,14 +97,11 @@ export async function runAgent(
   const chunks = new ChunkPool(Math.min(CHUNK_POOL_BYTES, config.memory.maxInFlightBytes));
   const memory = sharesProcess ? undefined : resources.use(limitMemory(config, { chunks, sink, log }));
   const taps = new Taps();
-  const supervisor = openSupervisor(config, {
-    sink: taps.before(sink),
-    checkpoints,
-    chunks,
-    scans,
-    own,
-    log,
-  });
+  const claims = new FileClaims();
+  const isAlone = (): boolean => member.session?.isAlone === true;
+  const exactlyOnce = openExactlyOnce(config, sink, { checkpoints, claims, isAlone, logger: log });
+  const shared = { exactlyOnce, taps, claims, checkpoints, chunks, scans, own, log };
+  const supervisor = openSupervisor(config, { ...shared, sink: taps.before(sink) });
   const member: FleetMember = await FleetMember.open({
     config,
     store,
@@ -119,7 +117,7 @@ export async function runAgent(
   });
   const silence = new Silence();
   const conditions = (): readonly Condition[] => [
-    ...[member, folder, http].flatMap((part) => part?.conditions ?? []),
+    ...[member, folder, http, exactlyOnce].flatMap((part) => part?.conditions ?? []),
     ...silence.look({
       linesAcked: supervisor.linesAcked,
       digest: view.config().applied?.digest,
@@ -127,7 +125,7 @@ export async function runAgent(
     }),
   ];
   const sinkErrors = (): number => metrics.sinkErrors;
-  const view = viewOf(config, { member, supervisor, sink, checkpoints, memory, conditions, sinkErrors });
+  const view = viewOf(config, { ...shared, member, supervisor, sink, memory, conditions, sinkErrors });
   const metrics: AgentMetrics = createMetrics(view, supervisor);
   const http =
     config.http === "off"
@@ -157,7 +155,7 @@ export async function runAgent(
     systemd?.stopping();
     failed.abort(new Error("the agent stops"));
     const hurry = AbortSignal.any([signals.hurry, sinkGone.signal]);
-    await drain(supervisor, { drainMs: config.shutdown.drainMs, hurry, log });
+    await drain([supervisor, exactlyOnce], { drainMs: config.shutdown.drainMs, hurry, log });
     await Promise.allSettled(loops);
     await member.close(signals.hurry);
   }
@@ -170,11 +168,12 @@ function viewOf(
     readonly member: FleetMember;
     readonly supervisor: Supervisor;
     readonly sink: BatchedSink;
+    readonly exactlyOnce: ExactlyOnceOnDemand;
     readonly checkpoints: CheckpointStore;
     readonly memory: MemoryLimit | undefined;
   } & Pick<AgentView, "conditions" | "sinkErrors">,
 ): AgentView {
-  const { member, supervisor, sink, checkpoints, memory, conditions, sinkErrors } = parts;
+  const { member, supervisor, sink, exactlyOnce, checkpoints, memory, conditions, sinkErrors } = parts;
   const ip = () => member.session?.ip ?? (config.ip === "auto" ? "" : config.ip);
   return {
     version: packageVersion(),
@@ -190,7 +189,8 @@ function viewOf(
     config: () => member.session?.config.state ?? NO_CONFIG,
     listRules: () => listRules(config, { ip: ip() }),
     tasks: () => supervisor.statuses,
-    topic: (name) => sink.topic(name),
+    ...topicsOfBoth(sink, exactlyOnce),
+    transactions: () => exactlyOnce.sink?.counts,
     sinkErrors,
     checkpointFailure: () => checkpoints.failure,
     hasLostCheckpoints: checkpoints.lostEverything,
@@ -228,20 +228,6 @@ async function refuseNewer(file: VersionedFile<object>): Promise<void> {
   }
 }
 
-function openAgentSink(config: AgentConfig, logger: Logger, observer: SinkObserver): BatchedSink {
-  const { maxInFlightBytes } = config.memory;
-  const deadLetterFolder = dataPath(config.dataDir, "deadLetters");
-  return openSink(
-    {
-      ...config.sink,
-      maxInFlightBytes,
-      deadLetterFolder,
-      clusterFile: dataPath(config.dataDir, "kafkaCluster"),
-    },
-    { clock, random, logger, observer },
-  );
-}
-
 /** Undefined: there is no limit. */
 function limitMemory(
   config: AgentConfig,
@@ -266,12 +252,12 @@ function limitMemory(
 }
 
 async function drain(
-  supervisor: Supervisor,
+  parts: readonly Pick<Supervisor, "close">[],
   options: { readonly drainMs: number; readonly hurry: AbortSignal; readonly log: Logger },
 ): Promise<void> {
   const { drainMs, hurry, log } = options;
   const timeout = AbortSignal.timeout(drainMs);
-  await supervisor.close({ signal: AbortSignal.any([timeout, hurry]) });
+  for (const part of parts) await part.close({ signal: AbortSignal.any([timeout, hurry]) });
   if (timeout.aborted)
     log.warn({ drainMs }, "not everything was acknowledged in time, the rest is sent again");
 }

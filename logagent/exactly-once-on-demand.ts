@@ -29,6 +29,11 @@ export class ExactlyOnceOnDemand {
     return this.#loaded?.conditions ?? [];
   }
 
+  /** Has an exactly-once task used this topic? */
+  shipsTo(topic: string): boolean {
+    return this.#loaded?.shipsTo(topic) === true;
+  }
+
   /** Call this with the whole list before anything of it starts or stops. */
   follow(entries: readonly Entry[]): void {
     this.#entries = entries;
@@ -36,8 +41,15 @@ export class ExactlyOnceOnDemand {
   }
 
   async load(): Promise<(entry: FileEntry, sender: Sender, start: StartOn) => TailTask> {
-    const [{ ExactlyOnce }, openSink] = await Promise.all([import("./positions/exactly-once.ts"), this.#deps.loadSink()]);
-    this.#loaded ??= new ExactlyOnce({ ...this.#deps, openSink, isExactlyOnce: (path) => this.#modeOf(path) });
+    const [{ ExactlyOnce }, openSink] = await Promise.all([
+      import("./positions/exactly-once.ts"),
+      this.#deps.loadSink(),
+    ]);
+    this.#loaded ??= new ExactlyOnce({
+      ...this.#deps,
+      openSink,
+      isExactlyOnce: (path) => this.#modeOf(path),
+    });
     const loaded = this.#loaded;
     return (entry, sender, start) => loaded.startTask(entry, sender, start);
   }

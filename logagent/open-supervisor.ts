@@ -5,14 +5,16 @@ import { systemRandom as random } from "../base/random.ts";
 import type { AgentConfig } from "../conf/agent-config.ts";
 import { isFileEntry } from "../conf/collect-config.ts";
 import type { CheckpointStore } from "./checkpoint/checkpoint-store.ts";
+import type { ExactlyOnceOnDemand } from "./exactly-once-on-demand.ts";
 import { descriptorsOfProcess, openFilesLimit } from "./open-files-limit.ts";
 import { dataPath } from "./own/data-files.ts";
 import type { WrittenFiles } from "./own/written-files.ts";
+import type { Taps } from "./questions/taps.ts";
 import { compileAllowList } from "./source/disk/allow-list.ts";
 import { followPaths } from "./source/follow-paths.ts";
 import type { ChunkPool } from "./source/shared/chunk-pool.ts";
 import { DeletedFiles } from "./source/shared/deleted-files.ts";
-import { FileClaims } from "./source/shared/file-claims.ts";
+import type { FileClaims } from "./source/shared/file-claims.ts";
 import { LeftFiles } from "./source/shared/left-files.ts";
 import { OpenFiles } from "./source/shared/open-files.ts";
 import type { ScanQueue } from "./source/shared/scan-queue.ts";
@@ -27,6 +29,9 @@ export function openSupervisor(
   config: AgentConfig,
   parts: {
     readonly sink: TailDeps["sink"];
+    readonly exactlyOnce: ExactlyOnceOnDemand;
+    readonly taps: Taps;
+    readonly claims: FileClaims;
     readonly checkpoints: CheckpointStore;
     readonly chunks: ChunkPool;
     readonly scans: ScanQueue;
@@ -34,8 +39,7 @@ export function openSupervisor(
     readonly log: Logger;
   },
 ): Supervisor {
-  const { log: logger, ...rest } = parts;
-  const claims = new FileClaims();
+  const { log: logger, claims, ...rest } = parts;
   const descriptors = descriptorsOfProcess();
   const { limit, warning } = openFilesLimit(config.openFilesMax, descriptors);
   if (warning !== undefined) logger.warn({ warning }, "config warning");
@@ -49,9 +53,10 @@ export function openSupervisor(
   const folder = dataPath(config.dataDir, "syslogBuffers");
   const syslog = new SyslogOnDemand({ ...deps, ...config.syslog, folder, descriptors, disk, random });
   return new Supervisor({
-    startTask: (entry, sender) => startTask(entry, { ...deps, ...sender, config, syslog }, pulse),
+    startTask: (entry, sender) => startTask(entry, { ...deps, ...sender, sender, config, syslog }, pulse),
     onConfig: (entries) => {
       parts.own.noteEntries(entries);
+      parts.exactlyOnce.follow(entries);
       void followPaths(entries.filter(isFileEntry), deps);
     },
     onClose: () => leftFiles.close(),

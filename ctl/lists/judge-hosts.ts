@@ -160,7 +160,13 @@ export class HostJudge {
   #rulesOf(status: FleetHost["status"]): Rules {
     const { accepts, knownFields, version } = status ?? {};
     const all = Object.entries(accepts?.variables ?? {});
-    const inputs = JSON.stringify([version, knownFields, accepts?.allow, all.map(([name]) => name)]);
+    const inputs = JSON.stringify([
+      version,
+      knownFields,
+      accepts?.allow,
+      accepts?.sink,
+      all.map(([name]) => name),
+    ]);
     const kind = remembered(this.#kinds, inputs, () => this.#kinds.size);
     const shared = accepts && withStandIns(accepts);
     return {

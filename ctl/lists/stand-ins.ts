@@ -11,12 +11,13 @@ const BLIND_LEVEL = new RegExp(`^(?:\\*\\*|\\*?[^*?[\\]{}\\\\${FILLER}]*)$`);
  * The same rules, with values that many hosts share. What they take, the host takes too; what they refuse, it may take all the same.
  * Undefined: its `allow` may tell the values apart.
  */
-export function withStandIns({ allow, variables }: StatusAccepts): StatusAccepts | undefined {
+export function withStandIns(accepts: StatusAccepts): StatusAccepts | undefined {
+  const { allow, variables } = accepts;
   if (!allow.every((pattern) => pattern.split("/").every((level) => BLIND_LEVEL.test(level))))
     return undefined;
   const standIns = Object.entries(variables).map(([name, value]) => [
     name,
     value !== null && PLAIN_VALUE.test(value) ? value.replace(/[^:]/g, FILLER) : value,
   ]);
-  return { allow, variables: Object.fromEntries(standIns) };
+  return { ...accepts, variables: Object.fromEntries(standIns) };
 }

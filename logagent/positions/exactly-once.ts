@@ -38,6 +38,10 @@ export class ExactlyOnce {
     return this.#shipper?.sessions.conditions ?? [];
   }
 
+  shipsTo(topic: string): boolean {
+    return this.#shipper?.sessions.shipsTo(topic) === true;
+  }
+
   startTask(entry: FileEntry, sender: Sender, start: StartOn): TailTask {
     if (this.#shipper?.sender !== sender) {
       const before = this.#shipper;
@@ -60,7 +64,10 @@ export class ExactlyOnce {
   }
 }
 
-async function closeShipper(shipper: Shipper | undefined, options: { readonly signal: AbortSignal }): Promise<void> {
+async function closeShipper(
+  shipper: Shipper | undefined,
+  options: { readonly signal: AbortSignal },
+): Promise<void> {
   await shipper?.sessions.close(options);
   await shipper?.sink.close();
 }

@@ -82,22 +82,11 @@ function mergeFile(position: FilePosition, files: Merged["files"], options: Merg
       checkpoints.adopt(record);
     } else overwrite(record, shared, checkpoints);
   }
-  cutOlder(record, checkpoints);
   // The topic says exactly what was sent.
   if (record.offset === shared.offset) record.isUnsure = false;
   record.mirrored = { [writer]: serial };
   record.committed = { identity, serial };
   checkpoints.assign(record, { entry: ownerOf(record), topic: record.topic });
-}
-
-/** A topic in trouble commits by itself. So the first lines of a new content may be committed before the cut of the old one. */
-function cutOlder(record: CheckpointRecord, checkpoints: CheckpointStore): void {
-  if (record.birthtimeNs === 0n || isParted(record)) return;
-  for (const other of checkpoints.find(record)) {
-    const isOlder = (other.foundAtMs ?? 0) < (record.foundAtMs ?? 0);
-    if (isOlder && other.dev === record.dev && other.committed !== undefined)
-      checkpoints.note(other, { kind: "cut", reason: "replaced while the agent was down" });
-  }
 }
 
 /** Was the record saved after this position was made of it? Then it knows more of its file, though perhaps not of the commit. */

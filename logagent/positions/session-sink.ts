@@ -7,6 +7,8 @@ import type { Attempt, Mirror } from "./mirror.ts";
 
 /** The sink as the tasks of one session see it. It gives each file its position, and takes nothing once the session has ended. */
 export class SessionSink implements Pick<Sink, "deliver" | "topic" | "flows" | "letGo"> {
+  /** The topics of its deliveries. */
+  readonly topics = new Set<string>();
   readonly #sink: TransactionalSink;
   readonly #mirror: Mirror;
   readonly #ended: AbortSignal;
@@ -21,6 +23,7 @@ export class SessionSink implements Pick<Sink, "deliver" | "topic" | "flows" | "
   deliver(delivery: Delivery, options: { readonly signal: AbortSignal }): Promise<void> {
     // The next session may have begun, and this task does not know its positions.
     if (this.#ended.aborted) return untilAborted(new Promise<never>(() => undefined), options);
+    this.topics.add(delivery.topic);
     return this.#sink.deliver({ ...delivery, file: this.#positioned(delivery.file) }, options);
   }
 
@@ -40,6 +43,7 @@ export class SessionSink implements Pick<Sink, "deliver" | "topic" | "flows" | "
     readonly files: readonly ShippedFile[];
   }): void {
     const known = this.#ended.aborted ? [] : files.flatMap((file) => this.#files.get(file) ?? []);
+    for (const topic of topics) this.topics.delete(topic);
     this.#sink.letGo({ topics, files: known });
   }
 

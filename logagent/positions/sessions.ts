@@ -43,7 +43,7 @@ export class Sessions {
   readonly #before: Promise<void>;
   readonly #tasks = new Set<SessionTask>();
   readonly #closing = new AbortController();
-  #current: (TaskSession & { readonly mirror: Mirror }) | undefined;
+  #current: (TaskSession & { readonly sink: SessionSink; readonly mirror: Mirror }) | undefined;
   #running: Promise<void> | undefined;
   /** Why the next session is not opened yet. */
   #hindrance: string | undefined;
@@ -59,6 +59,10 @@ export class Sessions {
     if (this.#vanished === 0) return [];
     const detail = `Its positions topic had lost the positions of ${this.#vanished} of its files. It went on from its checkpoints`;
     return [{ flag: "positions-vanished", detail }];
+  }
+
+  shipsTo(topic: string): boolean {
+    return this.#current?.sink.topics.has(topic) === true;
   }
 
   /** `start` starts a tail task for the entry on the given sink. It is called once in each session. */

@@ -3,6 +3,7 @@ import type { ListRules } from "../../conf/list-checks.ts";
 import type { LossRecord } from "../checkpoint/loss.ts";
 import type { MemoryState } from "../memory/memory-limit.ts";
 import type { TopicStatus } from "../sink/port.ts";
+import type { TransactionCounts } from "../sink/transactional-port.ts";
 import type { TaskStatus } from "../task/types.ts";
 import type { ConfigState } from "./config-state.ts";
 
@@ -51,6 +52,8 @@ export interface AgentView {
   listRules(): ListRules;
   tasks(): readonly TaskStatus[];
   topic(name: string): TopicStatus;
+  /** Undefined: no exactly-once entry has started. */
+  transactions?(): TransactionCounts | undefined;
   /** Failed tries to deliver, since the start. */
   sinkErrors(): number;
   /** What the last write of the checkpoints failed with; undefined when it did not. */

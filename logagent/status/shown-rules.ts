@@ -9,11 +9,15 @@ import type { ListRules } from "../../conf/list-checks.ts";
 const SECRET_NAME = /pass|pwd|secret|token|credential|auth|key/i;
 
 /** What the status tells of them. Undefined: they are too large for it, and half of them would refuse what the agent takes. */
-export function shownRules({ allow, variables }: ListRules): StatusAccepts | undefined {
+export function shownRules({ allow, variables, sink = "kafka" }: ListRules): StatusAccepts | undefined {
   const shown = [...variables].map(([name, value]) => [
     name,
     value.length > STATUS_VARIABLE_CHARACTERS_MAX || SECRET_NAME.test(name) ? null : value,
   ]);
-  const accepts = { allow: [...allow], variables: Object.fromEntries(shown) };
+  const accepts = {
+    allow: [...allow],
+    variables: Object.fromEntries(shown),
+    ...(sink !== "kafka" && { sink }),
+  };
   return Buffer.byteLength(JSON.stringify(accepts)) > STATUS_ACCEPTS_BYTES_MAX ? undefined : accepts;
 }

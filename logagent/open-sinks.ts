@@ -1,0 +1,49 @@
+import { systemClock as clock } from "../base/clock.ts";
+import type { Logger } from "../base/log.ts";
+import { systemRandom as random } from "../base/random.ts";
+import type { AgentConfig } from "../conf/agent-config.ts";
+import { ExactlyOnceOnDemand, type OnDemandDeps } from "./exactly-once-on-demand.ts";
+import { dataPath } from "./own/data-files.ts";
+import type { BatchedSink } from "./sink/batched-sink.ts";
+import { openSink } from "./sink/open-sink.ts";
+import type { SinkObserver, SinkOptions } from "./sink/options.ts";
+import type { Sink } from "./sink/port.ts";
+
+/** The sink of the entries that ship at least once. Throws as {@link openSink} does. */
+export function openAgentSink(config: AgentConfig, logger: Logger, observer: SinkObserver): BatchedSink {
+  return openSink(sinkOptionsOf(config), { clock, random, logger, observer });
+}
+
+/** The transactional sink shares the memory and the dead letters of `host`. */
+export function openExactlyOnce(
+  config: AgentConfig,
+  host: BatchedSink,
+  deps: Pick<OnDemandDeps, "checkpoints" | "claims" | "isAlone" | "logger">,
+): ExactlyOnceOnDemand {
+  const loadSink = async () => {
+    const { openTransactions } = await import("./sink/transactions/open-transactions.ts");
+    return (identity: string) => openTransactions(sinkOptionsOf(config), { host, identity });
+  };
+  return new ExactlyOnceOnDemand({ ...deps, clock, random, loadSink });
+}
+
+/** What both sinks know of a topic. Trouble with transactions shows in the status of their tasks, and not in that of other entries. */
+export function topicsOfBoth(sink: BatchedSink, exactlyOnce: ExactlyOnceOnDemand): Pick<Sink, "topic"> {
+  return {
+    topic(name) {
+      const status = sink.topic(name);
+      return status.kind === "unknown" && exactlyOnce.shipsTo(name)
+        ? (exactlyOnce.sink?.topic(name) ?? status)
+        : status;
+    },
+  };
+}
+
+function sinkOptionsOf({ sink, memory, dataDir }: AgentConfig): SinkOptions {
+  return {
+    ...sink,
+    maxInFlightBytes: memory.maxInFlightBytes,
+    deadLetterFolder: dataPath(dataDir, "deadLetters"),
+    clusterFile: dataPath(dataDir, "kafkaCluster"),
+  };
+}
