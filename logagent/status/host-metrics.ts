@@ -126,9 +126,33 @@ const CONFIG: readonly Figure[] = [
   },
 ];
 
+/** They have no series until an exactly-once entry has started. */
+const TRANSACTIONS: readonly Figure[] = [
+  {
+    name: "logagent_transactions_committed_total",
+    help: "Transactions of exactly-once entries that are committed",
+    of: ({ view }) => view.transactions?.()?.committed ?? [],
+  },
+  {
+    name: "logagent_transactions_aborted_total",
+    help: "Transactions that were aborted; their lines are sent again",
+    of: ({ view }) => view.transactions?.()?.aborted ?? [],
+  },
+  {
+    name: "logagent_transactions_fenced_total",
+    help: "Times that the producer was lost: to a timeout, to another agent, or with the connection",
+    of: ({ view }) => view.transactions?.()?.fenced ?? [],
+  },
+  {
+    name: "logagent_transactions_commit_seconds_total",
+    help: "Time from the first request of each committed transaction to its commit",
+    of: ({ view }) => view.transactions?.()?.commitSeconds ?? [],
+  },
+];
+
 /** The figures of the agent as one of a fleet, as Prometheus text. */
 export function hostMetricsText(moment: Moment): string {
-  const parts = [...SUMS, ...HEALTH, ...CONFIG].map(({ name, help, of }) => {
+  const parts = [...SUMS, ...HEALTH, ...CONFIG, ...TRANSACTIONS].map(({ name, help, of }) => {
     const found = of(moment);
     const lines = typeof found === "number" ? [` ${found}`] : found.map(seriesText);
     const kind = name.endsWith("_total") ? "counter" : "gauge";

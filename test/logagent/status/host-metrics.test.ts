@@ -34,6 +34,17 @@ suite("hostMetricsText()", () => {
     ]);
   });
 
+  test("counts transactions only if the agent makes some", () => {
+    assert.deepEqual(seriesOf(/^transactions/, {}), []);
+    const transactions = () => ({ committed: 9, aborted: 2, fenced: 1, commitSeconds: 0.5 });
+    assert.deepEqual(seriesOf(/^transactions/, { transactions }), [
+      "transactions_committed_total 9",
+      "transactions_aborted_total 2",
+      "transactions_fenced_total 1",
+      "transactions_commit_seconds_total 0.5",
+    ]);
+  });
+
   test("has one series for a flag that several topics have", () => {
     const tasks = () => [taskStatus({ topic: "a" }), taskStatus({ topic: "b" })];
     assert.deepEqual(
