@@ -1,0 +1,207 @@
+import type { ErrorName } from "./messages.ts";
+import type { Partition } from "./partition.ts";
+import type { Identity, LogRecord } from "./record-batch.ts";
+
+/** A producer that has this epoch gets a new id in place of the next one. */
+export const EPOCH_MAX = 0x7fff - 1;
+const MARKER_RETRY_MS = 200;
+
+export interface Committed {
+  readonly partition: Partition;
+  readonly records: readonly LogRecord[];
+}
+
+export interface CoordinatorParts {
+  readonly transactionVersion: 0 | 2;
+  /** Of a new transactional id. A high one stands for a long past. */
+  readonly firstEpoch: number;
+  after(ms: number, act: () => void): void;
+  markerDelayMs(): number;
+  /** At the moment from which nothing can undo it. A batch that slips in before its marker comes in a call of its own. */
+  committed(parts: readonly Committed[]): void;
+  note(what: string): void;
+}
+
+export type Verdict = Identity & { readonly error: ErrorName };
+
+interface Entry {
+  producerId: number;
+  epoch: number;
+  /** Before the last bump that the producer itself asked for: a repeat of that request has them. */
+  former: Identity | undefined;
+  timeoutMs: number;
+  state: "empty" | "ongoing" | "ending" | "ended";
+  isCommit: boolean;
+  /** Each transaction has its own set. */
+  partitions: Set<Partition>;
+}
+
+/** The transaction coordinator, after KIP-98, KIP-360 and KIP-890. */
+export class Coordinator {
+  readonly #parts: CoordinatorParts;
+  readonly #entries = new Map<string, Entry>();
+  #lastProducerId = 0;
+
+  constructor(parts: CoordinatorParts) {
+    this.#parts = parts;
+  }
+
+  get isIdle(): boolean {
+    return this.#entries.values().every(isAtRest);
+  }
+
+  /** InitProducerId. It aborts an open transaction, even for a producer whose epoch is old. */
+  init(id: string, timeoutMs: number, held: Identity | undefined): Verdict {
+    const entry = this.#entries.get(id);
+    if (entry === undefined) return verdict(this.#create(id, timeoutMs));
+    const isRepeat = held !== undefined && isSame(held, entry.former);
+    if (held !== undefined && held.producerId !== entry.producerId && !isRepeat)
+      return refusal("PRODUCER_FENCED");
+    if (entry.state === "ongoing") this.#fence(entry, "aborted for a new epoch");
+    if (entry.state === "ending") return refusal("CONCURRENT_TRANSACTIONS");
+    if (held === undefined || isSame(held, entry)) {
+      Object.assign(entry, this.#next(entry), { former: held });
+    } else if (!isRepeat) return refusal("PRODUCER_FENCED");
+    return verdict(Object.assign(entry, { state: "empty", timeoutMs }));
+  }
+
+  /** AddPartitionsToTxn, from a producer or from a leader. The first partition begins the transaction. */
+  add(id: string, from: Identity, partitions: readonly Partition[]): ErrorName {
+    const entry = this.#entries.get(id);
+    if (entry?.producerId !== from.producerId) return "INVALID_PRODUCER_ID_MAPPING";
+    if (entry.epoch !== from.epoch) return "PRODUCER_FENCED";
+    if (entry.state === "ending") return "CONCURRENT_TRANSACTIONS";
+    if (entry.state !== "ongoing") this.#begin(entry);
+    for (const partition of partitions) entry.partitions.add(partition);
+    return "NONE";
+  }
+
+  /** A leader asks whether its partition is in the transaction. */
+  verify(id: string, from: Identity, partition: Partition): ErrorName {
+    const entry = this.#entries.get(id);
+    if (entry?.producerId !== from.producerId) return "INVALID_PRODUCER_ID_MAPPING";
+    if (entry.epoch !== from.epoch) return "PRODUCER_FENCED";
+    if (entry.state === "ending") return "CONCURRENT_TRANSACTIONS";
+    return entry.partitions.has(partition) ? "NONE" : "TRANSACTION_ABORTABLE";
+  }
+
+  /** EndTxn before version 5. Nothing in it says which transaction of the epoch it means. */
+  end(id: string, from: Identity, isCommit: boolean): Verdict {
+    const entry = this.#entries.get(id);
+    if (entry?.producerId !== from.producerId) return refusal("INVALID_PRODUCER_ID_MAPPING");
+    if (entry.epoch !== from.epoch) return refusal("PRODUCER_FENCED");
+    if (entry.state !== "ongoing") return repeatedEnd(entry, isCommit);
+    this.#finish(entry, { isCommit, marker: from });
+    return verdict(entry);
+  }
+
+  /** EndTxn of transaction version 2. The markers and the answer have the next epoch. */
+  endAndBump(id: string, from: Identity, isCommit: boolean): Verdict {
+    const entry = this.#entries.get(id);
+    if (entry === undefined) return refusal("INVALID_PRODUCER_ID_MAPPING");
+    const isSameId = entry.producerId === from.producerId;
+    const isRepeat = isSameId
+      ? entry.epoch === from.epoch + 1
+      : entry.epoch === 0 && isSame(from, entry.former);
+    if (!isSameId && !isRepeat) return refusal("INVALID_PRODUCER_ID_MAPPING");
+    if (isRepeat && (entry.state === "ending" || entry.state === "ended"))
+      return repeatedEnd(entry, isCommit);
+    if (!isSame(from, entry) || entry.state === "ending") return refusal("PRODUCER_FENCED");
+    if (entry.state !== "ongoing" && isCommit) return refusal("INVALID_TXN_STATE");
+    Object.assign(entry, this.#next(entry), { former: from });
+    this.#finish(entry, { isCommit, marker: { producerId: from.producerId, epoch: from.epoch + 1 } });
+    return verdict(entry);
+  }
+
+  /** `transactional.id.expiration.ms` has passed for each id without a transaction. */
+  expire(): void {
+    for (const [id, entry] of this.#entries) if (isAtRest(entry)) this.#entries.delete(id);
+  }
+
+  #create(id: string, timeoutMs: number): Entry {
+    const entry: Entry = {
+      producerId: ++this.#lastProducerId,
+      epoch: this.#parts.firstEpoch,
+      former: undefined,
+      timeoutMs,
+      state: "empty",
+      isCommit: false,
+      partitions: new Set(),
+    };
+    this.#entries.set(id, entry);
+    return entry;
+  }
+
+  #next({ producerId, epoch }: Identity): Identity {
+    if (epoch < EPOCH_MAX) return { producerId, epoch: epoch + 1 };
+    this.#parts.note("out of epochs");
+    return { producerId: ++this.#lastProducerId, epoch: 0 };
+  }
+
+  #begin(entry: Entry): void {
+    const partitions = new Set<Partition>();
+    Object.assign(entry, { state: "ongoing", partitions });
+    this.#parts.after(entry.timeoutMs, () => {
+      if (entry.state === "ongoing" && entry.partitions === partitions) this.#fence(entry, "timed out");
+    });
+  }
+
+  #fence(entry: Entry, why: string): void {
+    const { producerId, epoch } = entry;
+    this.#parts.note(why);
+    entry.former = this.#parts.transactionVersion === 2 ? { producerId, epoch } : undefined;
+    // An epoch above the last one that producers get is kept for this.
+    entry.epoch += 1;
+    const marker = { producerId, epoch: entry.epoch };
+    if (this.#parts.transactionVersion === 2 && epoch >= EPOCH_MAX) Object.assign(entry, this.#next(entry));
+    this.#finish(entry, { isCommit: false, marker });
+  }
+
+  /** The answer does not wait for the markers, and each of them takes its own time. */
+  #finish(
+    entry: Entry,
+    { isCommit, marker }: { readonly isCommit: boolean; readonly marker: Identity },
+  ): void {
+    const parts = this.#parts;
+    const left = entry.partitions;
+    const decide = (partitions: Iterable<Partition>) => {
+      const decided = [...partitions].map((partition) => ({
+        partition,
+        records: partition.decide(marker.producerId, isCommit),
+      }));
+      if (decided.some(({ records }) => records.length > 0)) parts.committed(decided);
+    };
+    const mark = (partition: Partition) => {
+      if (partition.lacksReplicas) return parts.after(MARKER_RETRY_MS, () => mark(partition));
+      decide([partition]);
+      partition.mark(marker, isCommit);
+      left.delete(partition);
+      if (left.size === 0) entry.state = "ended";
+    };
+    Object.assign(entry, { isCommit, state: left.size === 0 ? "ended" : "ending" });
+    parts.note(isCommit ? "commit" : "abort");
+    decide(left);
+    for (const partition of left) parts.after(parts.markerDelayMs(), () => mark(partition));
+  }
+}
+
+function repeatedEnd(entry: Entry, isCommit: boolean): Verdict {
+  if (entry.state === "empty" || entry.isCommit !== isCommit) return refusal("INVALID_TXN_STATE");
+  return entry.state === "ending" ? refusal("CONCURRENT_TRANSACTIONS") : verdict(entry);
+}
+
+function isAtRest({ state }: Entry): boolean {
+  return state === "empty" || state === "ended";
+}
+
+function isSame(one: Identity, other: Identity | undefined): boolean {
+  return one.producerId === other?.producerId && one.epoch === other.epoch;
+}
+
+function verdict({ producerId, epoch }: Identity): Verdict {
+  return { error: "NONE", producerId, epoch };
+}
+
+export function refusal(error: ErrorName): Verdict {
+  return { error, producerId: -1, epoch: -1 };
+}

@@ -1,0 +1,154 @@
+import type { ErrorName } from "./messages.ts";
+import { type Identity, type LogRecord, markerOf, type RecordBatch } from "./record-batch.ts";
+import type { Release } from "./releases.ts";
+
+/** A leader knows a repeat of so many last batches of a producer. */
+const BATCHES_KEPT = 5;
+
+export interface Stored {
+  readonly offset: number;
+  batch: RecordBatch;
+  /** The coordinator decides before the marker is written. Readers go by the markers alone. */
+  fate: "open" | "committed" | "aborted" | "marker";
+}
+
+interface ProducerState {
+  readonly epoch: number;
+  /** The newest is last. */
+  readonly batches: readonly RecordBatch[];
+}
+
+interface Aborted {
+  readonly producerId: number;
+  readonly firstOffset: number;
+  readonly lastOffset: number;
+}
+
+/** The log of one partition, and what its leader knows of producers (KIP-98). */
+export class Partition {
+  readonly topic: string;
+  readonly index: number;
+  leader: number;
+  leaderEpoch = 0;
+  /** It takes no batch and no marker. */
+  lacksReplicas = false;
+  /** The offset that the next record gets. */
+  end = 0;
+  log: Stored[] = [];
+  readonly #release: Release;
+  readonly #producers = new Map<number, ProducerState>();
+  /** By producer id: the batches since its last marker. */
+  readonly #open = new Map<number, Stored[]>();
+  #aborted: Aborted[] = [];
+  /** Tombstones and markers before this offset have been through a compaction. */
+  #cleanTo = 0;
+
+  constructor(place: Pick<Partition, "topic" | "index" | "leader">, release: Release) {
+    this.topic = place.topic;
+    this.index = place.index;
+    this.leader = place.leader;
+    this.#release = release;
+  }
+
+  /** The last stable offset: no transaction before it is open. */
+  get stableEnd(): number {
+    return Math.min(this.end, ...this.#open.values().map(([first]) => first?.offset ?? this.end));
+  }
+
+  hasOpen({ producerId, epoch }: Identity): boolean {
+    return this.#open.has(producerId) && this.#producers.get(producerId)?.epoch === epoch;
+  }
+
+  append(batch: RecordBatch): ErrorName {
+    const { producerId, epoch, firstSequence, lastDelta } = batch;
+    const known = this.#producers.get(producerId);
+    if (known !== undefined && epoch < known.epoch) return "INVALID_PRODUCER_EPOCH";
+    const before = known?.epoch === epoch ? known.batches : [];
+    if (before.some((one) => one.firstSequence === firstSequence && one.lastDelta === lastDelta))
+      return "NONE";
+    const last = before.at(-1);
+    if (firstSequence !== (last === undefined ? 0 : last.firstSequence + last.lastDelta + 1)) {
+      if (known !== undefined) return "OUT_OF_ORDER_SEQUENCE_NUMBER";
+      if (!this.#release.takesStrangers) return "UNKNOWN_PRODUCER_ID";
+    }
+    this.#producers.set(producerId, { epoch, batches: [...before, batch].slice(-BATCHES_KEPT) });
+    this.#open.set(producerId, [...(this.#open.get(producerId) ?? []), this.#store(batch, "open")]);
+    return "NONE";
+  }
+
+  /** Gives the open batches of a producer their fate, whatever their epoch is. Returns the records that are committed by it. */
+  decide(producerId: number, isCommit: boolean): readonly LogRecord[] {
+    const open = (this.#open.get(producerId) ?? []).filter(({ fate }) => fate === "open");
+    for (const stored of open) stored.fate = isCommit ? "committed" : "aborted";
+    return isCommit ? open.flatMap(({ batch }) => batch.records) : [];
+  }
+
+  /** A marker with a newer epoch shuts out the older ones. */
+  mark(identity: Identity, isCommit: boolean): void {
+    const { producerId, epoch } = identity;
+    const [first] = this.#open.get(producerId) ?? [];
+    const { offset } = this.#store(markerOf(identity, isCommit), "marker");
+    this.#open.delete(producerId);
+    if (first !== undefined && !isCommit)
+      this.#aborted.push({ producerId, firstOffset: first.offset, lastOffset: offset });
+    if (epoch > (this.#producers.get(producerId)?.epoch ?? -1))
+      this.#producers.set(producerId, { epoch, batches: [] });
+  }
+
+  /** Whole batches. The first one may begin before `offset`. */
+  read(offset: number, options: { readonly isCommitted: boolean; readonly batchesMax: number }) {
+    const end = options.isCommitted ? this.stableEnd : this.end;
+    const batches = this.log
+      .filter((one) => one.offset + one.batch.lastDelta >= offset && one.offset < end)
+      .slice(0, options.batchesMax);
+    const lastOffset = batches.at(-1)?.offset ?? -1;
+    const aborted = this.#aborted.filter((one) => one.lastOffset >= offset && one.firstOffset <= lastOffset);
+    return { batches, aborted: options.isCommitted ? aborted : [] };
+  }
+
+  /**
+   * Keeps the last committed record of each key in this share of the stable log. The last batch of a producer stays as an empty one.
+   * `isOverdue`: `delete.retention.ms` has passed since the last time, so its tombstones go too, and markers that end nothing.
+   */
+  compact(share: number, { isOverdue }: { readonly isOverdue: boolean }): void {
+    // The active segment is never compacted.
+    const to = Math.min(Math.floor(share * this.stableEnd), this.log.at(-1)?.offset ?? 0);
+    const old = this.log.filter(({ offset }) => offset < to);
+    const newest = new Map<string | undefined, LogRecord>();
+    for (const { batch, fate } of old)
+      if (fate === "committed")
+        for (const record of batch.records) newest.set(record.key?.toString("hex"), record);
+    const withData = new Set<number>();
+    const kept = old.filter((stored) => {
+      const { batch, fate, offset } = stored;
+      const isExpired = isOverdue && offset < this.#cleanTo;
+      if (fate === "marker") return withData.delete(batch.producerId) || !isExpired;
+      const records = batch.records.filter(
+        (record) =>
+          newest.get(record.key?.toString("hex")) === record && !(isExpired && record.value === undefined),
+      );
+      const last = this.#producers.get(batch.producerId)?.batches.at(-1);
+      const stays =
+        records.length > 0 || (last?.epoch === batch.epoch && last.firstSequence === batch.firstSequence);
+      stored.batch = { ...batch, records };
+      if (stays) withData.add(batch.producerId);
+      return stays;
+    });
+    this.log = [...kept, ...this.log.slice(old.length)];
+    this.#aborted = this.#aborted.filter(({ lastOffset }) =>
+      this.log.some((one) => one.offset === lastOffset),
+    );
+    this.#cleanTo = Math.max(this.#cleanTo, to);
+  }
+
+  toString(): string {
+    return `${this.topic}/${this.index}`;
+  }
+
+  #store(batch: RecordBatch, fate: Stored["fate"]): Stored {
+    const stored = { offset: this.end, batch, fate };
+    this.log.push(stored);
+    this.end += batch.lastDelta + 1;
+    return stored;
+  }
+}

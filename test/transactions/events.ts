@@ -1,0 +1,140 @@
+import type { Agents } from "./agents.ts";
+import { NODES } from "./broker/cluster.ts";
+import { POSITIONS_TOPIC } from "./laws.ts";
+import type { LineKind } from "./log-file.ts";
+import { BATCH_BYTES, TOPICS, type World } from "./world.ts";
+
+/** More processes of one identity would only fence each other. */
+const RIVALS_MAX = 3;
+const SPELLS_MS = [50, 500, 3_000, 12_000];
+
+interface Event {
+  readonly weight: number;
+  act(world: World, agents: Agents): void;
+}
+
+/** What may happen, and how often. Each sequence leaves some of these out, so that the others meet more often. */
+export const EVENTS = {
+  "lines are written": { weight: 30, act: (world) => write(world, "plain") },
+  "lines are filtered": { weight: 3, act: (world) => write(world, "filtered") },
+  "a line is poison": { weight: 1.5, act: (world) => write(world, "poison") },
+  "a line is huge": { weight: 1, act: (world) => write(world, "huge") },
+  "a change is staged": {
+    weight: 4,
+    act: (world, { awake }) =>
+      withOne(world, awake, ({ sink, shippers }) => withOne(world, shippers, (one) => sink.stage(one))),
+  },
+  "a task is replaced": {
+    weight: 2,
+    act: (world, { awake }) =>
+      withOne(world, awake, (agent) => withOne(world, agent.shippers, (one) => agent.replace(one))),
+  },
+  "an agent is killed": { weight: 2, act: (world, agents) => restart(world, agents, "kill") },
+  "an agent is stopped": { weight: 0.7, act: (world, agents) => restart(world, agents, "stop") },
+  "an agent pauses": {
+    weight: 1.5,
+    act: (world, { awake }) =>
+      withOne(world, awake, (agent) => {
+        agent.time.freeze();
+        afterSpell(world, () => agent.isAlive && agent.time.thaw());
+      }),
+  },
+  "a zombie gets a successor": {
+    weight: 1.5,
+    act: (world, agents) =>
+      withOne(world, agents.awake, (zombie) => {
+        if (agents.of(zombie.identity).length >= RIVALS_MAX) return;
+        if (world.dice.chance(0.6)) zombie.time.freeze();
+        afterSpell(world, () => zombie.isAlive && zombie.time.thaw());
+        agents.start(zombie.identity);
+      }),
+  },
+  "an agent wrongly takes its rival for gone": {
+    weight: 2,
+    act: (world, { awake }) =>
+      withOne(
+        world,
+        awake.filter((agent) => agent.isSuperseded),
+        (agent) => agent.open(),
+      ),
+  },
+  "a leader moves": {
+    weight: 1.5,
+    act: (world) =>
+      withOne(world, world.cluster.partitions, (partition) => {
+        partition.leader = (partition.leader + 1) % NODES.length;
+        partition.leaderEpoch += 1;
+      }),
+  },
+  "the coordinator moves": {
+    weight: 1,
+    act({ cluster }) {
+      cluster.coordinatorNode = (cluster.coordinatorNode + 1) % NODES.length;
+    },
+  },
+  "a broker is away": {
+    weight: 1,
+    act(world) {
+      const node = world.dice.pick(NODES);
+      world.nodesAway.add(node);
+      afterSpell(world, () => world.nodesAway.delete(node));
+    },
+  },
+  "a partition lacks replicas": {
+    weight: 1,
+    act: (world) =>
+      withOne(world, world.cluster.partitions, (partition) => {
+        partition.lacksReplicas = true;
+        afterSpell(world, () => Object.assign(partition, { lacksReplicas: false }));
+      }),
+  },
+  "a topic is forbidden": {
+    weight: 1,
+    act: (world) =>
+      withOne(world, [...world.cluster.topics], ([name, topic]) => {
+        topic.isForbidden = true;
+        // Without the positions nothing can go on. Another topic may stay so until the end.
+        if (name === POSITIONS_TOPIC || world.dice.chance(0.6))
+          afterSpell(world, () => Object.assign(topic, { isForbidden: false }));
+      }),
+  },
+  "a topic gets another limit": {
+    weight: 1,
+    act: ({ cluster, dice }) =>
+      Object.assign(cluster.topics.get(dice.pick(TOPICS)) ?? {}, { batchBytesMax: dice.pick(BATCH_BYTES) }),
+  },
+  "positions are compacted": { weight: 3, act: (world) => compact(world, { isOverdue: false }) },
+  "the transactional ids expire": { weight: 0.5, act: ({ cluster }) => cluster.coordinator.expire() },
+} as const satisfies Record<string, Event>;
+
+export type EventName = keyof typeof EVENTS;
+
+function write({ dice, files }: World, kind: LineKind): void {
+  const file = dice.pick(files);
+  for (let left = kind === "plain" ? 1 + dice.below(12) : 1; left > 0; left -= 1)
+    file.append(kind, dice.below(40));
+}
+
+function restart(world: World, agents: Agents, how: "kill" | "stop"): void {
+  withOne(world, agents.awake, (agent) => {
+    agent[how]();
+    // Tombstones last a day, and no reading takes that long. So they go only while nobody reads.
+    if (agents.living.length === 0 && world.dice.chance(0.3)) compact(world, { isOverdue: true });
+    if (agents.of(agent.identity).length === 0) agents.start(agent.identity);
+  });
+}
+
+function compact({ cluster, dice }: World, how: { readonly isOverdue: boolean }): void {
+  cluster.topics.get(POSITIONS_TOPIC)?.partitions[0]?.compact(dice.pick([1, dice.random.next()]), how);
+}
+
+function withOne<Item>({ dice }: World, among: readonly Item[], act: (item: Item) => void): void {
+  if (among.length > 0) act(dice.pick(among));
+}
+
+/** The longest that a passing fault lasts. */
+export const SPELL_MAX_MS = Math.max(...SPELLS_MS);
+
+function afterSpell({ timeline, dice }: World, end: () => void): void {
+  timeline.after(dice.below(dice.pick(SPELLS_MS)), end);
+}

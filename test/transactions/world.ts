@@ -1,0 +1,99 @@
+import { Dice } from "../fleet/rollouts/dice.ts";
+import { Cluster } from "./broker/cluster.ts";
+import { EPOCH_MAX } from "./broker/coordinator.ts";
+import { RELEASES } from "./broker/releases.ts";
+import { Commits } from "./laws.ts";
+import { LogFile } from "./log-file.ts";
+import { Timeline } from "./timeline.ts";
+
+export const TOPICS = ["t", "u", "v"];
+/** A line of ordinary length fits into a batch of each of these sizes. */
+export const BATCH_BYTES = [300, 600, 2_000];
+/** The second one is the first with more letters, so a careless prefix would mix their keys. */
+export const IDENTITIES = ["a", "ab"] as const;
+
+/** The chance of trouble for each request. */
+export interface Weather {
+  /** On its way. */
+  readonly mishaps: number;
+  /** At the broker. */
+  readonly hiccups: number;
+}
+
+export const CALM: Weather = { mishaps: 0, hiccups: 0 };
+
+/** All of a sequence but its agents. */
+export class World {
+  readonly timeline = new Timeline();
+  readonly dice: Dice;
+  readonly cluster: Cluster;
+  readonly files: readonly LogFile[];
+  readonly commits: Commits;
+  readonly nodesAway = new Set<number>();
+  /** How often each thing has happened. */
+  readonly counts = new Map<string, number>();
+  weather = CALM;
+  /** The first thing that went wrong. An agent may swallow what a law throws at it. */
+  violation: unknown;
+  /** What happened, a line each. It is kept only on request, because it costs much. */
+  readonly story: string[] | undefined;
+  readonly #latencyMaxMs: number;
+
+  constructor(seed: number, { keepsStory }: { readonly keepsStory: boolean }) {
+    const dice = new Dice(seed);
+    this.dice = dice;
+    this.story = keepsStory ? [] : undefined;
+    this.#latencyMaxMs = dice.pick([1, 5, 30]);
+    this.files = filesOf(dice);
+    this.commits = new Commits(this.files);
+    const markerMaxMs = dice.pick([1, 10, 150]);
+    this.cluster = new Cluster({
+      release: dice.pick(RELEASES),
+      firstEpoch: dice.chance(0.15) ? EPOCH_MAX - dice.below(8) : 0,
+      after: (ms, act) => this.timeline.after(ms, act),
+      markerDelayMs: () => dice.below(markerMaxMs),
+      hiccup: (among) => (dice.chance(this.weather.hiccups) ? dice.pick(among) : undefined),
+      fetchBatchesMax: () => dice.pick([1, 3, 20, 1_000, 1_000]),
+      committed: (parts) => this.commits.committed(parts),
+      note: (what) => this.note(what),
+    });
+    this.note(`Kafka ${this.cluster.release.name}`);
+  }
+
+  latencyMs(): number {
+    return 1 + this.dice.below(this.#latencyMaxMs);
+  }
+
+  note(what: string, detail?: () => string): void {
+    this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
+    this.story?.push(`${this.timeline.nowMs} ${what}${detail === undefined ? "" : `: ${detail()}`}`);
+  }
+
+  /** For a law that is checked in a call from the agent. */
+  watch(check: () => void): void {
+    try {
+      check();
+    } catch (error) {
+      this.violation ??= error;
+    }
+  }
+
+  createTopic(name: string): void {
+    const { cluster, dice } = this;
+    if (!cluster.topics.has(name))
+      cluster.create(name, { partitions: 1 + dice.below(3), batchBytesMax: dice.pick(BATCH_BYTES) });
+  }
+}
+
+/** In some sequences a neighbour shares the positions topic, and its open transactions hold readers back. */
+function filesOf(dice: Dice): readonly LogFile[] {
+  const [own, neighbour] = IDENTITIES;
+  const owners = [
+    ...Array.from({ length: 1 + dice.below(4) }, () => own),
+    ...(dice.chance(0.3) ? [neighbour] : []),
+  ];
+  return owners.map(
+    (identity, index) =>
+      new LogFile({ identity, name: `f${index}`, topic: dice.pick(TOPICS), isKeyed: dice.chance(0.25) }),
+  );
+}
