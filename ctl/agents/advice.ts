@@ -152,6 +152,31 @@ const ADVICE: readonly Row[] = [
     "add the entry that it names, if its lines are to be shipped; or leave it",
   ],
 
+  // Transactions. Their sentences speak of rights and topics too, which are not those of the lines.
+  [
+    /^positions-vanished$/,
+    "warning",
+    "expect a few lines twice; find out who deleted its positions topic. The flag goes with a restart",
+  ],
+  [
+    /^Cannot ship exactly once: another agent/,
+    "error",
+    "stop one of the two agents, or set ip: on one of them and restart it",
+  ],
+  [/^Cannot read the position /, "error", "upgrade the agent: a newer one has written its positions"],
+  [/TRANSACTIONAL_ID_AUTHORIZATION/, "error", "grant it Write and Describe on its transactional id"],
+  [/positions topic /, "error", "do as it says: its exactly-once entries go on by themselves then"],
+  [
+    /__transaction_state|CONCURRENT_TRANSACTIONS/,
+    "error",
+    "see whether all brokers run, and whether they are enough for transaction.state.log.replication.factor",
+  ],
+  [
+    /transactional id|INVALID_TRANSACTION_TIMEOUT|has no transactions/,
+    "error",
+    "run logagent doctor on its server if this lasts; docs/exactly-once.md says what the cluster needs",
+  ],
+
   // The destination.
   [
     /another agent writes this file/,

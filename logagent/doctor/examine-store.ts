@@ -16,6 +16,8 @@ import { judgeClock } from "./judge/time.ts";
 export interface StoreOutcome {
   /** What the agent runs. Undefined: nobody knows. */
   readonly entries: readonly Entry[] | undefined;
+  /** Absent: the agent has none. */
+  readonly identity?: string;
   /** The endpoints that have answered. */
   readonly reached: readonly string[];
 }
@@ -64,7 +66,7 @@ export async function examineStore(visit: Visit): Promise<StoreOutcome> {
     isRefused || examineRights(host, access, visit),
     clock,
   ]);
-  return { entries, reached };
+  return { entries, identity: ip, reached };
 }
 
 async function examineClock(

@@ -4,7 +4,9 @@ import { systemClock } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { hostPortText } from "../../base/host-port.ts";
 import { OPEN_FILES_DEFAULT_MAX } from "../../conf/agent-config.ts";
+import { isExactlyOnce } from "../../conf/delivery-field.ts";
 import { openFilesLimit } from "../open-files-limit.ts";
+import { logOptionsOf } from "../sink/transactions/names.ts";
 import { type Examination, type Tell, type Visit, WITHOUT_RIGHTS, within } from "./examination.ts";
 import { examineSources, type Sources } from "./examine-sources.ts";
 import { examineStore } from "./examine-store.ts";
@@ -12,6 +14,7 @@ import { isKafka, readConfig } from "./facts/config.ts";
 import { lookAtData, lookAtFolder } from "./facts/folders.ts";
 import { askBrokers, askTopics, brokerCertificates, type Cluster } from "./facts/kafka.ts";
 import { endpointCertificates } from "./facts/store.ts";
+import { askTransactions } from "./facts/transactions.ts";
 import { judgeBrokers } from "./judge/brokers.ts";
 import { judgeConfig } from "./judge/config.ts";
 import { CHECKS, type Finding, failed, ok, orOk, skipped } from "./judge/finding.ts";
@@ -19,6 +22,7 @@ import { judgeData, judgeFolder, judgeRoom } from "./judge/folders.ts";
 import { judgeDescriptors, judgeInotify } from "./judge/limits.ts";
 import { type CertificateFacts, judgeCertificates, judgeClock } from "./judge/time.ts";
 import { judgeTopic } from "./judge/topics.ts";
+import { judgeTransactions } from "./judge/transactions.ts";
 
 /** Tells every check but "agent". It leaves connections open: the process ends with it. */
 export async function examine(examination: Examination, tell: Tell): Promise<void> {
@@ -36,11 +40,15 @@ export async function examine(examination: Examination, tell: Tell): Promise<voi
     return;
   }
   const visit = { ...examination, ...files, config, tell };
-  const [{ entries, reached }, cluster] = await Promise.all([examineStore(visit), examineSink(visit)]);
+  const [{ entries, identity, reached }, cluster] = await Promise.all([
+    examineStore(visit),
+    examineSink(visit),
+  ]);
   const certificates = examineCertificates(visit, { reached, cluster });
   const sources = await examineSources(entries, visit);
   examineLimits(sources, visit);
-  tell("topics", await examineTopics(sources, cluster, visit));
+  const transactor = entries?.some(isExactlyOnce) ? identity : undefined;
+  tell("topics", await examineTopics(sources, cluster, { ...visit, transactor }));
   await examineData(sources, visit);
   tell("certificates", await certificates);
 }
@@ -70,10 +78,11 @@ async function examineSink({
   return undefined;
 }
 
+/** `transactor` is the agent's identity, if an entry ships exactly once. */
 async function examineTopics(
   sources: Sources | undefined,
   cluster: Cluster | undefined,
-  visit: Visit,
+  visit: Visit & { readonly transactor: string | undefined },
 ): Promise<readonly Finding[]> {
   const { sink } = visit.config;
   if (!isKafka(visit.config)) return [ok(`sink ${sink.type} needs none`)];
@@ -81,14 +90,18 @@ async function examineTopics(
   if (sources === undefined) return [skipped("there is no list")];
   const unknown = sources.unknownTopics.map((topic) => skipped(`${topic}, which no file gives a value yet`));
   try {
-    const topics = await askTopics(
-      sources.topics,
-      { ...cluster, connection: cluster.connection },
-      within(visit.timeoutMs),
-    );
-    const principal = principalOf(visit);
+    const reached = { ...cluster, connection: cluster.connection };
+    const topics = await askTopics(sources.topics, reached, within(visit.timeoutMs));
+    const context = { sink, principal: principalOf(visit) };
+    const names =
+      visit.transactor === undefined ? undefined : logOptionsOf(sink.transactions, visit.transactor);
+    const transactions = names && (await askTransactions(names, reached, within(visit.timeoutMs)));
     return orOk(
-      [...topics.flatMap((topic) => judgeTopic(topic, { sink, principal })), ...unknown],
+      [
+        ...topics.flatMap((topic) => judgeTopic(topic, context)),
+        ...unknown,
+        ...(transactions === undefined ? [] : judgeTransactions(transactions, context)),
+      ],
       "the list names none",
     );
   } catch (error) {

@@ -19,8 +19,9 @@ import { TOPIC_SETTINGS, type TopicFacts, type TopicNeeds } from "../judge/topic
 import { serverCertificates } from "./certificates.ts";
 import { troubleOf } from "./obstacles.ts";
 
-/** The bit of AclOperation.WRITE. */
+/** The bits of AclOperation.WRITE and READ. */
 const MAY_WRITE = 1 << 4;
+const MAY_READ = 1 << 3;
 
 export interface Cluster extends ClusterFacts {
   /** To a broker of the agent's cluster. It stays open until the process ends. */
@@ -85,6 +86,7 @@ export async function askTopics(
         return { index, leader, replicas, inSync } as const;
       }),
       mayWrite: rights === undefined ? undefined : (rights & MAY_WRITE) !== 0,
+      mayRead: rights === undefined ? undefined : (rights & MAY_READ) !== 0,
       settings: Object.fromEntries(settings?.get(need.name) ?? []),
     };
   });

@@ -23,6 +23,8 @@ export interface TopicFacts extends TopicNeeds {
   readonly partitions: readonly PartitionFacts[];
   /** Undefined: the broker does not tell. It does from Kafka 2.3 on. */
   readonly mayWrite: boolean | undefined;
+  /** Known when `mayWrite` is. */
+  readonly mayRead?: boolean | undefined;
   /** By Kafka's names. Empty: the login may not read them. */
   readonly settings: Readonly<Record<string, string>>;
 }

@@ -10,6 +10,7 @@ import {
 } from "node:fs";
 import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
+import type { FileEntry } from "../../../conf/collect-config.ts";
 import { DeliveryError } from "../../../logagent/sink/destination.ts";
 import { eventually } from "../../../test/support/process.ts";
 import { type Agent, ExactlyOnceBed, IDENTITY } from "./exactly-once-bed.ts";
@@ -194,7 +195,7 @@ suite("An exactly-once entry, while its agent runs", { concurrency: true }, () =
   test("changes its mode both ways, and its topic, and comes back after its removal", async () => {
     await using bed = new ExactlyOnceBed();
     const agent = await shipSome(bed);
-    const change = async (...entries: Parameters<Agent["apply"]>) => {
+    const change = async (...entries: readonly Partial<FileEntry>[]) => {
       agent.apply(...entries);
       await agent.supervisor.settled();
       bed.write();

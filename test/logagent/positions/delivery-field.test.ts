@@ -1,0 +1,80 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { agentConfigSchema } from "../../../conf/agent-config.ts";
+import { LIST_FIELDS } from "../../../conf/parse-collect-config.ts";
+import { adviceFor } from "../../../ctl/agents/advice.ts";
+import { checkConfig, checkKnownFields } from "../../../ctl/lists/check-config.ts";
+import { listRules } from "../../../logagent/config/entry-checks.ts";
+import type { TopicFacts } from "../../../logagent/doctor/judge/topics.ts";
+import { judgeTransactions } from "../../../logagent/doctor/judge/transactions.ts";
+import { missingRights } from "../../../logagent/sink/kafka/transactions/positions-topic.ts";
+import { explained } from "../../../logagent/sink/kafka/transactions/transaction-errors.ts";
+import { shownRules } from "../../../logagent/status/shown-rules.ts";
+
+const listOf = (entry: object) =>
+  Buffer.from(JSON.stringify([{ topic: "t", delivery: "exactly-once", ...entry }]));
+const OF_FILES = listOf({ path: "/var/log/app.log" });
+
+suite("The field delivery", () => {
+  test("is refused by name beside the journal and syslog", () => {
+    for (const source of [{ journal: {} }, { syslog: { listen: "udp://127.0.0.1:5514" } }])
+      assert.throws(() => checkConfig(listOf(source)), /field "delivery" is only for files/);
+  });
+
+  test("is refused by logctl for an agent whose sink has no transactions", () => {
+    const acceptsOf = (type: string) =>
+      shownRules(listRules(agentConfigSchema.parse({ sink: { type } }), { ip: "a" }));
+    assert.deepEqual(checkConfig(OF_FILES, acceptsOf("kafka")), []);
+    for (const type of ["kafkajs", "stdout"])
+      assert.throws(
+        () => checkConfig(OF_FILES, acceptsOf(type)),
+        new RegExp(`"delivery" .* has the sink "${type}"`),
+      );
+  });
+
+  test("is refused by logctl for an older agent", () => {
+    const agent = { ip: "10.0.0.1", version: "1.0.0", knownFields: [...LIST_FIELDS] };
+    checkKnownFields(OF_FILES, agent);
+    const knownFields = agent.knownFields.filter((name) => name !== "delivery");
+    assert.throws(() => checkKnownFields(OF_FILES, { ...agent, knownFields }), /has the field "delivery"/);
+  });
+});
+
+test("adviceFor() tells the rights of transactions from those of the lines", () => {
+  const names = { id: "a", positionsTopic: "p", timeoutMs: 1 };
+  const nextFor = (code: string) => adviceFor(explained(code, "Cannot commit", names)?.message ?? "").next;
+  assert.match(nextFor("TRANSACTIONAL_ID_AUTHORIZATION_FAILED"), /Write and Describe/);
+  assert.match(nextFor("COORDINATOR_NOT_AVAILABLE"), /replication\.factor/);
+  assert.match(adviceFor(missingRights("p").message).next, /exactly-once entries/);
+});
+
+suite("judgeTransactions()", () => {
+  const context = { sink: agentConfigSchema.parse({}).sink, principal: "User:web1" };
+  const fit: TopicFacts = {
+    name: "p",
+    hasLinesWithoutKey: false,
+    error: undefined,
+    partitions: [{ index: 0, leader: "reachable", replicas: 1, inSync: 1 }],
+    mayWrite: true,
+    mayRead: true,
+    settings: { "cleanup.policy": "compact" },
+  };
+  const mendsOf = (topic: Partial<TopicFacts>, code?: string) => {
+    const coordinatorTrouble = code === undefined ? undefined : { code, message: code };
+    return judgeTransactions({ id: "a", coordinatorTrouble, topics: [{ ...fit, ...topic }] }, context)
+      .filter(({ status }) => status === "failed")
+      .map(({ commands, text }) => commands?.join() ?? text)
+      .join("\n");
+  };
+
+  test("finds nothing in a cluster that is fit, or lacks only the topic", () => {
+    assert.equal(mendsOf({}), "");
+    assert.equal(mendsOf({ error: "UNKNOWN_TOPIC_OR_PARTITION" }), "");
+  });
+
+  test("gives the command for a missing right, and for a topic that deletes by age", () => {
+    assert.match(mendsOf({}, "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"), /--transactional-id=a$/);
+    assert.match(mendsOf({ mayRead: false }), /--operation=Read .*--topic=p$/);
+    assert.match(mendsOf({ settings: { "cleanup.policy": "compact,delete" } }), /cleanup\.policy=compact$/);
+  });
+});
