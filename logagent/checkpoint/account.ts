@@ -59,6 +59,12 @@ export function addRemoved(removed: RemovedSums, account: FileAccount): void {
   removed.files += 1;
 }
 
+/** Undoes {@link addRemoved}. */
+export function takeFromRemoved(removed: RemovedSums, account: FileAccount): void {
+  for (const figure of FIGURES) removed[figure] -= account[figure];
+  removed.files -= 1;
+}
+
 /** Adds the figures of one account to those of another. */
 export function addAccount(to: FileAccount, other: FileAccount): void {
   for (const figure of FIGURES) to[figure] += other[figure];

@@ -1,6 +1,7 @@
 import { crc32 } from "node:zlib";
 import { CodedError, errorMessage } from "../../base/errors.ts";
 import { accountOfOld, fullAccount, newRemovedSums, type RemovedSums, shortAccount } from "./account.ts";
+import type { Grave } from "./graves.ts";
 import type { CheckpointRecord } from "./record.ts";
 
 /** All that is kept: how far each file is shipped, and which entries have been applied before (`from: end` asks). */
@@ -10,6 +11,8 @@ export interface CheckpointContent {
   readonly entries: ReadonlyMap<string, number>;
   /** Of the files that are not among the records any more. */
   readonly removed: RemovedSums;
+  /** Absent: there are none. */
+  readonly graves?: readonly Grave[];
   /** Number of the last loss record that the accounts know; 0: there was none. */
   readonly losses: number;
   /** The agent ended in peace: nothing was sent since they were written, and records are sure unless they say otherwise. */
@@ -44,8 +47,8 @@ export function snapshotOf(
  * sums over files long gone, and a line for each file. 64-bit numbers are strings. Gives the bytes in parts.
  */
 export function* encodeInSteps(content: CheckpointContent): Generator<undefined, readonly Buffer[]> {
-  const { losses, removed, records, entries, isClosed } = content;
-  const sums = { losses, removed: shortAccount(removed) };
+  const { losses, removed, records, entries, isClosed, graves = [] } = content;
+  const sums = { losses, removed: shortAccount(removed), ...(graves.length > 0 && { graves }) };
   const parts = [linesOf([JSON.stringify(Object.fromEntries(entries)), JSON.stringify(sums)])];
   for (let from = 0; from < records.length; from += LINES_PER_STEP) {
     parts.push(linesOf(records.slice(from, from + LINES_PER_STEP).map(encodeRecord)));
@@ -102,6 +105,7 @@ export function decodeCheckpoints(bytes: Buffer, name: string): CheckpointConten
     entries: new Map(Object.entries(JSON.parse(entries) as Record<string, number>)),
     records: lines.map(parseRecord),
     removed: { ...newRemovedSums(), ...sums.removed },
+    ...(sums.graves !== undefined && { graves: sums.graves }),
     losses: sums.losses ?? 0,
     isClosed: header.isClosed ?? false,
   };
@@ -120,6 +124,7 @@ function parseHeader(line: Buffer, name: string): Header {
 function parseSums(line = "{}"): {
   readonly losses?: number;
   readonly removed?: Partial<RemovedSums>;
+  readonly graves?: readonly Grave[];
 } {
   return JSON.parse(line);
 }

@@ -8,6 +8,7 @@ import { type CheckpointContent, encodeInSteps, snapshotOf } from "./checkpoint-
 import { CheckpointWriter } from "./checkpoint-writer.ts";
 import { mintFileId } from "./file-id.ts";
 import { FreshRecords } from "./fresh-records.ts";
+import { Graves } from "./graves.ts";
 import { LongGone } from "./long-gone.ts";
 import type { Loss, LossRecord } from "./loss.ts";
 import { LossJournal } from "./loss-journal.ts";
@@ -33,6 +34,7 @@ export class CheckpointStore implements AsyncDisposable {
   readonly wereLeftOpen: boolean;
   /** Hears of each record that is added, changed or removed, and of the path of each entry that is applied. */
   onChange: ((changed: CheckpointRecord | string) => void) | undefined;
+  readonly graves: Graves;
   readonly #options: CheckpointStoreOptions;
   readonly #records = new RecordIndex();
   readonly #applied: AppliedEntries;
@@ -48,6 +50,7 @@ export class CheckpointStore implements AsyncDisposable {
     this.#options = options;
     this.#losses = losses;
     this.#removed = { ...content.removed };
+    this.graves = new Graves(content.graves ?? [], this.#removed);
     this.lostEverything = isLost;
     this.wereLeftOpen = !content.isClosed;
     this.#applied = new AppliedEntries(content.entries);
@@ -225,6 +228,7 @@ export class CheckpointStore implements AsyncDisposable {
   remove(record: CheckpointRecord): void {
     if (!this.#records.remove(record)) return;
     addRemoved(this.#removed, record.account);
+    this.graves.add(record);
     this.#fresh.remove(record);
     this.touch(record);
   }
@@ -281,6 +285,7 @@ export class CheckpointStore implements AsyncDisposable {
       records: this.#records.all(),
       entries: this.#applied.all(),
       removed: this.#removed,
+      graves: this.graves.all(),
       losses: this.#losses.state.last,
       isClosed: how.isLast,
     });

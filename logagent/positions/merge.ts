@@ -45,6 +45,7 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
       forget(record, checkpoints);
     else if (committed !== undefined && (topicSerial === 0 || !isDone(record))) vanished += 1;
   }
+  for (const { id } of checkpoints.graves.all()) if (!files.has(id)) checkpoints.graves.delete(id);
   // Of two contents of one file, the later one stands later in the checkpoints.
   const oldestFirst = [...files.values()].sort(
     (a, b) => (a.record.foundAtMs ?? 0) - (b.record.foundAtMs ?? 0),
@@ -71,6 +72,8 @@ function newestById(positions: readonly Decoded[]): ReadonlyMap<string, FilePosi
 function mergeFile(position: FilePosition, files: Merged["files"], options: MergeOptions): void {
   const { checkpoints, identity, ownerOf } = options;
   const { record: shared, writer, serial } = position;
+  // The record was removed after this position was made of it. The mirror deletes the position.
+  if ((checkpoints.graves.get(shared.id)?.mirrored?.[writer] ?? -1) >= serial) return;
   let record = checkpoints.get(shared.id);
   if (record !== undefined && hasSeen(record, position)) advance(record, shared);
   else {
@@ -78,7 +81,8 @@ function mergeFile(position: FilePosition, files: Merged["files"], options: Merg
     if (record === undefined && rivals.some((rival) => isShippedSince(rival, shared))) return;
     for (const rival of rivals) forget(rival, checkpoints);
     if (record === undefined) {
-      record = { ...shared, account: newAccount(shared.seen, shared.offset) };
+      record = { ...shared, account: checkpoints.graves.reopen(shared.id) ?? newAccount(0, 0) };
+      settleAccount(record, 0);
       checkpoints.adopt(record);
     } else overwrite(record, shared, checkpoints);
   }

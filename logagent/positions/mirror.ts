@@ -164,7 +164,11 @@ export class Mirror implements StagedChanges {
   #attemptOf(id: string): Attempt {
     const record = this.#options.checkpoints.get(id);
     if (record !== undefined) return this.put(record);
-    return { writes: [...this.#heldOf(id).keys].map(deletion), committed: () => this.#held.delete(id) };
+    const committed = () => {
+      this.#held.delete(id);
+      this.#options.checkpoints.graves.delete(id);
+    };
+    return { writes: [...this.#heldOf(id).keys].map(deletion), committed };
   }
 
   #mark(path: string): Attempt {
