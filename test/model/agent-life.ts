@@ -4,7 +4,7 @@ import type { Disk } from "../../base/disk.ts";
 import { invariant } from "../../base/invariant.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
-import { type Entry, entrySchema } from "../../conf/collect-config.ts";
+import { entrySchema, type FileEntry } from "../../conf/collect-config.ts";
 import { CheckpointStore } from "../../logagent/checkpoint/checkpoint-store.ts";
 import { inodesIn } from "../../logagent/checkpoint/inodes-in.ts";
 import { SourceContext } from "../../logagent/source/context/source-context.ts";
@@ -19,26 +19,27 @@ import { OpenFiles } from "../../logagent/source/shared/open-files.ts";
 import { TailSource } from "../../logagent/source/tail-source.ts";
 import { CountedScans } from "./counted-scans.ts";
 import { DyingDisk } from "./dying-disk.ts";
-import type { ModelSink } from "./model-sink.ts";
 
 /** Nothing happens for so many turns of the event loop: it is at rest. */
 const QUIET_TURNS = 6;
 const TURNS_MAX = 100_000;
+
+export type ModelEntry = Pick<FileEntry, "path" | "topic" | "from">;
 
 export interface LifeOptions {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  readonly sink: ModelSink;
+  readonly sink: TailDeps["sink"];
   readonly logs: string;
   readonly chunkPoolBytes: number;
   readonly openFilesMax: number;
   readonly isWide: boolean;
   /** In so many turns of the event loop from the start of each scan. */
   readonly looksDuringScan: number;
-  /** Calls about files so far. */
-  readonly fsCalls: () => number;
+  /** Calls about files and deliveries so far. */
+  readonly activity: () => number;
 }
 
 /** The agent between its start and its end: the real checkpoints, and the real source while there is an entry. */
@@ -47,6 +48,7 @@ export class AgentLife {
   readonly disk: DyingDisk;
   source: TailSource | undefined;
   context: SourceContext | undefined;
+  readonly claims = new FileClaims();
   readonly #options: LifeOptions;
   readonly #scans: CountedScans;
   readonly #deps: TailDeps;
@@ -60,7 +62,7 @@ export class AgentLife {
     this.#scans = new CountedScans(
       new MountTable({ read: () => `1 0 0:1 / ${logs} rw - ${options.isWide ? "ext4" : "overlay"} disk rw` }),
     );
-    const claims = new FileClaims();
+    const { claims } = this;
     const openFiles = new OpenFiles(options.openFilesMax);
     this.#leftFiles = new LeftFiles({ checkpoints, claims, openFiles, clock, logger });
     this.#deps = {
@@ -94,28 +96,32 @@ export class AgentLife {
     return new AgentLife(options, disk, checkpoints);
   }
 
-  addEntry(entry: { readonly path: string; readonly topic: string; readonly from: Entry["from"] }): void {
-    if (this.source !== undefined) return;
-    this.context = new SourceContext(entrySchema.parse(entry), this.#deps);
-    this.#deps.claims.setOrder([entry.path]);
+  addEntry(entry: ModelEntry): void {
+    if (this.source === undefined) this.startSource(entrySchema.parse(entry), this.#deps.sink);
+  }
+
+  startSource(entry: FileEntry, sink: TailDeps["sink"]): TailSource {
+    this.context = new SourceContext(entry, { ...this.#deps, sink });
+    this.claims.setOrder([entry.path]);
     this.source = new TailSource(this.context);
+    return this.source;
   }
 
   /** As a task ends: what is in flight is waited for only when `settles` says that it will be. */
   async removeEntry(): Promise<void> {
     const { source } = this;
     if (source === undefined) return;
-    await this.#atRest(source.stop());
+    await this.atRest(source.stop());
     source.close();
-    await this.#atRest(this.checkpoints.persisted());
+    await this.atRest(this.checkpoints.persisted());
     this.source = undefined;
     this.context = undefined;
   }
 
   async poll(): Promise<void> {
-    if (this.source === undefined) return this.#rest();
+    if (this.source === undefined) return this.rest();
     // While its disk is dead it waits for ever.
-    await this.#atRest(Promise.all([this.source.poll(), this.#lookDuringScan(this.source)]));
+    await this.atRest(Promise.all([this.source.poll(), this.#lookDuringScan(this.source)]));
   }
 
   /** Only in the first turns: how many more a scan takes depends on the thread pool, and a seed has to replay. */
@@ -130,7 +136,7 @@ export class AgentLife {
   async stop(): Promise<void> {
     this.#leftFiles.close();
     await this.removeEntry();
-    await this.#atRest(this.checkpoints.close());
+    await this.atRest(this.checkpoints.close());
   }
 
   /** Nothing is written any more, nothing read, nothing said. */
@@ -141,14 +147,14 @@ export class AgentLife {
     this.source = undefined;
     this.context = undefined;
     if (source === undefined) return;
-    await this.#atRest(source.stop());
+    await this.atRest(source.stop());
     source.close();
     // With its process its scans go.
     while (this.#scans.running > 0) await nextTurn();
-    await this.#rest();
+    await this.rest();
   }
 
-  async #atRest(work: Promise<unknown>): Promise<void> {
+  async atRest(work: Promise<unknown>): Promise<void> {
     let error: unknown;
     let isDone = false;
     work.then(
@@ -160,21 +166,20 @@ export class AgentLife {
         error = reason;
       },
     );
-    await this.#rest();
+    await this.rest();
     // What is unpacked is written by others.
     while (!isDone && !this.disk.isDead) await nextTurn();
     invariant(isDone || this.disk.isDead, "what the agent does comes to an end");
     if (error !== undefined) throw error;
   }
 
-  async #rest(): Promise<void> {
-    const { fsCalls, sink } = this.#options;
+  async rest(): Promise<void> {
     let quiet = 0;
     let before = -1;
     for (let turns = 0; quiet < QUIET_TURNS; turns += 1) {
       invariant(turns < TURNS_MAX, "the agent comes to rest");
       await nextTurn();
-      const activity = fsCalls() + sink.deliveries + this.disk.operations;
+      const activity = this.#options.activity() + this.disk.operations;
       quiet = activity === before ? quiet + 1 : 0;
       before = activity;
     }

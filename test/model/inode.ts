@@ -17,6 +17,8 @@ export interface Inode {
   writerFd: number | undefined;
   /** Of the agent. */
   agentFds: number;
+  /** A frozen agent holds it, so its number is not free. */
+  isHeldByZombie?: boolean;
   /** Bytes that the disk cannot read now. */
   bad: BadRange | undefined;
 }
@@ -28,6 +30,6 @@ export interface BadRange {
 }
 
 /** Nobody can come to it any more, and its number is free. */
-export function isGone({ paths, writerFd, agentFds }: Inode): boolean {
-  return paths.size === 0 && writerFd === undefined && agentFds === 0;
+export function isGone({ paths, writerFd, agentFds, isHeldByZombie }: Inode): boolean {
+  return paths.size === 0 && writerFd === undefined && agentFds === 0 && isHeldByZombie !== true;
 }

@@ -1,9 +1,10 @@
+import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import type { CheckpointRecord } from "../../logagent/checkpoint/record.ts";
 import type { ManualClock } from "../support/manual-clock.ts";
 import { MemoryDisk } from "../support/memory-disk.ts";
 import { hold } from "../support/violation.ts";
-import { AgentLife } from "./agent-life.ts";
+import { AgentLife, type LifeOptions, type ModelEntry } from "./agent-life.ts";
 import type { Arrivals } from "./arrivals.ts";
 import type { Content } from "./content.ts";
 import { looksRedacted } from "./exceptions.ts";
@@ -11,7 +12,7 @@ import type { Facts } from "./facts.ts";
 import { IMAGE_BORN_NS } from "./file-operations.ts";
 import { noteMissed } from "./findable.ts";
 import type { Looks } from "./looks.ts";
-import type { ModelSink } from "./model-sink.ts";
+import type { SteeredSink } from "./model-sink.ts";
 import { pick } from "./plan.ts";
 import { checkWritten } from "./written-accounts.ts";
 
@@ -22,18 +23,19 @@ export interface LivesOptions {
   readonly facts: Facts;
   readonly looks: Looks;
   readonly arrivals: Arrivals;
-  readonly sink: ModelSink;
+  readonly sink: SteeredSink;
   readonly clock: ManualClock;
   readonly random: Random;
 }
 
 /** One agent after another, on one disk: how each begins and ends, and what one knows of what those before it did. */
-export class Lives {
+export abstract class Lives {
   /** The agent that lives. */
   current: AgentLife | undefined;
+  /** Of the data folder. */
+  protected disk = quickDisk();
   readonly #options: LivesOptions;
   readonly #facts: Facts;
-  readonly #disk = new MemoryDisk();
   #topic = 0;
   /** The entry is new to the agent that lives, and begins at the ends of files. */
   #maySkip = false;
@@ -44,26 +46,20 @@ export class Lives {
   constructor(options: LivesOptions) {
     this.#options = options;
     this.#facts = options.facts;
-    this.#disk.turn = async () => undefined;
   }
 
   /** An agent, if there is none, and its entry. */
   async start(): Promise<void> {
     const { plan, world } = this.#facts;
-    this.current ??= await this.#begin();
-    const { checkpoints, disk, source } = this.current;
-    const path = world.path(plan.glob);
-    if (source === undefined) {
-      this.#options.arrivals.begin(checkpoints.records());
-      this.#maySkip = plan.from === "end" && !checkpoints.wasApplied(path);
-    }
-    disk.isFull = this.#isDiskFull;
-    this.current.addEntry({ path, topic: pick(TOPICS, this.#topic / TOPICS.length), from: plan.from });
+    this.current ??= await this.begin();
+    this.current.disk.isFull = this.#isDiskFull;
+    const topic = pick(TOPICS, this.#topic / TOPICS.length);
+    await this.addEntry(this.current, { path: world.path(plan.glob), topic, from: plan.from });
   }
 
   /** All is written before it ends. */
   async stop(): Promise<void> {
-    await this.#ends(async (life) => {
+    await this.ends(async (life) => {
       await life.stop();
       this.current = undefined;
       this.#options.sink.forget();
@@ -71,17 +67,22 @@ export class Lives {
   }
 
   async die(): Promise<void> {
-    await this.#ends(async (life) => {
+    await this.ends(async (life) => {
       await life.die();
       this.current = undefined;
     });
+  }
+
+  /** The sequence is over. */
+  close(): Promise<void> {
+    return this.die();
   }
 
   /** Its machine goes down with it when `losesUnsynced`. */
   async crash({ losesUnsynced }: { readonly losesUnsynced: boolean }): Promise<void> {
     const { random, sink, arrivals } = this.#options;
     await this.die();
-    if (losesUnsynced) this.#disk.crash({ random });
+    if (losesUnsynced) this.disk.crash({ random });
     for (const parcel of sink.forget()) {
       // Perhaps it arrived, and only its acknowledgement did not.
       if (random.next() < 0.5) arrivals.settles(parcel);
@@ -91,7 +92,7 @@ export class Lives {
   /** The agent goes on without it. */
   async removeEntry({ settles }: { readonly settles: boolean }): Promise<void> {
     if (settles) this.#options.sink.settleAll();
-    await this.#ends((life) => life.removeEntry());
+    await this.ends((life) => life.removeEntry());
   }
 
   async changeTopic(options: { readonly settles: boolean }): Promise<void> {
@@ -111,21 +112,37 @@ export class Lives {
   }
 
   checkWritten(): Promise<void> {
-    return checkWritten(this.#disk.forProcess(), `${this.#facts.world.folder}.c`);
+    return checkWritten(this.disk.forProcess(), `${this.#facts.world.folder}.c`);
   }
 
-  async #ends(end: (life: AgentLife) => Promise<void>): Promise<void> {
+  protected async ends(end: (life: AgentLife) => Promise<void>): Promise<void> {
     this.#facts.isEnding = true;
     if (this.current !== undefined) await end(this.current);
     this.#facts.isEnding = false;
     this.noteMissed();
   }
 
-  async #begin(): Promise<AgentLife> {
-    const { facts, looks, sink, clock, random } = this.#options;
+  protected abstract begin(): Promise<AgentLife>;
+
+  /** It does nothing if the agent has its entry. */
+  protected abstract addEntry(life: AgentLife, entry: ModelEntry): Promise<void>;
+
+  protected sourceBegins({ checkpoints }: AgentLife): void {
+    const { plan, world } = this.#facts;
+    this.#options.arrivals.begin(checkpoints.records());
+    this.#maySkip = plan.from === "end" && !checkpoints.wasApplied(world.path(plan.glob));
+  }
+
+  protected logger(): Logger {
+    return this.#facts.logger(() => this.#facts.isEnding && this.current?.disk.isDead === true);
+  }
+
+  /** An agent whose ids the model hears of. */
+  protected async watchedLife({ sink, clock }: Pick<LifeOptions, "sink" | "clock">): Promise<AgentLife> {
+    const { facts, looks, random } = this.#options;
     const { plan, world } = facts;
     const life = await AgentLife.begin({
-      disk: this.#disk.forProcess(),
+      disk: this.disk.forProcess(),
       clock,
       random,
       sink,
@@ -134,8 +151,8 @@ export class Lives {
       openFilesMax: plan.openFilesMax,
       isWide: plan.isWide,
       looksDuringScan: plan.seed % LOOKS_DURING_SCAN_BELOW,
-      fsCalls: () => looks.calls,
-      logger: facts.logger(() => facts.isEnding && this.current?.disk.isDead === true),
+      activity: () => looks.calls + this.#options.sink.deliveries,
+      logger: this.logger(),
     });
     const { checkpoints } = life;
     const mint = checkpoints.mint.bind(checkpoints);
@@ -173,7 +190,6 @@ export class Lives {
         Object.assign(content, { seen: 0, missed: true });
       }
     };
-    this.#remembers([...checkpoints.records()]);
     return life;
   }
 
@@ -200,10 +216,11 @@ export class Lives {
   }
 
   /** An agent begins, and this is all that it knows. */
-  #remembers(records: readonly CheckpointRecord[]): void {
-    const { world, ids } = this.#facts;
-    // What is not on disk because that was full comes again under another id.
-    if (this.#wasDiskFull) ids.endOthers(records.filter(tells).map(({ id }) => id));
+  protected remembers(records: readonly CheckpointRecord[]): void {
+    const { plan, world, ids } = this.#facts;
+    // What is not on disk because that was full comes again under another id. A transaction would have had its id.
+    if (this.#wasDiskFull && plan.delivery === undefined)
+      ids.endOthers(records.filter(tells).map(({ id }) => id));
     this.#wasDiskFull = this.#isDiskFull;
     this.#facts.knownIds = new Set(records.map(({ id }) => id));
     ids.remembered(this.#facts.knownIds);
@@ -223,6 +240,10 @@ export class Lives {
     }
     noteMissed(this.#facts, records);
   }
+}
+
+export function quickDisk(): MemoryDisk {
+  return Object.assign(new MemoryDisk(), { turn: async () => undefined });
 }
 
 /** Was it made for the file of a content, as the agent tells files apart? */

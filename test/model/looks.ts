@@ -38,6 +38,20 @@ export class Looks implements FsWatcher {
     this.#amid = undefined;
   }
 
+  /** The open files are those of a frozen agent from now on. Returns the function that makes them the living one's again. */
+  setAside(): () => void {
+    const fds = [...this.#fds];
+    for (const [, inode] of fds) Object.assign(inode, { agentFds: 0, isHeldByZombie: true });
+    this.#fds.clear();
+    this.polled();
+    return () => {
+      for (const [fd, inode] of fds) {
+        this.#fds.set(fd, inode);
+        Object.assign(inode, { agentFds: inode.agentFds + 1, isHeldByZombie: false });
+      }
+    };
+  }
+
   /** What is open now is held. */
   polled(): void {
     this.#heldFds = new Set(this.#fds.keys());

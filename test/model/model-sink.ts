@@ -16,6 +16,12 @@ export interface SinkWatcher {
   settles(parcel: Parcel): void;
 }
 
+/** What the operations of a plan do to a destination. */
+export type SteeredSink = Pick<
+  ModelSink,
+  "deliveries" | "parcels" | "settle" | "settleAll" | "reject" | "forget" | "close" | "open"
+>;
+
 const LF = 10;
 
 /** A destination that takes, delays, settles in any order and in parts, refuses for good, or takes nothing: as it is told. */

@@ -54,7 +54,26 @@ const READ_WEIGHTS = { "fail reads": 1, "heal reads": 1 } as const satisfies Rec
 /** Habits of some writers and machines. Each has a part of the sequences. */
 const HABITS = ["sibling", "copy up", "shred", "repeat", "preallocate"] as const;
 
-export type OpKind = keyof typeof WEIGHTS | keyof typeof READ_WEIGHTS | (typeof HABITS)[number];
+/** What may happen to an entry that ships exactly once, beside all else. */
+const ONCE_WEIGHTS = {
+  "ack one": 6,
+  "ack all": 3,
+  "abort transaction": 1,
+  "crash in transaction": 2,
+  "lose session": 1,
+  "lose folder": 1,
+  "back up folder": 1.5,
+  "restore folder": 1,
+  "get successor": 0.7,
+  "wake zombie": 1,
+  "lose positions": 0.3,
+} as const satisfies Record<string, number>;
+
+export type OpKind =
+  | keyof typeof WEIGHTS
+  | keyof typeof READ_WEIGHTS
+  | keyof typeof ONCE_WEIGHTS
+  | (typeof HABITS)[number];
 
 /** One thing that happens. The numbers, each in [0, 1), decide what it happens to: an operation has no other chance. */
 export interface Op {
@@ -82,6 +101,8 @@ export interface Plan {
   readonly openFilesMax: number;
   /** The task takes the short cuts for many files. Its file system is ext4, and not overlayfs. */
   readonly isWide: boolean;
+  /** Absent: at least once. */
+  readonly delivery?: "exactly-once";
   readonly ops: readonly Op[];
 }
 
@@ -106,6 +127,14 @@ const OPS_MAX = 100;
 const READS = { seed: 2_000_000_011, weights: READ_WEIGHTS, share: 0.25, ofOps: 0.12 };
 
 const SEED_OF_HABIT = 3_000_000_019;
+
+const ONCE = { seed: 4_000_000_007, weights: ONCE_WEIGHTS, share: 1, ofOps: 0.35 };
+
+/** The plan of the same seed, for an entry that ships exactly once. */
+export function exactlyOncePlanOf(seed: number): Plan {
+  const plan = planOf(seed);
+  return { ...plan, delivery: "exactly-once", ops: woven(plan.ops, seed, ONCE) };
+}
 
 export function planOf(seed: number): Plan {
   const random = seededRandom(seed);

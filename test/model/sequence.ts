@@ -9,9 +9,12 @@ import { Facts } from "./facts.ts";
 import { addImage, FILE_OPERATIONS } from "./file-operations.ts";
 import { checkEnd, checkOrderOfLanes, checkOthersOfBad, checkTwins } from "./laws.ts";
 import { checkAccount, checkLetGo } from "./laws-of-moments.ts";
-import { Lives } from "./lives.ts";
+import type { Lives } from "./lives.ts";
 import { Looks } from "./looks.ts";
-import { ModelSink } from "./model-sink.ts";
+import { ModelSink, type SteeredSink } from "./model-sink.ts";
+import { ModelLog } from "./once/model-log.ts";
+import { OnceLives } from "./once/once-lives.ts";
+import { PlainLives } from "./plain-lives.ts";
 import { ENOUGH, type Op, type OpKind, type Plan, pick } from "./plan.ts";
 import { watchFs } from "./watched-fs.ts";
 import { World } from "./world.ts";
@@ -53,7 +56,7 @@ export class Sequence {
   readonly #random: Random;
   readonly #looks: Looks;
   readonly #arrivals: Arrivals;
-  readonly #sink: ModelSink;
+  readonly #sink: SteeredSink;
   readonly #lives: Lives;
 
   constructor(plan: Plan, folder: string) {
@@ -65,9 +68,13 @@ export class Sequence {
     this.facts = facts;
     this.#looks = new Looks(facts, { letGo: (content) => this.#letGo(content) });
     this.#arrivals = new Arrivals(facts);
-    this.#sink = new ModelSink(this.#arrivals);
-    const [looks, arrivals, sink, random] = [this.#looks, this.#arrivals, this.#sink, this.#random];
-    this.#lives = new Lives({ facts, looks, arrivals, sink, clock, random });
+    const [looks, arrivals, random] = [this.#looks, this.#arrivals, this.#random];
+    const sink =
+      plan.delivery === undefined ? new ModelSink(arrivals) : new ModelLog(facts, arrivals, random);
+    const parts = { facts, looks, arrivals, clock, random };
+    this.#sink = sink;
+    this.#lives =
+      sink instanceof ModelLog ? new OnceLives({ ...parts, sink }) : new PlainLives({ ...parts, sink });
     watchFs(looks);
   }
 
@@ -85,11 +92,13 @@ export class Sequence {
     for (const op of ops) {
       history.push(op.kind);
       await this.#apply(op);
+      if (this.#lives instanceof OnceLives) await this.#lives.current?.rest();
       this.#lives.noteMissed();
       this.#checkMoment();
       if (this.#lives.current === undefined) await this.#lives.checkWritten();
     }
     await this.#finish();
+    if (this.#lives instanceof OnceLives) await this.#lives.checkAtRest(() => this.#finish());
     await this.#lives.checkWritten();
     checkOrderOfLanes(this.facts, this.#arrivals.all);
     checkEnd(this.facts);
@@ -98,7 +107,7 @@ export class Sequence {
 
   async close(): Promise<void> {
     this.#looks.interruptNoMore();
-    await this.#lives.die();
+    await this.#lives.close();
     watchFs(undefined);
     this.facts.world.close();
   }
@@ -146,6 +155,7 @@ export class Sequence {
       case "open topic":
         return sink.open();
       default:
+        if (lives instanceof OnceLives) return lives.apply(op);
         throw new Error(`no operation ${op.kind}`);
     }
   }
@@ -193,6 +203,7 @@ export class Sequence {
     this.#lives.fillDisk(false);
     await this.#lives.start();
     this.#sink.open();
+    if (this.#lives instanceof OnceLives) await this.#lives.untilSession();
     if (world.inodes.some(({ bad }) => bad !== undefined)) {
       await this.#untilQuiet(QUIET_STEPS_OF_WAITS);
       checkOthersOfBad(this.facts);
@@ -224,6 +235,8 @@ export class Sequence {
 
   #checkMoment(): void {
     this.facts.rethrow();
+    // What a fenced agent believes reaches nobody before it is merged with the positions.
+    if (this.#sink instanceof ModelLog && !this.#sink.hasSession) return;
     if (this.#lives.current !== undefined) checkAccount(this.facts, this.#lives.current);
   }
 }

@@ -1,0 +1,118 @@
+import type { CheckpointRecord } from "../../../logagent/checkpoint/record.ts";
+import { hold } from "../../support/violation.ts";
+import type { Facts } from "../facts.ts";
+import { mayComeTwice, timesWritten } from "./exceptions.ts";
+import type { Lines } from "./model-producer.ts";
+
+interface Commit {
+  readonly id: string;
+  readonly from: number;
+  readonly to: number;
+  readonly bytes: Buffer;
+  /** Its position has vanished from the topic, and none has taken its place. Only a data folder can know of it. */
+  isUnproven: boolean;
+}
+
+/** What a reader with read_committed has seen, and the laws about that and about the positions. */
+export class CommitLaws {
+  readonly #facts: Facts;
+  readonly #positions: ReadonlyMap<string, Buffer>;
+  #commits: Commit[] = [];
+
+  constructor(facts: Facts, positions: ReadonlyMap<string, Buffer>) {
+    this.#facts = facts;
+    this.#positions = positions;
+  }
+
+  /** The ids under which something is committed. */
+  get ids(): readonly string[] {
+    return this.#commits.map(({ id }) => id);
+  }
+
+  /** The positions of this transaction are in the topic already. */
+  committed(parcels: readonly Lines[]): void {
+    const { ids, world } = this.#facts;
+    for (const { file, from, to, bytes } of parcels)
+      this.#enter({ id: file.id, from, to, bytes, isUnproven: false });
+    const offsets = this.#offsets();
+    for (const [id, to] of new Map(parcels.map(({ file, to }) => [file.id, to])))
+      hold(
+        "lines are committed with their position",
+        offsets.get(id) === to,
+        () => `${id} to ${to}: ${offsets.get(id)}`,
+      );
+    for (const [id, offset] of offsets) {
+      const isSettled =
+        offset === 0 || ids.contentsOf(id, world.contents).some(({ settled }) => settled.has(0, offset));
+      hold("a position says only what is committed", isSettled, () => `${id}: ${offset}`);
+    }
+    for (const commit of this.#commits) {
+      const offset = offsets.get(commit.id);
+      if (offset === undefined) continue;
+      commit.isUnproven &&= offset < commit.to;
+      hold(
+        "a position says all that is committed",
+        commit.isUnproven || offset >= commit.to,
+        () => `${commit.id} to ${commit.to}: ${offset}`,
+      );
+    }
+  }
+
+  positionsVanished(): void {
+    for (const commit of this.#commits) commit.isUnproven = true;
+  }
+
+  /**
+   * A session begins with this cache. A commit that neither the topic nor the cache knows has left no trace that an agent could read.
+   * So its lines may come again.
+   */
+  sessionBegins(cache: Iterable<CheckpointRecord>): void {
+    const offsets = new Map([...cache].map(({ id, offset }) => [id, offset]));
+    this.#commits = this.#commits.filter(
+      ({ id, to, isUnproven }) => !isUnproven || to <= (offsets.get(id) ?? 0),
+    );
+  }
+
+  /** At rest, a start from the topic alone would be as good as one from the checkpoints. */
+  checkMirrored(records: Iterable<CheckpointRecord>): void {
+    const text = (offsets: Iterable<readonly [string, number]>) => [...offsets].map(String).sort().join(" ");
+    const [topic, cache] = [text(this.#offsets()), text([...records].map(({ id, offset }) => [id, offset]))];
+    hold("the topic has what the checkpoints have", topic === cache, () => `${topic} and ${cache}`);
+  }
+
+  #enter(commit: Commit): void {
+    const { id, from, to } = commit;
+    for (const other of this.#commits) {
+      const [begin, end] = [Math.max(from, other.from), Math.min(to, other.to)];
+      if (begin >= end) continue;
+      const bytes = commit.bytes.subarray(begin - from, end - from);
+      const before = this.#commits.filter(
+        (one) => one.from <= begin && bytes.equals(one.bytes.subarray(begin - one.from, end - one.from)),
+      );
+      const told = () =>
+        `${id}:${begin} to ${end} after ${before.map((one) => `${one.id}:${one.from}`).join(", ")}`;
+      hold("an id has each offset once", other.id !== id, told);
+      const holders = this.#facts.world.contents.filter((content) => content.holds(bytes, begin));
+      hold(
+        "a reader sees each line once",
+        before.length < timesWritten(holders) || mayComeTwice(holders, this.#facts),
+        told,
+      );
+    }
+    this.#commits.push(commit);
+  }
+
+  /** By id. It reads the format by itself, as docs/file-formats.md describes it. */
+  #offsets(): ReadonlyMap<string, number> {
+    const offsets = new Map<string, number>();
+    for (const value of this.#positions.values()) {
+      const { file } = JSON.parse(`${value}`) as {
+        readonly file?: { readonly id: string; readonly offset: number };
+      };
+      if (file === undefined) continue;
+      hold("a content has one position", !offsets.has(file.id), () => file.id);
+      offsets.set(file.id, file.offset);
+    }
+    return offsets;
+  }
+}
