@@ -19,6 +19,8 @@ export class Content {
   cutAt = 0;
   /** From here on it could not be read: of what is there the agent knows no more than the size. */
   unreadFrom: number | undefined;
+  /** There was a time when a read of it failed. */
+  wasUnreadable = false;
   /** There was a time when nobody could have found it: what the agent had not seen of it may be gone. */
   missed = false;
   /** There was a time when the agent could not have held it. */

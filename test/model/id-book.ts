@@ -89,6 +89,11 @@ export class IdBook {
     for (const id of this.#ids.keys()) if (!known.includes(id)) this.#ended.add(id);
   }
 
+  /** An id that was ended is in use again. */
+  resume(id: string): void {
+    this.#ended.delete(id);
+  }
+
   /** The agent does not know that anything was sent beyond `to`: what it saw last was not yet on disk when it died. */
   forget(id: string, to: number): void {
     const facts = this.#ids.get(id);

@@ -38,7 +38,7 @@ export abstract class Lives {
   readonly #facts: Facts;
   #topic = 0;
   /** The entry is new to the agent that lives, and begins at the ends of files. */
-  #maySkip = false;
+  protected maySkip = false;
   #isDiskFull = false;
   /** Now, or since the agent that lives began. */
   #wasDiskFull = false;
@@ -130,7 +130,7 @@ export abstract class Lives {
   protected sourceBegins({ checkpoints }: AgentLife): void {
     const { plan, world } = this.#facts;
     this.#options.arrivals.begin(checkpoints.records());
-    this.#maySkip = plan.from === "end" && !checkpoints.wasApplied(world.path(plan.glob));
+    this.maySkip = plan.from === "end" && !checkpoints.wasApplied(world.path(plan.glob));
   }
 
   protected logger(): Logger {
@@ -210,7 +210,7 @@ export abstract class Lives {
 
   /** It is read from `offset` on: it was there before the entry. */
   #skipped(content: Content, offset: number): void {
-    hold("only what was there before the entry is skipped", this.#maySkip, () => `${content} to ${offset}`);
+    hold("only what was there before the entry is skipped", this.maySkip, () => `${content} to ${offset}`);
     content.noteSent(0, offset);
     content.noteSettled(0, offset);
   }

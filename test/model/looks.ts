@@ -118,6 +118,7 @@ export class Looks implements FsWatcher {
     if (position < bad.from) return bad.from - position;
     // What is compared are hashes of many bytes: of those before it nothing is known either.
     content.unreadFrom = 0;
+    content.wasUnreadable = true;
     throw new CodedError("EIO", "EIO: i/o error, read");
   }
 

@@ -1,7 +1,7 @@
 import type { CheckpointRecord } from "../../../logagent/checkpoint/record.ts";
 import { hold } from "../../support/violation.ts";
 import type { Facts } from "../facts.ts";
-import { mayComeTwice, timesWritten } from "./exceptions.ts";
+import { isCopyOfVanished, isCopyUnread, timesWritten } from "./exceptions.ts";
 import type { Lines } from "./model-producer.ts";
 
 interface Commit {
@@ -17,6 +17,8 @@ interface Commit {
 export class CommitLaws {
   readonly #facts: Facts;
   readonly #positions: ReadonlyMap<string, Buffer>;
+  /** The ids whose position has ever said that their file was cut. */
+  readonly #cutIds = new Set<string>();
   #commits: Commit[] = [];
 
   constructor(facts: Facts, positions: ReadonlyMap<string, Buffer>) {
@@ -93,11 +95,9 @@ export class CommitLaws {
         `${id}:${begin} to ${end} after ${before.map((one) => `${one.id}:${one.from}`).join(", ")}`;
       hold("an id has each offset once", other.id !== id, told);
       const holders = this.#facts.world.contents.filter((content) => content.holds(bytes, begin));
-      hold(
-        "a reader sees each line once",
-        before.length < timesWritten(holders) || mayComeTwice(holders, this.#facts),
-        told,
-      );
+      const isCutUnknown = before.every((one) => !this.#cutIds.has(one.id));
+      const isExcused = isCopyUnread(holders) || (isCutUnknown && isCopyOfVanished(holders, this.#facts));
+      hold("a reader sees each line once", before.length < timesWritten(holders) || isExcused, told);
     }
     this.#commits.push(commit);
   }
@@ -107,11 +107,12 @@ export class CommitLaws {
     const offsets = new Map<string, number>();
     for (const value of this.#positions.values()) {
       const { file } = JSON.parse(`${value}`) as {
-        readonly file?: { readonly id: string; readonly offset: number };
+        readonly file?: { readonly id: string; readonly offset: number; readonly cutBy?: string };
       };
       if (file === undefined) continue;
       hold("a content has one position", !offsets.has(file.id), () => file.id);
       offsets.set(file.id, file.offset);
+      if (file.cutBy !== undefined) this.#cutIds.add(file.id);
     }
     return offsets;
   }

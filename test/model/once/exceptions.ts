@@ -10,6 +10,16 @@ export function timesWritten(holders: readonly Content[]): number {
   return Math.max(1, holders.filter(({ isCopy }) => !isCopy).length);
 }
 
-export function mayComeTwice(_holders: readonly Content[], _facts: Facts): boolean {
-  return false;
+/** A copy that can't be read shows only its size. So does a generation that was written and rotated between two looks. */
+export function isCopyUnread(holders: readonly Content[]): boolean {
+  return holders.some(({ isCopy, wasUnreadable }) => isCopy && wasUnreadable);
+}
+
+/**
+ * A file is copied and emptied, and leaves its path before an agent has kept a note of that. A file that is deleted, and whose successor
+ * gets the same bytes and is rotated, leaves the same traces.
+ */
+export function isCopyOfVanished(holders: readonly Content[], { world }: Facts): boolean {
+  const hasLeft = ({ isCopy, isCut, inode, lane }: Content) => !isCopy && isCut && world.at(lane) !== inode;
+  return holders.some(({ isCopy }) => isCopy) && holders.some(hasLeft);
 }

@@ -73,7 +73,9 @@ export class ModelLog implements SteeredSink {
   /** What a fenced agent sends reaches no reader, so the laws of arrivals do not judge it. */
   delivered(producer: ModelProducer, parcel: Lines): void {
     this.deliveries += 1;
-    if (producer === this.#holder) this.#arrivals.delivered(parcel, parcel.bytes);
+    if (producer !== this.#holder) return;
+    this.#facts.ids.resume(parcel.file.id);
+    this.#arrivals.delivered(parcel, parcel.bytes);
   }
 
   /** One stage. A transaction that begins takes the parcels up to this index. */

@@ -71,8 +71,8 @@ export class ModelProducer implements TransactionalSink {
       await untilAborted(new Promise(() => undefined), options);
     const bytes = Buffer.from(spans.bytes.subarray(from - base, to - base));
     const parcel = { topic, file, from, to, lines: count, bytes, isRefused: false };
-    this.parcels.push(parcel);
     this.#log.delivered(this, parcel);
+    this.parcels.push(parcel);
   }
 
   stage(changes: StagedChanges): void {

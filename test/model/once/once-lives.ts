@@ -19,6 +19,7 @@ const LAST_LOSS_EVERY = 3;
 interface Zombie {
   readonly once: OnceLife;
   readonly disk: MemoryDisk;
+  readonly maySkip: boolean;
   readonly takeFilesBack: () => void;
 }
 
@@ -140,8 +141,8 @@ export class OnceLives extends Lives {
     const life = await this.watchedLife({ sink: producer, clock });
     const onSource = () => {
       const records = [...life.checkpoints.records()];
-      // An id that no reader has seen and no agent knows may be replaced.
-      facts.ids.endOthers([...log.laws.ids, ...records.map(({ id }) => id)]);
+      // An id that no reader has seen may be replaced.
+      facts.ids.endOthers(log.laws.ids);
       this.#isInformed = log.hasSession;
       this.remembers(records);
       this.sourceBegins(life);
@@ -178,7 +179,7 @@ export class OnceLives extends Lives {
     if (once === undefined || this.#zombie !== undefined || !log.hasSession) return;
     once.parts.clock.freeze();
     log.left(once.parts.producer);
-    this.#zombie = { once, disk: this.disk, takeFilesBack: looks.setAside() };
+    this.#zombie = { once, disk: this.disk, maySkip: this.maySkip, takeFilesBack: looks.setAside() };
     this.disk = hasFolder ? await this.#copyOf(this.disk) : quickDisk();
     this.#forgetAgent();
     this.current = undefined;
@@ -197,6 +198,7 @@ export class OnceLives extends Lives {
     this.#options.sink.producer = producer;
     this.current = life;
     this.disk = zombie.disk;
+    this.maySkip = zombie.maySkip;
     zombie.takeFilesBack();
     this.#options.facts.knownIds = new Set([...life.checkpoints.records()].map(({ id }) => id));
     clock.thaw();
