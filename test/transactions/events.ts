@@ -74,11 +74,7 @@ export const EVENTS = {
   },
   "a broker is away": {
     weight: 1,
-    act(world) {
-      const node = world.dice.pick(NODES);
-      world.nodesAway.add(node);
-      afterSpell(world, () => world.nodesAway.delete(node));
-    },
+    act: (world) => world.takeAway(world.dice.pick(NODES), world.dice.below(world.dice.pick(SPELLS_MS))),
   },
   "a partition lacks replicas": {
     weight: 1,

@@ -14,12 +14,18 @@ const MISHAPS = [
   "request swallowed",
   "request late",
   "request late, and cut off",
+  "request held, and cut off",
   "request repeated",
   "answer lost",
+  "answer lost with its broker",
   "answer swallowed",
   "answer late",
 ] as const;
 const LATE_MS = [20, 100, 400, 1_500, 5_000];
+/** The longer one outlasts the agent's patience with a commit. */
+const AWAY_MS = [500, 20_000];
+/** The chance that a held request arrives right behind a Produce, where it does the most harm. */
+const RELEASE = 0.25;
 
 export interface Client {
   /** Each process has a name of its own for the cluster. */
@@ -106,16 +112,19 @@ class Link extends EventEmitter {
     const mishap = this.#mishapOf(frame);
     const lateMs = mishap === undefined ? 0 : dice.below(dice.pick(LATE_MS));
     if (mishap !== undefined) world.note(mishap, () => `${this.#client.host} ${nameOf(frame)}, ${lateMs} ms`);
-    if (mishap === "request lost" || mishap === "request late, and cut off") this.#fail("ECONNRESET");
+    if (mishap === "request lost" || mishap?.endsWith("cut off")) this.#fail("ECONNRESET");
     this.#isSevered ||= mishap === "request swallowed";
     if (mishap === "request lost" || mishap === "request swallowed") return;
     if (mishap === "request repeated") timeline.after(lateMs, () => this.#serve(frame));
     const delayMs = world.latencyMs() + (mishap?.startsWith("request late") ? lateMs : 0);
     this.#lastRequestAtMs = Math.max(this.#lastRequestAtMs, timeline.nowMs + delayMs);
     timeline.after(this.#lastRequestAtMs - timeline.nowMs, () => {
+      if (mishap === "request held, and cut off") return void world.heldRequests.push(() => this.#serve(frame));
       const served = this.#serve(frame);
+      if (nameOf(frame) === "Produce" && dice.chance(RELEASE)) world.heldRequests.shift()?.();
+      if (mishap === "answer lost with its broker") world.takeAway(this.#node, dice.pick(AWAY_MS));
       this.#isMute ||= mishap === "answer swallowed";
-      if (served === undefined || mishap === "answer lost") this.#fail("ECONNRESET");
+      if (served === undefined || mishap?.startsWith("answer lost")) this.#fail("ECONNRESET");
       else if (!this.#isMute)
         this.#answer(served.frame, served.waitMs + (mishap === "answer late" ? lateMs : 0));
     });

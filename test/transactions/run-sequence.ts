@@ -77,6 +77,7 @@ async function recover(world: World, agents: Agents): Promise<void> {
   const { dice, cluster, files } = world;
   world.note("faults end");
   world.weather = CALM;
+  for (const arrive of world.heldRequests.splice(0)) arrive();
   await pass(world, SPELL_MAX_MS);
   for (const identity of identitiesOf(world)) {
     const survivor = dice.pick(agents.of(identity));

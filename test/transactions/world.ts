@@ -30,6 +30,8 @@ export class World {
   readonly files: readonly LogFile[];
   readonly commits: Commits;
   readonly nodesAway = new Set<number>();
+  /** Each makes a request arrive that a proxy has held back. */
+  readonly heldRequests: (() => void)[] = [];
   /** How often each thing has happened. */
   readonly counts = new Map<string, number>();
   weather = CALM;
@@ -62,6 +64,11 @@ export class World {
 
   latencyMs(): number {
     return 1 + this.dice.below(this.#latencyMaxMs);
+  }
+
+  takeAway(node: number, forMs: number): void {
+    this.nodesAway.add(node);
+    this.timeline.after(forMs, () => this.nodesAway.delete(node));
   }
 
   note(what: string, detail?: () => string): void {
