@@ -102,6 +102,57 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
     await finish(bed, second, () => ["the first half", ", and the rest", ...bed.written]);
   });
 
+  test("ships nothing of a copy that has less than was committed", async () => {
+    await using bed = new ExactlyOnceBed();
+    const first = await shipSome(bed);
+    bed.write(100);
+    copyFileSync(bed.path(), bed.path("app.log.1"));
+    bed.write();
+    await bed.arrived();
+    await first.stop();
+    truncateSync(bed.path());
+    bed.setFolder("data");
+    await finish(bed, await shipSome(bed));
+  });
+
+  test("takes a file that has lost its end for another file, as the manual says", async () => {
+    await using bed = new ExactlyOnceBed();
+    bed.write(100);
+    const size = readFileSync(bed.path()).length;
+    await (await shipSome(bed)).stop();
+    truncateSync(bed.path(), size);
+    await bed.start();
+    await bed.arrived([...bed.written, ...bed.written.slice(0, 100)]);
+  });
+
+  test("goes on in a container's log whose other stream is in the middle of a line", async () => {
+    await using bed = new ExactlyOnceBed();
+    const row = (text: string) => appendFileSync(bed.path(), `2030-01-01T00:00:00.000000000Z ${text}\n`);
+    const fields = { container: "cri", format: "raw", partialLineTimeoutMs: 100 } as const;
+    row("stdout P a");
+    row("stderr F b");
+    const first = await bed.start(fields);
+    await eventually(() => assert.deepEqual(bed.broker.lines("t").toSorted(), ["a", "b"]));
+    const before = bed.broker.lines("t");
+    await first.stop();
+    bed.setFolder("data");
+    row("stdout F c");
+    await bed.start(fields);
+    await bed.arrived([...before, "c"]);
+  });
+
+  test("does not ship a group of lines again that has grown since its commit", async () => {
+    await using bed = new ExactlyOnceBed();
+    const fields = { multiline: { continuation: "^ ", timeoutMs: 100 } } as Partial<FileEntry>;
+    writeFileSync(bed.path(), "head\n");
+    const first = await bed.start(fields);
+    await bed.arrived(["head"]);
+    await first.stop();
+    bed.setFolder("data");
+    appendFileSync(bed.path(), " late\n");
+    await finish(bed, await bed.start(fields), () => ["head", " late", ...bed.written]);
+  });
+
   test("does not ship lines that an earlier filter has left out", async () => {
     await using bed = new ExactlyOnceBed();
     bed.write();
@@ -235,6 +286,15 @@ suite("An exactly-once entry, while its agent runs", { concurrency: true }, () =
     answer.resolve();
     await finish(bed, agent);
     assert.equal(bed.broker.fences, 2);
+  });
+
+  test("hands its file to another entry that comes first", async () => {
+    await using bed = new ExactlyOnceBed();
+    const agent = await shipSome(bed);
+    agent.apply({ path: bed.path("*.log") }, {});
+    bed.write();
+    await eventually(() => assert.equal(agent.supervisor.statuses[1]?.openFiles, 1));
+    await finish(bed, agent);
   });
 
   test("goes on under another identity", async () => {
