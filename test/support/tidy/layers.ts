@@ -23,7 +23,7 @@ const AGENT_STEPS: readonly (readonly string[])[] = [
   ["checkpoint"],
   ["source", "sink", "audit"],
   ["task", "status", "memory", "own", "questions"],
-  ["messages"],
+  ["messages", "positions"],
   ["journal", "syslog"],
   ["config"],
   ["identity"],
