@@ -29,7 +29,10 @@ export function listChecks(
   const check: EntryCheck = (entry) => {
     const { entry: filled, refusal, warnings = [] } = fillEntry(entry, variables, options);
     if (refusal !== undefined) return { refusal };
-    const findings: readonly EntryFinding[] = [...findingsOf(filled), { refusal: deliveryRefusal(filled, sink) }];
+    const findings: readonly EntryFinding[] = [
+      ...findingsOf(filled),
+      { refusal: deliveryRefusal(filled, sink) },
+    ];
     const refused = findings.find((finding) => finding.refusal !== undefined)?.refusal;
     const isSame = filled.path === entry.path;
     return {
