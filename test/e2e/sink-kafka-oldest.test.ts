@@ -6,6 +6,7 @@ import { consumeAll } from "../support/consume.ts";
 import { type OldestKafka, startOldestKafka } from "../support/oldest-kafka.ts";
 import { eventually } from "../support/process.ts";
 import { openClient, putConfig, type SceneAgent, startAgent, startLogstore } from "../support/scene.ts";
+import { transactionContract } from "./transaction-contract.ts";
 
 const PATIENCE = { timeoutMs: 40_000, intervalMs: 250 };
 /** These places and values are those of a RecordBatch of version 2. */
@@ -47,6 +48,8 @@ suite("an agent that ships to Kafka 2.1", () => {
     ]);
   });
   after(() => stack.disposeAsync());
+
+  suite("KafkaTransactionLog", () => transactionContract(async () => kafka.brokers, { isVersion2: false }));
 
   test("creates the topic, and sends batches with zstd and a producer id", async () => {
     const lines = Array.from({ length: 2_000 }, (_, index) => `line ${index} of a file that compresses well`);

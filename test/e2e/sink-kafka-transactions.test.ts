@@ -91,6 +91,14 @@ suite("KafkaTransactionLog", () => {
     assert.deepEqual(await bed.positions(), { "a/file": "one" });
   });
 
+  test("names the cure for a cluster that can't make its transaction log", async (t) => {
+    await using bed = await TransactionBed.start(await brokers());
+    intercept(t, async (api, _body, send) =>
+      api.name === "FindCoordinator" ? { errorCode: CODES.COORDINATOR_NOT_AVAILABLE } : send(),
+    );
+    await assert.rejects(bed.log.fence(soon()), /needs a lower transaction.state.log.replication.factor/);
+  });
+
   test("loses its session with the positions topic, and creates that again", async () => {
     await using bed = await TransactionBed.start(await brokers());
     const producer = await bed.fence();

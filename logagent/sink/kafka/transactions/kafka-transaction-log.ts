@@ -32,7 +32,7 @@ export class KafkaTransactionLog extends KafkaDestination implements Transaction
   readonly #deps: SinkDeps;
   #producer: KafkaProducer | undefined;
   /** Where the positions ended after the last fencing. It is kept until they are read. */
-  #fencedAt: { readonly cluster: Cluster; readonly end: number } | undefined;
+  #fencedAt: { readonly positions: PositionsTopic; readonly end: number } | undefined;
 
   constructor(kafka: KafkaOptions, options: TransactionLogOptions, deps: SinkDeps) {
     super(kafka, deps);
@@ -77,7 +77,7 @@ export class KafkaTransactionLog extends KafkaDestination implements Transaction
     try {
       await producer.put([PROBE]);
       const reader = new PositionsReader({ cluster, target: positions.target, deps, signal });
-      this.#fencedAt = { cluster, end: await reader.offsetOf("end") };
+      this.#fencedAt = { positions, end: await reader.offsetOf("end") };
     } catch (error) {
       await producer.retire({ signal });
       throw errorCode(error) === "TOPIC_AUTHORIZATION_FAILED" ? missingRights(options.positionsTopic) : error;
@@ -93,9 +93,12 @@ export class KafkaTransactionLog extends KafkaDestination implements Transaction
   async #read(prefix: Uint8Array, signal: AbortSignal): Promise<readonly StoredPosition[]> {
     const { cluster } = this;
     const { target } = await this.#openPositions(cluster, signal);
-    if (this.#producer?.isAlive === false) await this.#producer.retire({ signal });
+    if (this.#producer?.isAlive === false) {
+      this.#fencedAt = undefined;
+      await this.#producer.retire({ signal });
+    }
     const reader = new PositionsReader({ cluster, target, deps: this.#deps, signal });
-    const found = await reader.read(prefix, this.#fencedAt?.cluster === cluster ? this.#fencedAt.end : 0);
+    const found = await reader.read(prefix, this.#fencedAt?.positions.isCurrent ? this.#fencedAt.end : 0);
     this.#fencedAt = undefined;
     return found;
   }

@@ -57,10 +57,14 @@ export class PositionsTopic {
     return new PositionsTopic(parts, Math.min(batchBytesMax, BATCH_BYTES_MAX));
   }
 
+  /** False: another topic has its name now. */
+  get isCurrent(): boolean {
+    return this.#cluster.leaderOf(this.target)?.topicId === this.#topicId;
+  }
+
   /** After a write, which may have failed: has the topic gone, and all positions with it? */
   lossAfter(failure: unknown): ProducerLost | undefined {
-    const isSame = this.#cluster.leaderOf(this.target)?.topicId === this.#topicId;
-    if (isSame && !GONE.includes(errorCode(failure))) return undefined;
+    if (this.isCurrent && !GONE.includes(errorCode(failure))) return undefined;
     return new ProducerLost(
       "UNKNOWN_TOPIC_OR_PARTITION",
       `The positions topic ${this.target.topic} was deleted`,
