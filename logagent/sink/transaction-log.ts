@@ -1,4 +1,5 @@
 import { CodedError } from "../../base/errors.ts";
+import type { Abortable } from "../../base/until-aborted.ts";
 import type { Batch, Destination, SendTarget } from "./destination.ts";
 
 /** A destination that writes lines and positions in one transaction. It keeps producer ids, epochs and sequences to itself. */
@@ -7,12 +8,12 @@ export interface TransactionLog extends Omit<Destination, "identify" | "send"> {
    * Makes sure of the positions topic, fences every former producer of this id, and ends its open transaction.
    * Rejects with DeliveryError while it cannot: ask again after a back-off.
    */
-  fence(options: Cancellable): Promise<Producer>;
+  fence(options: Abortable): Promise<Producer>;
   /**
    * The last committed value of each key that begins with `prefix`, up to the end that the log has at the call. Deleted keys
    * are left out. It fences nobody, and waits for transactions that are open before that end. Rejects with DeliveryError.
    */
-  read(prefix: Uint8Array, options: Cancellable): Promise<readonly StoredPosition[]>;
+  read(prefix: Uint8Array, options: Abortable): Promise<readonly StoredPosition[]>;
 }
 
 export interface TransactionLogOptions {
@@ -42,16 +43,12 @@ export interface Producer {
    * Call it when every `send` and `put` has resolved. Resolves once the transaction is committed. Without an answer it asks again.
    * After a DeliveryError the transaction is surely not committed, and `abort` is next. After ProducerLost the outcome is unknown.
    */
-  commit(options: Cancellable): Promise<void>;
+  commit(options: Abortable): Promise<void>;
   /**
    * Waits for the sends that are on their way, and resolves once nothing of this transaction can be committed, not even by a
    * request that arrives late. Then the next one may begin. It never rejects with DeliveryError.
    */
-  abort(options: Cancellable): Promise<void>;
-}
-
-export interface Cancellable {
-  readonly signal: AbortSignal;
+  abort(options: Abortable): Promise<void>;
 }
 
 export interface StoredPosition {

@@ -18,7 +18,7 @@ export function keyOf({ topic, partition }: SendTarget): string {
 export class AddedPartitions {
   readonly #coordinator: Coordinator;
   readonly #transactor: Transactor;
-  readonly #added = new Map<string, SendTarget>();
+  readonly #added = new Set<string>();
   #gathered: Gathered | undefined;
 
   constructor(coordinator: Coordinator, transactor: Transactor) {
@@ -40,14 +40,13 @@ export class AddedPartitions {
         code,
         `Cannot add partition ${target.partition} of topic ${target.topic} to a transaction`,
       );
-      this.#added.set(key, target);
+      this.#added.add(key);
     }
   }
 
-  /** Resolves only if the transaction is still open, and its epoch is still ours. */
-  async confirm(): Promise<void> {
-    const targets = [...this.#added.values().take(1)];
-    const [code = CODES.INVALID_TXN_STATE] = (await this.#request(targets)).values();
+  /** Adds a partition, known or not. It resolves only if the epoch is still ours, and then the transaction is open. */
+  async confirm(target: SendTarget): Promise<void> {
+    const [code = CODES.INVALID_TXN_STATE] = (await this.#request([target])).values();
     this.#coordinator.check(code, "Cannot abort a transaction");
   }
 

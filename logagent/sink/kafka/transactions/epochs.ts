@@ -4,14 +4,11 @@ import { ProducerLost } from "../../transaction-log.ts";
 import { CODES } from "../outcomes.ts";
 import type { Transactor } from "../protocol/transactions.ts";
 import { END_TRANSACTION, END_TRANSACTION_2 } from "../protocol/transactions.ts";
-import type { AddedPartitions } from "./added-partitions.ts";
 import type { Coordinator } from "./coordinator.ts";
 import { Patience } from "./patience.ts";
 
 /** So long a silent coordinator is asked again. Then the session is lost, and the positions tell the outcome. */
 const END_PATIENCE_MS = 15_000;
-/** A broker that gets a batch before the last markers are written tries again after `add.partitions.to.txn.retry.backoff.ms`. */
-const BROKER_BACKOFF_MS = 20;
 
 type Ending = Transactor & { readonly isCommit: boolean };
 
@@ -24,7 +21,7 @@ export class Epochs {
   readonly #deps: SinkDeps;
   #current: Transactor;
   /** The last EndTxn of version 2, while its markers may not be written. */
-  #unsettled: { readonly request: Ending; readonly askedAtMs: number } | undefined;
+  #unsettled: Ending | undefined;
 
   constructor(
     first: Transactor,
@@ -48,7 +45,7 @@ export class Epochs {
   async abort(signal: AbortSignal): Promise<void> {
     await this.#insist(async () => {
       // The coordinator calls a producer fenced that aborts before the last markers are written.
-      this.#coordinator.check(await this.#askUnsettled(), "Cannot abort a transaction");
+      await this.#requireMarkers();
       await this.#end(false);
     }, signal);
   }
@@ -57,8 +54,8 @@ export class Epochs {
    * Aborts before version 2, where a batch may still be on its way. The markers of a plain abort have the old epoch, so a late
    * batch would hang, or be committed with the next transaction (KAFKA-14053). Fencing ourselves gives them a new one.
    */
-  async abortByFencing(partitions: AddedPartitions, signal: AbortSignal): Promise<void> {
-    await this.#insist(() => partitions.confirm(), signal);
+  async abortByFencing(confirmOpen: () => Promise<void>, signal: AbortSignal): Promise<void> {
+    await this.#insist(confirmOpen, signal);
     const { id, producerId, epoch } = this.#current;
     const next = await this.#insist(() => this.#coordinator.nextEpoch(), signal);
     // One epoch goes to the abort, and one to us. Any further one may have been a successor's.
@@ -70,32 +67,17 @@ export class Epochs {
     this.#current = { id, ...next };
   }
 
-  /** Asking for the last markers is quicker than the broker's own wait for them, if the coordinator is near. Never rejects. */
-  async awaitMarkers(): Promise<void> {
-    const { clock } = this.#deps;
-    while (
-      this.#unsettled !== undefined &&
-      clock.monotonicMs() - this.#unsettled.askedAtMs < BROKER_BACKOFF_MS
-    ) {
-      const code = await this.#askUnsettled().catch(() => CODES.NONE);
-      if (code === CODES.NONE) return;
-      await clock.sleep(1);
-    }
-  }
-
-  /** A repeat of the last EndTxn changes nothing. The result is CONCURRENT_TRANSACTIONS until its markers are written, then NONE. */
-  async #askUnsettled(): Promise<number> {
-    const unsettled = this.#unsettled;
-    if (unsettled === undefined) return CODES.NONE;
-    const { errorCode } = await this.#coordinator.request(END_TRANSACTION_2, unsettled.request);
-    if (errorCode === CODES.CONCURRENT_TRANSACTIONS) return errorCode;
-    if (this.#unsettled === unsettled) this.#unsettled = undefined;
-    return CODES.NONE;
+  /** A repeat of the last EndTxn changes nothing. Its answer is CONCURRENT_TRANSACTIONS until the markers are written. */
+  async #requireMarkers(): Promise<void> {
+    if (this.#unsettled === undefined) return;
+    const { errorCode } = await this.#coordinator.request(END_TRANSACTION_2, this.#unsettled);
+    if (errorCode === CODES.CONCURRENT_TRANSACTIONS)
+      this.#coordinator.check(errorCode, "Cannot abort a transaction");
+    this.#unsettled = undefined;
   }
 
   async #end(isCommit: boolean): Promise<void> {
     const request = { ...this.#current, isCommit };
-    const askedAtMs = this.#deps.clock.monotonicMs();
     const { errorCode, next } = await this.#coordinator
       .request(this.isVersion2 ? END_TRANSACTION_2 : END_TRANSACTION, request)
       .catch((error: unknown) => {
@@ -112,7 +94,7 @@ export class Epochs {
     );
     if (next === undefined) return;
     this.#current = { id: request.id, ...next };
-    this.#unsettled = { request, askedAtMs };
+    this.#unsettled = request;
   }
 
   #insist<Result>(attempt: () => Promise<Result>, signal: AbortSignal): Promise<Result> {

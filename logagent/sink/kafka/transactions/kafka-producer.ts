@@ -1,10 +1,10 @@
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { invariant } from "../../../../base/invariant.ts";
-import { untilAborted } from "../../../../base/until-aborted.ts";
+import { type Abortable, untilAborted } from "../../../../base/until-aborted.ts";
 import type { Batch, SendTarget } from "../../destination.ts";
 import { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";
-import type { Cancellable, PositionChange, Producer, TransactionLogOptions } from "../../transaction-log.ts";
+import type { PositionChange, Producer, TransactionLogOptions } from "../../transaction-log.ts";
 import { ProducerLost } from "../../transaction-log.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { KafkaDestination } from "../kafka-destination.ts";
@@ -32,8 +32,6 @@ interface Transaction {
   /** By `keyOf`. */
   readonly lanes: Map<string, PartitionLane>;
   readonly partitions: AddedPartitions;
-  /** Resolves when batches may go. */
-  readonly ready: Promise<void>;
   /** A partition may hold more than was confirmed, or its numbers differ from ours. Only a new epoch mends that. */
   isInDoubt: boolean;
 }
@@ -75,7 +73,7 @@ export class KafkaProducer implements Producer {
     throw failure instanceof DeliveryError && failure.needsMending ? withRemedy(failure, "wait") : failure;
   }
 
-  async commit({ signal }: Cancellable): Promise<void> {
+  async commit({ signal }: Abortable): Promise<void> {
     this.#requireSession();
     const open = this.#open;
     if (open === undefined) return;
@@ -91,13 +89,13 @@ export class KafkaProducer implements Producer {
     );
   }
 
-  async abort({ signal }: Cancellable): Promise<void> {
+  async abort({ signal }: Abortable): Promise<void> {
     await this.#orLose(this.#abort(signal), signal);
     this.#requireSession();
   }
 
   /** Ends the session. Its open transaction is aborted if that can be done, because it would hold up readers until it times out. */
-  async retire({ signal }: Cancellable): Promise<void> {
+  async retire({ signal }: Abortable): Promise<void> {
     this.#lose(new ProducerLost("ECANCELED", "The session of the transactional producer has ended"));
     await this.abort({ signal }).catch(() => signal.throwIfAborted());
   }
@@ -108,7 +106,7 @@ export class KafkaProducer implements Producer {
   }
 
   async #abort(signal: AbortSignal): Promise<void> {
-    const { epochs, cluster, destination } = this.#parts;
+    const { epochs, cluster, destination, positions } = this.#parts;
     const open = this.#open;
     if (open === undefined) return;
     for (const lane of open.lanes.values()) lane.stop();
@@ -116,7 +114,7 @@ export class KafkaProducer implements Producer {
     if (cluster !== destination.cluster) return;
     await this.#end(open, () =>
       open.isInDoubt && !epochs.isVersion2
-        ? epochs.abortByFencing(open.partitions, signal)
+        ? epochs.abortByFencing(() => open.partitions.confirm(positions.target), signal)
         : epochs.abort(signal),
     );
   }
@@ -175,7 +173,6 @@ export class KafkaProducer implements Producer {
     this.#open ??= {
       lanes: new Map(),
       partitions: new AddedPartitions(coordinator, epochs.current),
-      ready: epochs.awaitMarkers(),
       isInDoubt: false,
     };
     const open = this.#open;
@@ -196,7 +193,6 @@ export class KafkaProducer implements Producer {
 
   async #enter(open: Transaction, target: SendTarget, after: DeliveryError | undefined): Promise<void> {
     const { cluster, epochs } = this.#parts;
-    await open.ready;
     if (after?.isTopicStale === true || cluster.leaderOf(target) === undefined)
       await cluster.metadata(target.topic);
     // A transaction can't end while one of its partitions has no leader. So such a one is not added.

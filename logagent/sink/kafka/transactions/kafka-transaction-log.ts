@@ -1,8 +1,7 @@
 import { errorCode } from "../../../../base/errors.ts";
-import { untilAborted } from "../../../../base/until-aborted.ts";
+import { type Abortable, untilAborted } from "../../../../base/until-aborted.ts";
 import type { SinkDeps } from "../../options.ts";
 import type {
-  Cancellable,
   Producer,
   StoredPosition,
   TransactionLog,
@@ -41,7 +40,7 @@ export class KafkaTransactionLog extends KafkaDestination implements Transaction
     this.#deps = deps;
   }
 
-  async fence({ signal }: Cancellable): Promise<Producer> {
+  async fence({ signal }: Abortable): Promise<Producer> {
     try {
       return await untilAborted(this.#fence(signal), { signal });
     } catch (error) {
@@ -49,7 +48,7 @@ export class KafkaTransactionLog extends KafkaDestination implements Transaction
     }
   }
 
-  read(prefix: Uint8Array, { signal }: Cancellable): Promise<readonly StoredPosition[]> {
+  read(prefix: Uint8Array, { signal }: Abortable): Promise<readonly StoredPosition[]> {
     return untilAborted(this.#read(prefix, signal), { signal });
   }
 
@@ -62,6 +61,7 @@ export class KafkaTransactionLog extends KafkaDestination implements Transaction
     const patience = new Patience(deps, FENCE_PATIENCE_MS);
     const isVersion2 = await patience.insist(() => coordinator.hasVersion2(), signal);
     const identity = await patience.insist(() => coordinator.nextEpoch(), signal);
+    signal.throwIfAborted();
     const epochs = new Epochs({ id: options.id, ...identity }, { coordinator, deps, isVersion2 });
     const producer = new KafkaProducer({
       destination: this,
