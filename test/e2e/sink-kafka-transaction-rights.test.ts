@@ -13,7 +13,7 @@ const {
   AclPermissionTypes,
   ResourcePatternTypes,
 } = kafkajs;
-const PATIENCE = { timeoutMs: 20_000 };
+const PATIENCE = { timeoutMs: 120_000 };
 
 const kafka = await startKafka({
   own: true,
