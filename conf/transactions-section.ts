@@ -14,9 +14,9 @@ export const transactionsSection = z.strictObject({
     .int()
     .min(64 * 1024)
     .max(1024 ** 3)
-    .default(8 * 1024 * 1024)
+    .default(32 * 1024 * 1024)
     .describe(
-      "A transaction begins at once when its uncompressed lines take this much memory, or a tenth of memory.maxInFlightBytes.",
+      "A transaction is full, and begins at once, with so many bytes before compression, or with a tenth of memory.maxInFlightBytes after it.",
     ),
   timeoutMs: z
     .int()

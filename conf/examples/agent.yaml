@@ -79,8 +79,8 @@ sink:
   transactions:
     # How long a line waits for others before its transaction begins. Longer means fewer transactions for the brokers. [LOGAGENT_SINK_TRANSACTIONS_LINGER_MS]
     lingerMs: 40
-    # A transaction begins at once when its uncompressed lines take this much memory, or a tenth of memory.maxInFlightBytes. [LOGAGENT_SINK_TRANSACTIONS_BYTES]
-    bytes: 8388608
+    # A transaction is full, and begins at once, with so many bytes before compression, or with a tenth of memory.maxInFlightBytes after it. [LOGAGENT_SINK_TRANSACTIONS_BYTES]
+    bytes: 33554432
     # The brokers abort a transaction that is open for longer. Consumers of its partitions wait this long for an agent that has died. [LOGAGENT_SINK_TRANSACTIONS_TIMEOUT_MS]
     timeoutMs: 15000
     # The transactional id, which no other agent may have. Absent: logagent-<identity>. [LOGAGENT_SINK_TRANSACTIONS_ID]

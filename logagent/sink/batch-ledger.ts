@@ -1,5 +1,6 @@
 import { invariant } from "../../base/invariant.ts";
 import type { LineSpans } from "../framing/types.ts";
+import { LEDGER_RUN_BYTES } from "./line-overhead.ts";
 import type { ShippedFile } from "./port.ts";
 
 /** Lines of one file that follow one another in a batch. */
@@ -44,6 +45,11 @@ export class BatchLedger {
   /** Memory charged for the batch: bytes, plus the overhead of each line. */
   get chargedBytes(): number {
     return this.#chargedBytes;
+  }
+
+  /** Memory that the ledger itself takes. */
+  get ownBytes(): number {
+    return this.#positions.byteLength + this.#runs.length * LEDGER_RUN_BYTES;
   }
 
   /** Enters the lines [first, end) of `spans`. */

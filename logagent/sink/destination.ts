@@ -51,6 +51,8 @@ export interface TopicInfo {
 /** Encoded lines of one partition, of any number of files. Whoever holds it owns its memory until `release()`. */
 export interface Batch {
   readonly ledger: BatchLedger;
+  /** The size of a prepared batch, where compression makes it smaller. Its buffer is twice as large at most, or 1 KiB. */
+  readonly recordsBytes?: number;
   /**
    * Encodes lines of the delivery from line `first` on, as many as fit (at least one when the batch is empty), enters them
    * in the ledger with what each is charged beyond its bytes in the file, and returns the index behind the last one. `first`

@@ -3,7 +3,7 @@ import type { LineSpans } from "../framing/types.ts";
 /** Bytes that the ledger keeps for a line. */
 const LEDGER_BYTES = 4;
 /** Bytes that it keeps for lines which follow one another: of lines with keys it may be each. */
-const LEDGER_RUN_BYTES = 96;
+export const LEDGER_RUN_BYTES = 96;
 
 /**
  * What every driver keeps for a line beyond its bytes of the file, on average, rounded up: its place in the ledger, its key,

@@ -52,13 +52,14 @@ export class Backlog {
   }
 
   situation(): Situation<TopicParcel> {
-    const { deps, limits } = this.#parts;
+    const { deps, limits, bytes } = this.#parts;
     return {
       nowMs: deps.clock.monotonicMs(),
       topics: [...this.#topics.values().filter(({ isCandidate }) => isCandidate)],
       stagedSinceMs: this.#staged.values().next().value,
       lingerMs: this.#flushes.size > 0 ? 0 : limits.lingerMs,
-      bytesMax: this.#transactionBytes,
+      chargedBytesMax: limits.bytes,
+      heldBytesMax: bytes.limitBytes * SHARE_OF_MEMORY,
     };
   }
 
@@ -75,8 +76,7 @@ export class Backlog {
       if (!isPaused()) break;
       bytes.give(topic.account, chargedBytes);
     }
-    if (topic.append({ delivery, shares, chargedBytes }, this.#transactionBytes / PARCELS_PER_TRANSACTION))
-      this.#onChange();
+    if (topic.append({ delivery, shares, chargedBytes }, this.#parcelBytes)) this.#onChange();
   }
 
   stage(changes: StagedChanges): void {
@@ -137,9 +137,9 @@ export class Backlog {
     for (const { resolve } of this.#flushes) resolve();
   }
 
-  get #transactionBytes(): number {
+  get #parcelBytes(): number {
     const { limits, bytes } = this.#parts;
-    return Math.min(limits.bytes, bytes.limitBytes * SHARE_OF_MEMORY);
+    return Math.min(limits.bytes / PARCELS_PER_TRANSACTION, bytes.limitBytes * SHARE_OF_MEMORY);
   }
 
   #parcels(): IteratorObject<TopicParcel> {

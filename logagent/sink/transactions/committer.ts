@@ -91,7 +91,10 @@ export class Committer {
   async #step(): Promise<void> {
     if (this.backlog.hasUnwanted) return await this.backlog.dropUnwanted();
     const situation = this.backlog.situation();
-    const plan = this.#schedule.next({ ...situation, bytesMax: situation.bytesMax * this.#sizeShare });
+    const plan = this.#schedule.next({
+      ...situation,
+      chargedBytesMax: situation.chargedBytesMax * this.#sizeShare,
+    });
     if (plan.kind === "wait") {
       const waitMs = plan.untilMs === undefined ? TIMER_MS_MAX : Math.ceil(plan.untilMs - situation.nowMs);
       return await this.#pause.pause(waitMs, this.#parts.signal);
@@ -107,8 +110,6 @@ export class Committer {
     const { deps, counts, signal } = this.#parts;
     const transaction = new Transaction(parcels);
     this.#transaction = transaction;
-    await Promise.all(parcels.map((parcel) => parcel.prepared()));
-    if (transaction.isCalledOff || signal.aborted) return;
     const staged = this.backlog.takeStaged();
     const positions = [...staged.flatMap((changes) => changes.writes()), ...transaction.positions()];
     if (parcels.length + positions.length === 0) return this.backlog.committed([]);

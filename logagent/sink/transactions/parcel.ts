@@ -6,17 +6,23 @@ import type { Delivery, ShippedFile } from "../port.ts";
 import type { Share } from "../topic-queues.ts";
 import type { PositionedFile } from "../transactional-port.ts";
 
+/** The smallest buffer of a batch. */
+const BUFFER_BYTES_MIN = 1024;
+
 /** What a parcel asks of its topic. */
 export interface ParcelHost {
   readonly name: string;
   readonly partitions: number;
   newBatch(compression: Delivery["compression"]): Batch;
   prepare(batch: Batch): Promise<void>;
+  /** So much of the memory that was taken for the parcel is free again. */
+  giveBack(bytes: number): void;
 }
 
 export interface Piece {
   readonly partition: number;
   readonly batch: Batch;
+  readonly prepared: Promise<void>;
 }
 
 /** A delivery that is cut by partition, with the memory that was taken for it. */
@@ -50,11 +56,11 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
     number,
     { readonly batch: Batch; readonly compression: Delivery["compression"] }
   >();
-  readonly #preparing: Promise<void>[] = [];
   #pieces: Piece[] = [];
   #setAside: SetAside[] = [];
   #bytes = 0;
   #chargedBytes = 0;
+  #heldBytes = 0;
   #isClosed = false;
 
   constructor(topic: H, sinceMs: number) {
@@ -67,8 +73,14 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
     return this.#bytes;
   }
 
+  /** The memory of its lines before compression. */
   get chargedBytes(): number {
     return this.#chargedBytes;
+  }
+
+  /** The memory that it holds now. */
+  get heldBytes(): number {
+    return this.#heldBytes;
   }
 
   get isClosed(): boolean {
@@ -98,6 +110,7 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
     stretch.chargedBytes += chargedBytes;
     this.#bytes += to - from;
     this.#chargedBytes += chargedBytes;
+    this.#heldBytes += chargedBytes;
     if (spans.count === 0) stretch.blanks.push({ from, to });
     for (const share of shares) this.#encode(share);
   }
@@ -106,12 +119,6 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
   close(): void {
     this.#isClosed = true;
     for (const partition of this.#open.keys()) this.#closeBatch(partition);
-  }
-
-  /** Closes it, and resolves when its batches can be sent. */
-  async prepared(): Promise<void> {
-    this.close();
-    await Promise.all(this.#preparing);
   }
 
   /** Lines that are set aside count as rejected only with the commit, because the position passes them only then. */
@@ -124,8 +131,9 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
   async drop(isUnwanted: (file: ShippedFile) => boolean): Promise<void> {
     const dropped = new Set<ShippedFile>(this.#stretches.keys().filter(isUnwanted));
     const wantedOf = (ledger: BatchLedger) => ledger.linesWhere((_, file) => !dropped.has(file));
-    await this.prepared();
+    this.close();
     for (const piece of [...this.#pieces]) {
+      await piece.prepared;
       const wanted = wantedOf(piece.batch.ledger);
       if (wanted.length === piece.batch.ledger.lines) continue;
       this.#replace(piece, wanted.length === 0 ? [] : [await piece.batch.select(wanted)]);
@@ -140,6 +148,7 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
       this.#bytes -= bytes;
       this.#chargedBytes -= chargedBytes;
     }
+    this.#giveBack(this.#heldBytes - this.#chargedBytes);
   }
 
   /** It is committed. */
@@ -153,6 +162,7 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
   /** Gives the memory of its batches back. None of them may be on its way. */
   release(): void {
     for (const { batch } of [...this.#pieces, ...this.#open.values()]) batch.release();
+    this.#giveBack(this.#heldBytes);
   }
 
   #encode({ delivery, hash, lineOverheadBytes }: Share): void {
@@ -171,17 +181,29 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
     const batch = this.#open.get(partition)?.batch;
     if (batch === undefined) return;
     this.#open.delete(partition);
-    this.#pieces.push({ partition, batch });
-    const preparing = this.topic.prepare(batch);
+    const prepared = this.#prepare(batch);
     // It is looked at when its turn comes. A failure until then is not unhandled.
-    preparing.catch(() => undefined);
-    this.#preparing.push(preparing);
+    prepared.catch(() => undefined);
+    this.#pieces.push({ partition, batch, prepared });
+  }
+
+  /** Lines wait for a whole commit. If they were charged as before compression, the wait would bound the rate. */
+  async #prepare(batch: Batch): Promise<void> {
+    await this.topic.prepare(batch);
+    if (this.#heldBytes === 0) return;
+    const { ledger, recordsBytes = ledger.chargedBytes } = batch;
+    this.#giveBack(ledger.chargedBytes - Math.max(BUFFER_BYTES_MIN, 2 * recordsBytes) - ledger.ownBytes);
+  }
+
+  #giveBack(bytes: number): void {
+    if (bytes <= 0) return;
+    this.#heldBytes -= bytes;
+    this.topic.giveBack(bytes);
   }
 
   #replace(old: Piece, parts: readonly Batch[]): void {
-    const { partition } = old;
     this.#pieces = this.#pieces.flatMap((piece) =>
-      piece === old ? parts.map((batch) => ({ partition, batch })) : piece,
+      piece === old ? parts.map((batch) => ({ ...old, batch })) : piece,
     );
     old.batch.release();
   }

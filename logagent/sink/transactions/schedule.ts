@@ -11,7 +11,9 @@ const REST_MS_MAX = 30_000;
 
 /** What the schedule sees of a parcel. */
 export interface Waiting {
+  /** Before compression. */
   readonly chargedBytes: number;
+  readonly heldBytes: number;
   /** Monotonic milliseconds. */
   readonly sinceMs: number;
 }
@@ -30,7 +32,9 @@ export interface Situation<P> {
   /** Since when changes without lines wait. */
   readonly stagedSinceMs: number | undefined;
   readonly lingerMs: number;
-  readonly bytesMax: number;
+  /** A transaction is full when it reaches one of the two. */
+  readonly chargedBytesMax: number;
+  readonly heldBytesMax: number;
 }
 
 export type Plan<P> =
@@ -51,12 +55,13 @@ export class Schedule {
   #wasTrial = true;
 
   next<P extends Waiting>(situation: Situation<P>): Plan<P> {
-    const { nowMs, topics, stagedSinceMs = Number.POSITIVE_INFINITY, lingerMs, bytesMax } = situation;
+    const { nowMs, topics, stagedSinceMs = Number.POSITIVE_INFINITY, lingerMs } = situation;
     const sound = topics.flatMap(({ parcels, trialAtMs }) => (trialAtMs === undefined ? parcels : []));
     // The sort is stable, so the parcels of a topic keep their order.
     sound.sort((a, b) => a.sinceMs - b.sinceMs);
-    const isFull = sound.reduce((sum, { chargedBytes }) => sum + chargedBytes, 0) >= bytesMax;
-    const dueMs = isFull ? nowMs : Math.min(stagedSinceMs, sound[0]?.sinceMs ?? stagedSinceMs) + lingerMs;
+    const full = firstFull(sound, situation);
+    const dueMs =
+      full !== undefined ? nowMs : Math.min(stagedSinceMs, sound[0]?.sinceMs ?? stagedSinceMs) + lingerMs;
     const suspect = firstSuspect(topics);
     const trialMs = Math.max(suspect?.trialAtMs ?? Number.POSITIVE_INFINITY, this.#restsUntilMs);
     if (suspect !== undefined && trialMs <= nowMs && !(this.#wasTrial && dueMs <= nowMs)) {
@@ -65,7 +70,7 @@ export class Schedule {
     }
     if (dueMs <= nowMs) {
       this.#wasTrial = false;
-      return { kind: "transaction", parcels: firstBytes(sound, bytesMax) };
+      return { kind: "transaction", parcels: full ?? sound };
     }
     const untilMs = Math.min(dueMs, trialMs);
     return { kind: "wait", untilMs: Number.isFinite(untilMs) ? untilMs : undefined };
@@ -91,12 +96,13 @@ function firstSuspect<P>(topics: readonly Candidate<P>[]): Candidate<P> | undefi
   return first;
 }
 
-/** Up to the parcel that reaches the limit. */
-function firstBytes<P extends Waiting>(parcels: readonly P[], bytesMax: number): readonly P[] {
-  let bytes = 0;
-  const last = parcels.findIndex(({ chargedBytes }) => {
-    bytes += chargedBytes;
-    return bytes >= bytesMax;
+/** The parcels up to the one that reaches a limit. Undefined: none does. */
+function firstFull<P extends Waiting>(parcels: readonly P[], limits: Situation<P>): readonly P[] | undefined {
+  let [charged, held] = [0, 0];
+  const last = parcels.findIndex(({ chargedBytes, heldBytes }) => {
+    charged += chargedBytes;
+    held += heldBytes;
+    return charged >= limits.chargedBytesMax || held >= limits.heldBytesMax;
   });
-  return last < 0 ? parcels : parcels.slice(0, last + 1);
+  return last < 0 ? undefined : parcels.slice(0, last + 1);
 }

@@ -105,6 +105,10 @@ export class TopicParcels implements ParcelHost {
     this.#parts.bytes.wake();
   }
 
+  giveBack(bytes: number): void {
+    this.#parts.bytes.give(this.account, bytes);
+  }
+
   committed(parcel: TopicParcel): void {
     invariant(this.parcels[0] === parcel, "the parcels of a topic are committed in order");
     this.#recovered();
@@ -139,9 +143,7 @@ export class TopicParcels implements ParcelHost {
   /** No transaction may be open. */
   async drop(isUnwanted: (file: ShippedFile) => boolean): Promise<void> {
     for (const parcel of this.parcels.filter((one) => one.holds(isUnwanted))) {
-      const { chargedBytes } = parcel;
       await parcel.drop(isUnwanted);
-      this.#parts.bytes.give(this.account, chargedBytes - parcel.chargedBytes);
       if (parcel.chargedBytes === 0) this.#remove(parcel);
     }
     // Without lines no trial would end the trouble.
@@ -166,7 +168,6 @@ export class TopicParcels implements ParcelHost {
   #remove(parcel: TopicParcel): void {
     this.parcels.splice(this.parcels.indexOf(parcel), 1);
     parcel.release();
-    this.#parts.bytes.give(this.account, parcel.chargedBytes);
   }
 
   #holdUp(error: DeliveryError): void {

@@ -21,14 +21,12 @@ export class Transaction {
   /** From then on only the destination knows whether it is committed. */
   isCommitAsked = false;
   #isSpoiled = false;
-  #isCalledOff = false;
+  /** What ends more than the transaction: a lost producer, or a bug. */
+  #thrown: unknown;
 
   constructor(parcels: readonly TopicParcel[]) {
     this.parcels = parcels;
-  }
-
-  get isCalledOff(): boolean {
-    return this.#isCalledOff;
+    for (const parcel of parcels) parcel.close();
   }
 
   holds(isMeant: (file: ShippedFile) => boolean): boolean {
@@ -37,7 +35,7 @@ export class Transaction {
 
   /** It will be aborted. Too late once the commit is asked for. */
   callOff(): void {
-    this.#isCalledOff = true;
+    this.#isSpoiled = true;
   }
 
   /** The position of each file at the end of its last delivery. */
@@ -46,7 +44,7 @@ export class Transaction {
     return [...ends].flatMap(([file, to]) => file.positionAt(to));
   }
 
-  /** The parcels must be prepared. No batch is on its way when it settles. Rejects for bugs, and with the signal's reason. */
+  /** No batch is on its way when it settles. Rejects for bugs, and with the signal's reason. */
   async run(
     producer: Producer,
     positions: readonly PositionChange[],
@@ -55,8 +53,7 @@ export class Transaction {
     try {
       await this.#write(producer, positions);
       signal.throwIfAborted();
-      if (!this.#isSpoiled && !this.#isCalledOff && (await this.#commit(producer, signal)))
-        return "committed";
+      if (!this.#isSpoiled && (await this.#commit(producer, signal))) return "committed";
       await producer.abort({ signal });
       return "aborted";
     } catch (error) {
@@ -65,30 +62,39 @@ export class Transaction {
     }
   }
 
+  /** The first batches are sent while the last ones are compressed. */
   async #write(producer: Producer, positions: readonly PositionChange[]): Promise<void> {
-    const sends = this.parcels.flatMap((parcel) =>
-      parcel.pieces.map((piece) => {
-        // A topic that was made anew may have fewer partitions.
-        const target = { topic: parcel.topic.name, partition: piece.partition % parcel.topic.partitions };
-        return this.#watch(producer.send(target, piece.batch), (error) =>
-          this.failures.push({ parcel, piece, error }),
-        );
+    const pieces = this.parcels.flatMap((parcel) => parcel.pieces.map((piece) => ({ parcel, piece })));
+    // The positions then share their request with the first batch.
+    await pieces[0]?.piece.prepared;
+    const writes = [
+      this.#watch(producer.put(positions), (error) => {
+        this.ownFailure = error;
       }),
-    );
-    const put = this.#watch(producer.put(positions), (error) => {
-      this.ownFailure = error;
-    });
-    for (const result of await Promise.allSettled([...sends, put]))
-      if (result.status === "rejected") throw result.reason;
+    ];
+    for (const { parcel, piece } of pieces) {
+      await piece.prepared;
+      if (this.#isSpoiled) break;
+      // A topic that was made anew may have fewer partitions.
+      const target = { topic: parcel.topic.name, partition: piece.partition % parcel.topic.partitions };
+      writes.push(
+        this.#watch(producer.send(target, piece.batch), (error) =>
+          this.failures.push({ parcel, piece, error }),
+        ),
+      );
+    }
+    await Promise.all(writes);
+    if (this.#thrown !== undefined) throw this.#thrown;
   }
 
+  /** Never rejects. */
   async #watch(writing: Promise<void>, blame: (error: DeliveryError) => void): Promise<void> {
     try {
       await writing;
     } catch (error) {
-      if (!(error instanceof DeliveryError)) throw error;
       this.#isSpoiled = true;
-      if (error.code !== SKIPPED) blame(error);
+      if (!(error instanceof DeliveryError)) this.#thrown ??= error;
+      else if (error.code !== SKIPPED) blame(error);
     }
   }
 

@@ -3,7 +3,9 @@ import { describe, it } from "node:test";
 import { BatchedSink } from "../../../../logagent/sink/batched-sink.ts";
 import { DeadLetters } from "../../../../logagent/sink/dead-letters.ts";
 import { FairBytes } from "../../../../logagent/sink/fair-bytes.ts";
+import { KafkaDestination } from "../../../../logagent/sink/kafka/kafka-destination.ts";
 import { MemoryDisk } from "../../../support/memory-disk.ts";
+import { sinkOptions } from "../sink-options.ts";
 import { Bed, failing, LINGER_MS, NEVER, once, PlacedFile, refusal } from "./bed.ts";
 
 describe("TransactionSink", () => {
@@ -165,6 +167,25 @@ describe("TransactionSink", () => {
     commit.resolve();
     await Promise.all([closing, assert.rejects(shipping, { code: "ESINKCLOSED" })]);
     assert.deepEqual([bytes.heldBytes, file.settledBytes], [0, 0]);
+  });
+});
+
+describe("A TransactionSink with compression", () => {
+  it("charges lines that wait for their commit with their compressed size", async () => {
+    const bed = new Bed();
+    const bytes = new FairBytes(64 * 1024 * 1024);
+    const kafka = new KafkaDestination(sinkOptions({ compression: "gzip" }), bed.deps);
+    const log = { ...bed.broker.connect(), newBatch: kafka.newBatch.bind(kafka) };
+    const { sink } = await bed.opened({ bytes, log });
+    let heldBytes = 0;
+    bed.broker.hooks.beforeCommit = () => {
+      heldBytes = bytes.heldBytes;
+    };
+    await sink.deliver(new PlacedFile("a").next("t", Array(100).fill("x".repeat(500))), NEVER);
+    assert.ok(bytes.heldBytes > 50_000);
+    await sink.flush(NEVER);
+    assert.ok(heldBytes > 1_024 && heldBytes < 5_000, `${heldBytes}`);
+    assert.deepEqual([bytes.heldBytes, bed.broker.lines("t").length], [0, 100]);
   });
 });
 
