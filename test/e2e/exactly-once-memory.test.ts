@@ -19,7 +19,11 @@ suite("memory.max with entries of both kinds of delivery", () => {
     await using store = await startLogstore();
     await using agent = await startAgent({
       endpoint: store.endpoint,
-      sink: { brokers: kafka.brokers, compression: "none", transactions: { id: uniqueTopic("id"), positionsTopic: uniqueTopic("positions") } },
+      sink: {
+        brokers: kafka.brokers,
+        compression: "none",
+        transactions: { id: uniqueTopic("id"), positionsTopic: uniqueTopic("positions") },
+      },
       more: { memory: { max: LIMIT_BYTES } },
       fromSource: true,
     });
@@ -35,9 +39,12 @@ suite("memory.max with entries of both kinds of delivery", () => {
     await using client = openClient(store.endpoint);
     await putConfig(client, agent, entries);
     const both = { linesAcked: LINES, linesRejected: 1 };
-    await eventually(async () => assert.partialDeepStrictEqual(JSON.parse(await agent.tasks()), { tasks: [both, both] }), {
-      timeoutMs: 120_000,
-    });
+    await eventually(
+      async () => assert.partialDeepStrictEqual(JSON.parse(await agent.tasks()), { tasks: [both, both] }),
+      {
+        timeoutMs: 120_000,
+      },
+    );
     const status = readFileSync(`/proc/${agent.running().pid}/status`, "utf8");
     const peakBytes = Number(/VmHWM:\s+(\d+)/.exec(status)?.[1]) * 1024;
     assert.ok(peakBytes <= LIMIT_BYTES, `peak ${peakBytes} of ${LIMIT_BYTES} bytes`);
