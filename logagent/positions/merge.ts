@@ -31,7 +31,7 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
   const isOurs = (record: SharedRecord) => !isAtLeastOnce(ownerOf(record));
   const cached = [...checkpoints.records()];
   const topicSerial = positions.reduce((most, one) => Math.max(most, "serial" in one ? one.serial : 0), 0);
-  const isCacheStale = hasMissedWriter(cached, files);
+  const isCacheStale = hasMissedWriter([...cached, ...checkpoints.graves.all()], files);
   let [serial, vanished] = [topicSerial, 0];
   for (const record of cached.filter(({ id }) => !files.has(id))) {
     const committed = record.committed?.identity === identity ? record.committed.serial : undefined;
@@ -69,7 +69,7 @@ function newestById(positions: readonly Decoded[]): ReadonlyMap<string, FilePosi
 }
 
 /** Has a session of which the checkpoints know nothing written the newest position? */
-function hasMissedWriter(cached: readonly CheckpointRecord[], files: Merged["files"]): boolean {
+function hasMissedWriter(cached: readonly Pick<CheckpointRecord, "mirrored">[], files: Merged["files"]): boolean {
   if (files.size === 0) return false;
   const { writer } = files.values().reduce((newest, one) => (one.serial > newest.serial ? one : newest));
   return !cached.some(({ mirrored }) => mirrored?.[writer] !== undefined);

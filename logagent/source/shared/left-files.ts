@@ -60,6 +60,7 @@ export class LeftFiles {
 
   /** Returns the files that an entry takes over, oldest first. The caller now owns their descriptors, and must claim the files. */
   takeFor(entryPath: string): readonly LeftFile[] {
+    for (const waiting of [...this.#waiting.values()]) this.#dropIfForgotten(waiting);
     const mine = [...this.#waiting.values()].filter(({ file }) => this.#ownerOf(file) === entryPath);
     for (const waiting of mine) this.#release(waiting);
     return mine.map(({ file }) => ({ ...file, lanePath: this.#laneOf(file) }));
@@ -110,7 +111,18 @@ export class LeftFiles {
     this.#giveUp(waiting);
   }
 
+  /** Exactly once: a merge has forgotten its record, because another run has answered for the file. To ship it would repeat lines. */
+  #dropIfForgotten(waiting: Waiting): boolean {
+    const { checkpoints, logger } = this.#options;
+    const { record } = waiting.file;
+    if (checkpoints.get(record.id) === record) return false;
+    logger.warn({ path: record.path }, "a deleted file is let go, because another run has committed positions since");
+    this.#drop(waiting);
+    return true;
+  }
+
   #giveUp(waiting: Waiting): void {
+    if (this.#dropIfForgotten(waiting)) return;
     const { checkpoints, logger } = this.#options;
     const { record } = waiting.file;
     for (const loss of lossesOfRest(record, record.offset, "deleted, and left by its entry"))
