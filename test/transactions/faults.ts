@@ -23,7 +23,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     switchOn: (mock) => mock.method(Transaction.prototype, "positions", () => []),
   },
   "an abort that commits": {
-    seed: 1,
+    seed: 2,
     switchOn: (mock) => mock.method(KafkaEpochs.prototype, "abort", KafkaEpochs.prototype.commit),
   },
   "lines that are acknowledged while their commit is on its way": {
@@ -40,15 +40,15 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     },
   },
   "an unanswered commit that counts as aborted": {
-    seed: 1,
+    seed: 217,
     switchOn: (mock) => misjudge(mock, "committed", "aborted"),
   },
   "an aborted transaction that counts as committed": {
-    seed: 1,
+    seed: 7,
     switchOn: (mock) => misjudge(mock, "aborted", "committed"),
   },
   "a zombie that takes its successor for a timeout": {
-    seed: 1,
+    seed: 12,
     switchOn(mock) {
       const { recover } = Epochs.prototype;
       const { read } = KafkaTransactionLog.prototype;
@@ -79,7 +79,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     },
   },
   "an epoch that goes on while an EndTxn is astray": {
-    seed: 1,
+    seed: 25,
     switchOn(mock) {
       const { commit } = KafkaEpochs.prototype;
       mock.method(KafkaEpochs.prototype, "commit", async function (this: KafkaEpochs, signal: AbortSignal) {
@@ -89,7 +89,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     },
   },
   "a plain abort while a batch is astray": {
-    seed: 1,
+    seed: 84,
     switchOn: (mock) =>
       mock.method(
         KafkaEpochs.prototype,
@@ -100,7 +100,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
       ),
   },
   "a reader that takes aborted positions": {
-    seed: 1,
+    seed: 7,
     switchOn(mock) {
       const { read } = FETCH;
       mock.method(FETCH, "read", (...args: Parameters<typeof read>) => ({ ...read(...args), aborted: [] }));

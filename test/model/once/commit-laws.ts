@@ -1,7 +1,7 @@
 import type { CheckpointRecord } from "../../../logagent/checkpoint/record.ts";
 import { hold } from "../../support/violation.ts";
 import type { Facts } from "../facts.ts";
-import { isCopyOfVanished, isCopyUnread, timesWritten } from "./exceptions.ts";
+import { isCopyInDisguise, isCopyOfVanished, isCopyUnread, timesWritten } from "./exceptions.ts";
 import type { Lines } from "./model-producer.ts";
 
 interface Commit {
@@ -19,6 +19,8 @@ export class CommitLaws {
   readonly #positions: ReadonlyMap<string, Buffer>;
   /** The ids whose position has ever said that their file was cut. */
   readonly #cutIds = new Set<string>();
+  /** By id: those that were known as cut before its first position. */
+  readonly #cutBefore = new Map<string, ReadonlySet<string>>();
   #commits: Commit[] = [];
 
   constructor(facts: Facts, positions: ReadonlyMap<string, Buffer>) {
@@ -95,8 +97,8 @@ export class CommitLaws {
         `${id}:${begin} to ${end} after ${before.map((one) => `${one.id}:${one.from}`).join(", ")}`;
       hold("an id has each offset once", other.id !== id, told);
       const holders = this.#facts.world.contents.filter((content) => content.holds(bytes, begin));
-      const isCutUnknown = before.every((one) => !this.#cutIds.has(one.id));
-      const isExcused = isCopyUnread(holders) || (isCutUnknown && isCopyOfVanished(holders, this.#facts));
+      const isCutUnknown = before.every((one) => !(this.#cutBefore.get(id) ?? this.#cutIds).has(one.id));
+      const isExcused = isCopyUnread(holders) || isCopyInDisguise(holders) || (isCutUnknown && isCopyOfVanished(holders, this.#facts));
       hold("a reader sees each line once", before.length < timesWritten(holders) || isExcused, told);
     }
     this.#commits.push(commit);
@@ -105,6 +107,7 @@ export class CommitLaws {
   /** By id. It reads the format by itself, as docs/file-formats.md describes it. */
   #offsets(): ReadonlyMap<string, number> {
     const offsets = new Map<string, number>();
+    const cutSoFar = new Set(this.#cutIds);
     for (const value of this.#positions.values()) {
       const { file } = JSON.parse(`${value}`) as {
         readonly file?: { readonly id: string; readonly offset: number; readonly cutBy?: string };
@@ -112,6 +115,7 @@ export class CommitLaws {
       if (file === undefined) continue;
       hold("a content has one position", !offsets.has(file.id), () => file.id);
       offsets.set(file.id, file.offset);
+      if (!this.#cutBefore.has(file.id)) this.#cutBefore.set(file.id, cutSoFar);
       if (file.cutBy !== undefined) this.#cutIds.add(file.id);
     }
     return offsets;

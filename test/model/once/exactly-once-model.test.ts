@@ -24,6 +24,10 @@ suite("an exactly-once entry against the model of the tail path", () => {
     for (const seed of [71, 124]) await lawful(seed);
   });
 
+  test("lets a zombie ship no deleted file that its successor has shipped", async () => {
+    await lawful(872);
+  });
+
   test("lives the same sequence again from the same seed", async () => {
     assert.deepEqual(await lawful(7), await lawful(7));
   });

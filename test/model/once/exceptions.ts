@@ -10,9 +10,10 @@ export function timesWritten(holders: readonly Content[]): number {
   return Math.max(1, holders.filter(({ isCopy }) => !isCopy).length);
 }
 
-/** A copy that can't be read shows only its size. So does a generation that was written and rotated between two looks. */
+/** A copy can't be compared with its file while one of them can't be read. It may as well be a generation that nobody has seen. */
 export function isCopyUnread(holders: readonly Content[]): boolean {
-  return holders.some(({ isCopy, wasUnreadable }) => isCopy && wasUnreadable);
+  const isUnread = ({ wasUnreadable, inode }: Content) => wasUnreadable || inode.content.wasUnreadable;
+  return holders.some(({ isCopy }) => isCopy) && holders.some(isUnread);
 }
 
 /**
@@ -22,4 +23,10 @@ export function isCopyUnread(holders: readonly Content[]): boolean {
 export function isCopyOfVanished(holders: readonly Content[], { world }: Facts): boolean {
   const hasLeft = ({ isCopy, isCut, inode, lane }: Content) => !isCopy && isCut && world.at(lane) !== inode;
   return holders.some(({ isCopy }) => isCopy) && holders.some(hasLeft);
+}
+
+/** A copy with a log's own name, or one that is older than its file by a clock that went back, looks like a log with the same bytes. */
+export function isCopyInDisguise(holders: readonly Content[]): boolean {
+  const isOlder = (copy: Content) => holders.some(({ isCopy, inode }) => !isCopy && inode.birthNs > copy.inode.birthNs);
+  return holders.some((one) => one.isCopy && (one.inode.wasMovedBack === true || isOlder(one)));
 }

@@ -22,7 +22,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
       }),
   },
   "a position that runs ahead of its lines": {
-    seed: 1,
+    seed: 195,
     switchOn(mock) {
       const { recordAt } = ContentLedger.prototype;
       mock.method(ContentLedger.prototype, "recordAt", function (this: ContentLedger) {
@@ -31,7 +31,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     },
   },
   "a lost data folder that is not filled from the topic": {
-    seed: 1,
+    seed: 2,
     switchOn: (mock) => mock.method(CheckpointStore.prototype, "adopt", () => undefined),
   },
   "a stale checkpoint that wins over the topic": {
@@ -46,7 +46,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     },
   },
   "a change without a line that is not mirrored": {
-    seed: 1,
+    seed: 2,
     switchOn: (mock) => mock.method(Mirror.prototype, "writes", () => []),
   },
   "an old key that stays in the topic": {
@@ -60,11 +60,11 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     },
   },
   "a task that outlives its session": {
-    seed: 1,
+    seed: 5,
     switchOn: (mock) => mock.method(SessionTask.prototype, "leave", async () => undefined),
   },
   "lines that are committed after their task has ended": {
-    seed: 1,
+    seed: 72,
     switchOn: (mock) => mock.method(SessionSink.prototype, "letGo", () => undefined),
   },
   "a removed record that comes back from the topic": {
