@@ -69,7 +69,10 @@ function newestById(positions: readonly Decoded[]): ReadonlyMap<string, FilePosi
 }
 
 /** Has a session of which the checkpoints know nothing written the newest position? */
-function hasMissedWriter(cached: readonly Pick<CheckpointRecord, "mirrored">[], files: Merged["files"]): boolean {
+function hasMissedWriter(
+  cached: readonly Pick<CheckpointRecord, "mirrored">[],
+  files: Merged["files"],
+): boolean {
   if (files.size === 0) return false;
   const { writer } = files.values().reduce((newest, one) => (one.serial > newest.serial ? one : newest));
   return !cached.some(({ mirrored }) => mirrored?.[writer] !== undefined);

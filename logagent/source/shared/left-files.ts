@@ -1,6 +1,7 @@
 import { closeSync } from "node:fs";
 import type { Clock } from "../../../base/clock.ts";
 import type { Logger } from "../../../base/log.ts";
+import { newAccount } from "../../checkpoint/account.ts";
 import type { CheckpointStore } from "../../checkpoint/checkpoint-store.ts";
 import { lossesOfRest } from "../../checkpoint/loss.ts";
 import { type CheckpointRecord, type FileIdentity, keyOf } from "../../checkpoint/record.ts";
@@ -116,7 +117,17 @@ export class LeftFiles {
     const { checkpoints, logger } = this.#options;
     const { record } = waiting.file;
     if (checkpoints.get(record.id) === record) return false;
-    logger.warn({ path: record.path }, "a deleted file is let go, because another run has committed positions since");
+    // Nothing says how far that run came. The old account is among the removed ones already.
+    const { offset } = record;
+    const rest = { ...record, seen: offset, account: newAccount(offset, offset) };
+    checkpoints.adopt(rest);
+    const loss = checkpoints.lost(rest, {
+      from: offset,
+      to: "unknown",
+      reason: "deleted, and left by its entry",
+    });
+    checkpoints.remove(rest);
+    logger.warn({ loss }, "a deleted file is let go, because another run has taken over; bytes may be lost");
     this.#drop(waiting);
     return true;
   }
