@@ -44,6 +44,8 @@ export class Content {
   firstTwin: Content | undefined;
   /** Made by a copytruncate. */
   isCopy = false;
+  /** The bytes before it are those of another content. */
+  inheritedTo = 0;
   /** Delivered at least once. */
   readonly #sent = new ByteSet();
   /** Acknowledged or refused for good: settled. */
@@ -105,6 +107,7 @@ export class Content {
 
   /** Its first bytes are those of another content: what becomes of those becomes of these, and the other way round. */
   beginLike(content: Content, bytes: number): void {
+    this.inheritedTo = bytes;
     this.#alike.push({ content, bytes });
     content.#alike.push({ content: this, bytes });
     this.append(Buffer.from(content.bytes.subarray(0, bytes)));

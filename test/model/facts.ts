@@ -53,6 +53,12 @@ export class Facts {
     return content.beginsWith(fingerprint);
   }
 
+  /** May a loss record with this id be about the content? A fenced agent reports it under an id that no reader has seen. */
+  mayName(id: string, content: Content): boolean {
+    if (this.ids.mayBe(id, content)) return true;
+    return this.plan.delivery !== undefined && this.ids.ownersOf(id, this.world.contents).includes(content);
+  }
+
   /** Where the agent says what it does; nothing it says counts while `isSilent`. */
   logger(isSilent: () => boolean): pino.Logger {
     const write = (line: string) => {

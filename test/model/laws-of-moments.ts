@@ -36,7 +36,7 @@ export function checkLetGo(facts: Facts, content: Content): void {
   if (content.isCut) return;
   const gap = content.settled.firstGap(content.seen);
   if (gap === undefined) return;
-  const isSaid = facts.lossRecords.some((loss) => facts.ids.mayBe(loss.file, content));
+  const isSaid = facts.lossRecords.some((loss) => facts.mayName(loss.file, content));
   // It may give way to other files, or to the copies of its earlier contents. It is opened again by its name.
   const wasTruncated = facts.world.contents.some(({ inode, isCut }) => isCut && inode === content.inode);
   const isFoundAgain =

@@ -56,7 +56,7 @@ function checkLoss(loss: LossRecord, facts: Facts): void {
   const { ids, world } = facts;
   const hasCopy = facts.copied.includes(file);
   const about = world.contents.filter(
-    (one) => ids.mayBe(file, one) || ids.isUnsent(file, one) || (one.isCopy && hasCopy),
+    (one) => facts.mayName(file, one) || ids.isUnsent(file, one) || (one.isCopy && hasCopy),
   );
   const told = () => `${JSON.stringify(loss)} ${about.join(", ")}`;
   hold(

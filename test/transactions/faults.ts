@@ -40,7 +40,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     },
   },
   "an unanswered commit that counts as aborted": {
-    seed: 217,
+    seed: 463,
     switchOn: (mock) => misjudge(mock, "committed", "aborted"),
   },
   "an aborted transaction that counts as committed": {
@@ -48,7 +48,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     switchOn: (mock) => misjudge(mock, "aborted", "committed"),
   },
   "a zombie that takes its successor for a timeout": {
-    seed: 12,
+    seed: 13,
     switchOn(mock) {
       const { recover } = Epochs.prototype;
       const { read } = KafkaTransactionLog.prototype;
@@ -79,7 +79,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     },
   },
   "an epoch that goes on while an EndTxn is astray": {
-    seed: 25,
+    seed: 99,
     switchOn(mock) {
       const { commit } = KafkaEpochs.prototype;
       mock.method(KafkaEpochs.prototype, "commit", async function (this: KafkaEpochs, signal: AbortSignal) {
@@ -107,7 +107,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     },
   },
   "a reader that ends at the last stable offset": {
-    seed: 1,
+    seed: 2,
     switchOn(mock) {
       const { write } = LIST_OFFSETS;
       mock.method(LIST_OFFSETS, "write", (...[writer, ...rest]: Parameters<typeof write>) => {
@@ -118,12 +118,17 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     },
   },
   "a task whose lines are committed after its end": {
-    seed: 1,
+    seed: 14,
     switchOn: (mock) => mock.method(Committer.prototype, "letGo", () => undefined),
   },
   "a stuck topic that stays in every transaction": {
-    seed: 1,
-    switchOn: (mock) => mock.getter(TopicParcels.prototype, "trialAtMs", () => undefined),
+    seed: 4,
+    switchOn(mock) {
+      mock.getter(TopicParcels.prototype, "trialAtMs", () => undefined);
+      mock.getter(TopicParcels.prototype, "isCandidate", function (this: TopicParcels) {
+        return this.parcels.length > 0;
+      });
+    },
   },
 };
 

@@ -3,6 +3,7 @@ import { syncBuiltinESMExports } from "node:module";
 import net from "node:net";
 import { CodedError } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
+import { hold } from "../support/violation.ts";
 import { FIRST_PORT } from "./broker/cluster.ts";
 import { nameOf, serve } from "./broker/serve.ts";
 import type { ProcessTime } from "./timeline.ts";
@@ -26,6 +27,8 @@ const LATE_MS = [20, 100, 400, 1_500, 5_000];
 const AWAY_MS = [500, 20_000];
 /** The chance that a held request arrives right behind a Produce, where it does the most harm. */
 const RELEASE = 0.25;
+/** A sequence has some hundreds. */
+const REQUESTS_MAX = 10_000;
 
 export interface Client {
   /** Each process has a name of its own for the cluster. */
@@ -119,7 +122,8 @@ class Link extends EventEmitter {
     const delayMs = world.latencyMs() + (mishap?.startsWith("request late") ? lateMs : 0);
     this.#lastRequestAtMs = Math.max(this.#lastRequestAtMs, timeline.nowMs + delayMs);
     timeline.after(this.#lastRequestAtMs - timeline.nowMs, () => {
-      if (mishap === "request held, and cut off") return void world.heldRequests.push(() => this.#serve(frame));
+      if (mishap === "request held, and cut off")
+        return void world.heldRequests.push(() => this.#serve(frame));
       const served = this.#serve(frame);
       if (nameOf(frame) === "Produce" && dice.chance(RELEASE)) world.heldRequests.shift()?.();
       if (mishap === "answer lost with its broker") world.takeAway(this.#node, dice.pick(AWAY_MS));
@@ -151,6 +155,8 @@ class Link extends EventEmitter {
     if (this.#isBroken) return undefined;
     const served = serve(world.cluster, frame, { node: this.#node, host });
     world.note("request", () => `${host} to ${this.#node}: ${served.tell()}`);
+    const requests = world.counts.get("request") ?? 0;
+    hold("no agent floods the brokers", requests <= REQUESTS_MAX, () => `${requests} requests`);
     return served;
   }
 

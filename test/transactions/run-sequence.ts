@@ -3,6 +3,7 @@ import { Agents } from "./agents.ts";
 import { EVENTS, type EventName, SPELL_MAX_MS } from "./events.ts";
 import type { LogFile } from "./log-file.ts";
 import { replaceSockets } from "./network.ts";
+import { addStranger } from "./stranger.ts";
 import { atRest } from "./timeline.ts";
 import { CALM, TOPICS, World } from "./world.ts";
 
@@ -27,6 +28,7 @@ export interface Outcome {
 export async function runSequence(seed: number, { keepsStory = false } = {}): Promise<Outcome> {
   const world = new World(seed, { keepsStory });
   const agents = new Agents(world);
+  addStranger(world, seed);
   const restoreSockets = replaceSockets(world, (host) => agents.all.find((agent) => agent.host === host));
   try {
     await liveThroughFaults(world, agents);

@@ -98,8 +98,11 @@ export class CommitLaws {
       hold("an id has each offset once", other.id !== id, told);
       const holders = this.#facts.world.contents.filter((content) => content.holds(bytes, begin));
       const isCutUnknown = before.every((one) => !(this.#cutBefore.get(id) ?? this.#cutIds).has(one.id));
-      const isExcused = isCopyUnread(holders) || isCopyInDisguise(holders) || (isCutUnknown && isCopyOfVanished(holders, this.#facts));
-      hold("a reader sees each line once", before.length < timesWritten(holders) || isExcused, told);
+      const isExcused =
+        isCopyUnread(holders) ||
+        isCopyInDisguise(holders) ||
+        (isCutUnknown && isCopyOfVanished(holders, this.#facts));
+      hold("a reader sees each line once", before.length < timesWritten(holders, end) || isExcused, told);
     }
     this.#commits.push(commit);
   }

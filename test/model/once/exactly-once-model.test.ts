@@ -28,6 +28,10 @@ suite("an exactly-once entry against the model of the tail path", () => {
     await lawful(872);
   });
 
+  test("reports the rest of a deleted file that a zombie lets go", async () => {
+    await lawful(2149);
+  });
+
   test("lives the same sequence again from the same seed", async () => {
     assert.deepEqual(await lawful(7), await lawful(7));
   });

@@ -3,11 +3,11 @@ import type { Content } from "../content.ts";
 import type { Facts } from "../facts.ts";
 
 /**
- * How often a program has written the bytes that these contents share. A copy does not count. What a file keeps when it is shortened
+ * How often a program has written the bytes that these contents share before `to`. What is copied does not count. What a file keeps when it is shortened
  * counts again: a program that empties the file and writes the same beginning leaves the same traces.
  */
-export function timesWritten(holders: readonly Content[]): number {
-  return Math.max(1, holders.filter(({ isCopy }) => !isCopy).length);
+export function timesWritten(holders: readonly Content[], to: number): number {
+  return Math.max(1, holders.filter(({ isCopy, inheritedTo }) => !isCopy || to > inheritedTo).length);
 }
 
 /** A copy can't be compared with its file while one of them can't be read. It may as well be a generation that nobody has seen. */
@@ -27,6 +27,7 @@ export function isCopyOfVanished(holders: readonly Content[], { world }: Facts):
 
 /** A copy with a log's own name, or one that is older than its file by a clock that went back, looks like a log with the same bytes. */
 export function isCopyInDisguise(holders: readonly Content[]): boolean {
-  const isOlder = (copy: Content) => holders.some(({ isCopy, inode }) => !isCopy && inode.birthNs > copy.inode.birthNs);
+  const isOlder = (copy: Content) =>
+    holders.some(({ isCopy, inode }) => !isCopy && inode.birthNs > copy.inode.birthNs);
   return holders.some((one) => one.isCopy && (one.inode.wasMovedBack === true || isOlder(one)));
 }

@@ -1,0 +1,32 @@
+import { Dice } from "../fleet/rollouts/dice.ts";
+import { POSITIONS_TOPIC } from "./laws.ts";
+import type { World } from "./world.ts";
+
+const SEED_OF_STRANGER = 1_000_000_007;
+const SHARE = 0.2;
+const BEGINS_WITHIN_MS = 3_000;
+const TIMEOUT_MS = 8_000;
+
+/** In some sequences another producer dies with an open transaction in the positions topic. It hides all later commits until its timeout. */
+export function addStranger(world: World, seed: number): void {
+  const { cluster, timeline } = world;
+  const dice = new Dice(seed + SEED_OF_STRANGER);
+  if (!dice.chance(SHARE)) return;
+  timeline.after(dice.below(BEGINS_WITHIN_MS), () => {
+    const [partition] = cluster.topics.get(POSITIONS_TOPIC)?.partitions ?? [];
+    if (partition === undefined) return;
+    const { producerId, epoch } = cluster.coordinator.init("stranger", TIMEOUT_MS, undefined);
+    const records = [{ delta: 0, key: Buffer.from("stranger/file"), value: Buffer.from("1") }];
+    cluster.coordinator.add("stranger", { producerId, epoch }, [partition]);
+    partition.append({
+      producerId,
+      epoch,
+      firstSequence: 0,
+      lastDelta: 0,
+      isTransactional: true,
+      isControl: false,
+      records,
+    });
+    world.note("a stranger leaves a transaction open");
+  });
+}
