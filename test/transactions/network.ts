@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import { syncBuiltinESMExports } from "node:module";
 import net from "node:net";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError, errorCode } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
 import { hold } from "../support/violation.ts";
 import { FIRST_PORT } from "./broker/cluster.ts";
@@ -100,7 +100,8 @@ class Link extends EventEmitter {
 
   /** What is on its way arrives all the same. */
   destroy(error?: Error): void {
-    if (this.#isClosed) return;
+    // The limit for connecting is a timer of real time. It would wake a dead process in a later sequence.
+    if (this.#isClosed || errorCode(error) === "ETIMEDOUT") return;
     this.#isClosed = true;
     process.nextTick(() => {
       if (error !== undefined && this.listenerCount("error") > 0) this.emit("error", error);
