@@ -31,7 +31,7 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
   const isOurs = (record: SharedRecord) => !isAtLeastOnce(ownerOf(record));
   const cached = [...checkpoints.records()];
   const topicSerial = positions.reduce((most, one) => Math.max(most, "serial" in one ? one.serial : 0), 0);
-  const isCacheStale = hasMissedWriter(cached, files);
+  const isCacheStale = hasMissedWriter([...cached, ...checkpoints.graves.all()], files);
   let [serial, vanished] = [topicSerial, 0];
   for (const record of cached.filter(({ id }) => !files.has(id))) {
     const committed = record.committed?.identity === identity ? record.committed.serial : undefined;
@@ -44,6 +44,7 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
       forget(record, checkpoints);
     else if (committed !== undefined && (topicSerial === 0 || !isDone(record))) vanished += 1;
   }
+  for (const { id } of checkpoints.graves.all()) if (!files.has(id)) checkpoints.graves.delete(id);
   // Of two contents of one file, the later one stands later in the checkpoints.
   const oldestFirst = [...files.values()].sort(
     (a, b) => (a.record.foundAtMs ?? 0) - (b.record.foundAtMs ?? 0),
@@ -68,7 +69,7 @@ function newestById(positions: readonly Decoded[]): ReadonlyMap<string, FilePosi
 }
 
 /** Has a session of which the checkpoints know nothing written the newest position? */
-function hasMissedWriter(cached: readonly CheckpointRecord[], files: Merged["files"]): boolean {
+function hasMissedWriter(cached: readonly Pick<CheckpointRecord, "mirrored">[], files: Merged["files"]): boolean {
   if (files.size === 0) return false;
   const { writer } = files.values().reduce((newest, one) => (one.serial > newest.serial ? one : newest));
   return !cached.some(({ mirrored }) => mirrored?.[writer] !== undefined);
@@ -77,6 +78,8 @@ function hasMissedWriter(cached: readonly CheckpointRecord[], files: Merged["fil
 function mergeFile(position: FilePosition, files: Merged["files"], options: MergeOptions): void {
   const { checkpoints, identity, ownerOf } = options;
   const { record: shared, writer, serial } = position;
+  // The record was removed after this position was made of it. The mirror deletes the position.
+  if ((checkpoints.graves.get(shared.id)?.mirrored?.[writer] ?? -1) >= serial) return;
   let record = checkpoints.get(shared.id);
   if (record !== undefined && hasSeen(record, position)) advance(record, shared);
   else {
@@ -84,7 +87,8 @@ function mergeFile(position: FilePosition, files: Merged["files"], options: Merg
     if (record === undefined && rivals.some((rival) => isShippedSince(rival, shared))) return;
     for (const rival of rivals) forget(rival, checkpoints);
     if (record === undefined) {
-      record = { ...shared, account: newAccount(shared.seen, shared.offset) };
+      record = { ...shared, account: checkpoints.graves.reopen(shared.id) ?? newAccount(0, 0) };
+      settleAccount(record, 0);
       checkpoints.adopt(record);
     } else overwrite(record, shared, checkpoints);
   }
