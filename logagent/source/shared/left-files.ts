@@ -116,7 +116,7 @@ export class LeftFiles {
   #dropIfForgotten(waiting: Waiting): boolean {
     const { checkpoints, logger } = this.#options;
     const { record } = waiting.file;
-    if (checkpoints.get(record.id) === record) return false;
+    if (checkpoints.get(record.id) !== undefined) return false;
     // Nothing says how far that run came. The old account is among the removed ones already.
     const { offset } = record;
     const rest = { ...record, seen: offset, account: newAccount(offset, offset) };
