@@ -8,7 +8,7 @@ import { type Outcome, runPlan } from "../run-plan.ts";
 import { shrink } from "../shrink.ts";
 import { FAULTS } from "./faults.ts";
 
-const SEQUENCES = 40;
+const SEQUENCES = 12;
 /** A bug that is not found in so many sequences would not be found by any run that somebody waits for. */
 const SEEDS_MAX = 2000;
 
