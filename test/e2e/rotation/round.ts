@@ -1,10 +1,10 @@
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { KafkaMessage } from "kafkajs";
 import type { Random } from "../../../base/random.ts";
 import type { KafkaServer } from "../../support/kafka.ts";
-import { eventually, type RunningProcess, startProcess, temporaryFolder } from "../../support/process.ts";
+import { eventually } from "../../support/process.ts";
 import { AgentLives } from "./agent-lives.ts";
 import { copiesOf, sizesIn } from "./copies.ts";
 import type { Journal } from "./journal.ts";
@@ -12,6 +12,7 @@ import { type Evidence, LogAccount, type LogFigures } from "./log-account.ts";
 import { prepareLogrotate } from "./logrotate.ts";
 import { MODES, type Mode, type ModeName } from "./modes.ts";
 import type { RotationBed } from "./rotation-bed.ts";
+import { startWriter } from "./running-writer.ts";
 import { TopicReader } from "./topic-reader.ts";
 
 /**
@@ -31,8 +32,6 @@ const BROKER_DOWN_MS_MAX = 1_500;
 const OUTAGE_SHARE = 0.75;
 /** What has not come when nothing has come for so long does not come. A busy machine is slow, and breaks no promise by that. */
 const STILL_MS_MAX = 45_000;
-/** Of all bytes, most go to one log. */
-const SMALL_LOG_SHARE = 0.01;
 
 export interface RoundOptions {
   readonly bed: RotationBed;
@@ -128,32 +127,6 @@ export async function playRound(options: RoundOptions): Promise<RoundResult> {
     lossRecords: agent.losses().length,
     catchUpMs,
     roundMs: performance.now() - startedMs,
-  };
-}
-
-interface Writer extends AsyncDisposable {
-  readonly pid: number;
-  readonly reopened: string;
-  finish(): Promise<Journal>;
-}
-
-async function startWriter(logs: string, bytesPerSecond: number): Promise<Writer> {
-  const folder = temporaryFolder("writer");
-  const [journal, reopened] = [path.join(folder, "journal.json"), path.join(folder, "reopened")];
-  const small = Math.round(bytesPerSecond * SMALL_LOG_SHARE);
-  const args = [path.join(import.meta.dirname, "writer.ts"), "--folder", logs];
-  args.push("--journal", journal, "--reopened", reopened);
-  args.push("--log", `app=${bytesPerSecond - small}`, "--log", `audit=${small}`);
-  const process_: RunningProcess = await startProcess(process.execPath, args, { readyLine: "writing" });
-  return {
-    pid: process_.pid,
-    reopened,
-    finish: async () => {
-      await process_.stop();
-      if (!existsSync(journal)) throw new Error(`The writer ended without a journal: ${process_.output()}`);
-      return JSON.parse(readFileSync(journal, "utf8")) as Journal;
-    },
-    [Symbol.asyncDispose]: async () => void (await process_.kill()),
   };
 }
 

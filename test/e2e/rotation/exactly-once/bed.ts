@@ -1,0 +1,80 @@
+import path from "node:path";
+import type { StoreClient } from "../../../../store/client/client.ts";
+import { builtPackage } from "../../../installed/built-package.ts";
+import { type KafkaServer, startKafka } from "../../../support/kafka.ts";
+import { freePort, PROGRAMS_VARIABLE } from "../../../support/process.ts";
+import { openClient, startLogstore } from "../../../support/scene.ts";
+import { TcpProxy } from "../../../support/tcp-proxy.ts";
+import { JavaConsumer } from "./java-consumer.ts";
+
+const HOST = "127.0.0.1";
+
+/** What the rounds share: a broker that is ours to kill, a store and a consumer. */
+export interface Bed extends AsyncDisposable {
+  readonly kafka: KafkaServer;
+  /** Each leads to a listener of its own, which advertises the wire. So the network of one round is cut alone. */
+  readonly wires: readonly TcpProxy[];
+  readonly consumer: JavaConsumer;
+  readonly storeEndpoint: string;
+  readonly store: StoreClient;
+  /** The agent of the package. It starts in half of the time that the source takes. */
+  readonly agentProgram: string;
+}
+
+export async function startBed(options: {
+  /** How many rounds are played at once. */
+  readonly wires: number;
+  /** The cluster's `transaction.version`. 2 is KIP-890. */
+  readonly transactionVersion: 1 | 2;
+}): Promise<Bed> {
+  await using stack = new AsyncDisposableStack();
+  const doors: Door[] = [];
+  for (let index = 0; index < options.wires; index += 1) {
+    const port = await freePort();
+    const wire = stack.use(await TcpProxy.start(`http://${HOST}:${port}`));
+    doors.push({ name: `WIRE${index}`, port, wire });
+  }
+  const port = await freePort();
+  const settings = brokerSettings(doors, { port, controllerPort: await freePort() });
+  const consumer = stack.use(await JavaConsumer.start(`${HOST}:${port}`));
+  const kafka = stack.use(await startKafka({ own: true, port, settings }));
+  if (options.transactionVersion < 2) await consumer.lowerTransactionVersion(options.transactionVersion);
+  const { endpoint } = stack.use(await startLogstore());
+  const store = stack.adopt(openClient(endpoint), (client) => client.close());
+  const programs = process.env[PROGRAMS_VARIABLE] || (await builtPackage());
+  const owned = stack.move();
+  return {
+    kafka,
+    wires: doors.map(({ wire }) => wire),
+    consumer,
+    storeEndpoint: endpoint,
+    store,
+    agentProgram: path.join(programs, "logagent", "bin.js"),
+    [Symbol.asyncDispose]: () => owned.disposeAsync(),
+  };
+}
+
+interface Door {
+  readonly name: string;
+  readonly port: number;
+  readonly wire: TcpProxy;
+}
+
+function brokerSettings(
+  doors: readonly Door[],
+  { port, controllerPort }: { readonly port: number; readonly controllerPort: number },
+): Record<string, string> {
+  const direct = `PLAINTEXT://${HOST}:${port}`;
+  const names = ["PLAINTEXT", "CONTROLLER", ...doors.map(({ name }) => name)];
+  const listening = doors.map((door) => `${door.name}://${HOST}:${door.port}`);
+  const advertised = doors.map(({ name, wire }) => `${name}://${new URL(wire.endpoint).host}`);
+  return {
+    "controller.quorum.voters": `1@${HOST}:${controllerPort}`,
+    listeners: [direct, `CONTROLLER://${HOST}:${controllerPort}`, ...listening].join(),
+    "advertised.listeners": [direct, ...advertised].join(),
+    "listener.security.protocol.map": names.map((name) => `${name}:PLAINTEXT`).join(),
+    "num.network.threads": "1",
+    // A transaction that has timed out is aborted while its round lasts.
+    "transaction.abort.timed.out.transaction.cleanup.interval.ms": "250",
+  };
+}

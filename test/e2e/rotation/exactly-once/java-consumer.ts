@@ -1,0 +1,104 @@
+import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
+import { once } from "node:events";
+import path from "node:path";
+import { createInterface } from "node:readline";
+import { ensureKafka } from "../../../../deploy/parts.js";
+import { QUICK_JVM } from "../../../support/kafka-node.ts";
+
+const PROGRAM = path.join(import.meta.dirname, "../../../support/java/ReadCommitted.java");
+const ERROR_CHARACTERS_MAX = 4_000;
+
+export interface CommittedRecord {
+  readonly partition: number;
+  /** The header `path`. */
+  readonly path: string;
+  readonly text: string;
+}
+
+export interface Outcomes {
+  commits: number;
+  aborts: number;
+}
+
+/** Kafka's own consumer, which shares no code with the agent. It answers one question after another. */
+export class JavaConsumer implements AsyncDisposable {
+  readonly #child: ChildProcessWithoutNullStreams;
+  readonly #closed: Promise<unknown>;
+  readonly #lines: AsyncIterator<string>;
+  readonly #outcomes = new Map<string, Outcomes>();
+  #turn: Promise<unknown> = Promise.resolve();
+  #errors = "";
+
+  private constructor(child: ChildProcessWithoutNullStreams) {
+    this.#child = child;
+    this.#closed = once(child, "close");
+    this.#lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+    // The next question tells that it has ended, and why.
+    child.stdin.on("error", () => undefined);
+    child.stderr.on("data", (chunk) => {
+      this.#errors = `${this.#errors}${chunk}`.slice(-ERROR_CHARACTERS_MAX);
+    });
+  }
+
+  /** It ends with its input, so it does not outlive this process. */
+  static async start(broker: string): Promise<JavaConsumer> {
+    const part = await ensureKafka();
+    if (part.kind !== "jars") throw new Error("Kafka's consumer cannot be run: install Java 17 and Maven");
+    const flags = [...QUICK_JVM, "-Xmx256m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"];
+    const child = spawn("java", [...flags, "-cp", path.join(part.folder, "*"), PROGRAM, broker]);
+    await once(child, "spawn");
+    return new JavaConsumer(child);
+  }
+
+  /** What `read_committed` shows of a topic since the last call. */
+  async committed(topic: string): Promise<CommittedRecord[]> {
+    return (await this.#ask(`committed ${topic}`)).map((line) => {
+      const [partition, file = "", ...text] = line.split("\t");
+      return { partition: Number(partition), path: file, text: text.join("\t") };
+    });
+  }
+
+  /** How many records `read_uncommitted` shows of a topic since the last call. */
+  async countAll(topic: string): Promise<number> {
+    return Number(await this.#ask(`all ${topic}`));
+  }
+
+  async hasOpenTransaction(topic: string): Promise<boolean> {
+    return Number(await this.#ask(`open ${topic}`)) > 0;
+  }
+
+  /** What the coordinator's own log says of the transactions with this id. */
+  async outcomes(transactionalId: string): Promise<Outcomes> {
+    for (const line of await this.#ask("outcomes")) {
+      const [outcome, id = ""] = line.split("\t");
+      const counts = this.#outcomes.get(id) ?? { commits: 0, aborts: 0 };
+      counts[outcome === "commit" ? "commits" : "aborts"] += 1;
+      this.#outcomes.set(id, counts);
+    }
+    return this.#outcomes.get(transactionalId) ?? { commits: 0, aborts: 0 };
+  }
+
+  async lowerTransactionVersion(version: number): Promise<void> {
+    await this.#ask(`version ${version}`);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#child.kill("SIGKILL");
+    await this.#closed;
+  }
+
+  #ask(command: string): Promise<string[]> {
+    const answer = this.#turn.then(async () => {
+      this.#child.stdin.write(`${command}\n`);
+      const lines: string[] = [];
+      for (let next = await this.#lines.next(); !next.done; next = await this.#lines.next()) {
+        if (next.value === "") return lines;
+        lines.push(next.value);
+      }
+      await this.#closed;
+      throw new Error(`Kafka's consumer ended at "${command}": ${this.#errors}`);
+    });
+    this.#turn = answer;
+    return answer;
+  }
+}

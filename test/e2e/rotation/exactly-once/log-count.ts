@@ -1,0 +1,67 @@
+import type { LogJournal } from "../journal.ts";
+import { streamOf } from "../line-stream.ts";
+import { piecesOf } from "../pieces.ts";
+
+const EXAMPLES_MAX = 3;
+const CHARACTERS_SHOWN = 24;
+
+/** Each number counts records. A `foreign` one has a text that nobody wrote. */
+export type Flaws = Record<"missing" | "twice" | "outOfOrder" | "foreign", number>;
+
+/** The records that a log's files hold, in their order. A rotation in the middle of a line makes two records of it. */
+export function recordsOf({ name, contents }: LogJournal): string[] {
+  const { text, starts } = streamOf(name, contents.at(-1)?.to ?? 0);
+  return piecesOf(contents, starts).map(({ from, to }) => text.slice(from, to).replace(/\n$/, ""));
+}
+
+/** Holds what a consumer reads of one log against what was written. It looks at nothing but the texts. */
+export class LogCount {
+  readonly written: number;
+  /** The places of a text that have not arrived yet. Short parts of lines can have the same text. */
+  readonly #awaited = new Map<string, number[]>();
+  readonly #highestByPartition = new Map<number, number>();
+  readonly #flawed = { twice: [] as string[], outOfOrder: [] as string[], foreign: [] as string[] };
+  #missing: number;
+
+  constructor(records: readonly string[]) {
+    this.written = records.length;
+    this.#missing = records.length;
+    for (const [place, text] of records.entries())
+      this.#awaited.set(text, [...(this.#awaited.get(text) ?? []), place]);
+  }
+
+  /** The records of a partition must be added in the order of their offsets. */
+  add({ partition, text }: { readonly partition: number; readonly text: string }): void {
+    const places = this.#awaited.get(text);
+    const place = places?.shift();
+    if (place === undefined) {
+      this.#flawed[places === undefined ? "foreign" : "twice"].push(text);
+      return;
+    }
+    this.#missing -= 1;
+    if (place < (this.#highestByPartition.get(partition) ?? 0)) this.#flawed.outOfOrder.push(text);
+    else this.#highestByPartition.set(partition, place);
+  }
+
+  get flaws(): Flaws {
+    const { twice, outOfOrder, foreign } = this.#flawed;
+    return {
+      missing: this.#missing,
+      twice: twice.length,
+      outOfOrder: outOfOrder.length,
+      foreign: foreign.length,
+    };
+  }
+
+  /** A sentence for each kind of flaw that there is. */
+  describe(): string[] {
+    const missing = [...this.#awaited].flatMap(([text, places]) => places.map(() => text));
+    const show = (texts: string[]) => JSON.stringify(texts.map((text) => text.slice(0, CHARACTERS_SHOWN)));
+    return Object.entries({ missing, ...this.#flawed })
+      .filter(([, texts]) => texts.length > 0)
+      .map(
+        ([flaw, texts]) =>
+          `${texts.length} ${flaw}, from ${show(texts.slice(0, EXAMPLES_MAX))} to ${show(texts.slice(-1))}`,
+      );
+  }
+}

@@ -1,0 +1,78 @@
+import { seededRandom } from "../../../../base/random.ts";
+import { MODE_NAMES, MODES, type Mode, type ModeName } from "../modes.ts";
+
+/** All that happens in a round, as data. */
+export interface Plan {
+  readonly seed: number;
+  readonly mode: ModeName;
+  /** The pauses between rotations. They repeat for as long as the faults last. */
+  readonly rotateAfterMs: readonly number[];
+  /** One after another. */
+  readonly agentFaults: readonly AgentFault[];
+  /** One after another, and beside those of the agent. */
+  readonly cuts: readonly Cut[];
+  /** The kill also hits the other rounds on that broker. */
+  readonly killBrokerAfterMs: number | undefined;
+  readonly transactionTimeoutMs: number;
+}
+
+export type AgentFault = {
+  /** It counts from the agent's first acknowledged line, unless the fault is early. */
+  readonly afterMs: number;
+  /** It may hit an agent that has not read its positions yet. */
+  readonly isEarly: boolean;
+} & (
+  | { readonly kind: "kill" | "lost folder" | "stale folder" }
+  | {
+      readonly kind: "zombie";
+      readonly successorHas: "no folder" | "a copy";
+      /** Who is killed after both have run side by side. */
+      readonly dies: "zombie" | "successor" | "nobody";
+    }
+);
+
+export interface Cut {
+  /** Connections break, or stand still and go on later, or lose the broker's answers. */
+  readonly kind: "break" | "hang" | "mute";
+  readonly afterMs: number;
+  readonly forMs: number;
+}
+
+/** In these modes every byte stays in some file, so every line has to arrive. */
+const KEEPING_MODES = MODE_NAMES.filter((name) => {
+  const mode: Mode = MODES[name];
+  return mode.takes !== "files" && mode.unseenMs === undefined;
+});
+/** With ten rounds on a broker, it is killed in about half of the waves. */
+const BROKER_KILL_SHARE = 0.07;
+/** The short one is over before a long cut is. */
+const TRANSACTION_TIMEOUTS_MS = [2_000, 60_000];
+
+export function planOf(seed: number): Plan {
+  const random = seededRandom(seed);
+  const between = (least: number, most: number) => Math.round(least + random.next() * (most - least));
+  const pick = <T>(choices: readonly T[]) => choices[Math.floor(random.next() * choices.length)] as T;
+  const moment = () => ({ afterMs: between(100, 1_200), isEarly: random.next() < 0.2 });
+  const agentFaults: AgentFault[] = Array.from({ length: 2 }, () => ({
+    kind: pick(["kill", "kill", "lost folder", "stale folder"] as const),
+    ...moment(),
+  }));
+  const successorHas = pick(["no folder", "a copy"] as const);
+  const dies = pick(["zombie", "successor", "nobody"] as const);
+  const third: AgentFault =
+    random.next() < 0.5 ? { kind: "zombie", successorHas, dies, ...moment() } : { kind: "kill", ...moment() };
+  return {
+    seed,
+    mode: KEEPING_MODES[seed % KEEPING_MODES.length] as ModeName,
+    // With `dateext` the names go by the second.
+    rotateAfterMs: Array.from({ length: 8 }, () => between(1_000, 4_000)),
+    agentFaults: agentFaults.toSpliced(between(0, 2), 0, third),
+    cuts: Array.from({ length: between(0, 2) }, () => ({
+      kind: pick(["break", "hang", "mute"] as const),
+      afterMs: between(200, 3_000),
+      forMs: between(200, 3_000),
+    })),
+    killBrokerAfterMs: random.next() < BROKER_KILL_SHARE ? between(500, 5_000) : undefined,
+    transactionTimeoutMs: pick(TRANSACTION_TIMEOUTS_MS),
+  };
+}

@@ -1,0 +1,190 @@
+import assert from "node:assert/strict";
+import { cpSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { uniqueTopic } from "../../../support/kafka.ts";
+import { eventually, temporaryFolder } from "../../../support/process.ts";
+import type { TcpProxy } from "../../../support/tcp-proxy.ts";
+import type { Journal } from "../journal.ts";
+import { prepareLogrotate } from "../logrotate.ts";
+import { MODES, type Mode } from "../modes.ts";
+import { startWriter, type Writer } from "../running-writer.ts";
+import type { Bed } from "./bed.ts";
+import type { CommittedRecord } from "./java-consumer.ts";
+import { LogCount, recordsOf } from "./log-count.ts";
+import type { Plan } from "./plan.ts";
+import { Scene } from "./scene.ts";
+import { whileStopped } from "./stopped.ts";
+
+/** What has not come when nothing has come for so long does not come. */
+const STILL_MS_MAX = 45_000;
+const START = { timeoutMs: 120_000, intervalMs: 250 };
+const POLL_MS = 500;
+/** The logs are rotated less often than `rotate 30` keeps files. */
+const ROTATIONS_MAX = 25;
+/** The shortest lease. A zombie takes over when its successor's is over. */
+const LEASE_SECONDS = 15;
+
+export interface RoundOptions {
+  readonly bed: Bed;
+  readonly wire: TcpProxy;
+  readonly plan: Plan;
+  readonly delivery: "exactly-once" | "at-least-once";
+  readonly bytesPerSecond: number;
+  /** Says that this round is under load. Resolves when all rounds on the broker are. */
+  readonly allBegun: () => Promise<void>;
+  /** Resolves when the broker has had its fault, if any, and serves. The load lasts until then. */
+  readonly brokerIsBack: Promise<unknown>;
+  /** A round that breaks a promise leaves its files in the folder `<keepIn>.seed-N`. */
+  readonly keepIn?: string | undefined;
+}
+
+export interface RoundResult {
+  readonly figures: Readonly<Record<string, number>>;
+  readonly violations: readonly string[];
+}
+
+/** A program writes, logrotate rotates, and the plan's faults happen. Then each line must be in the topic once and in order. */
+export async function playRound(options: RoundOptions): Promise<RoundResult> {
+  const { bed, plan, keepIn } = options;
+  // It is the identity, the topic and the transactional id.
+  const name = uniqueTopic(`round-${plan.seed}`);
+  const folder = temporaryFolder("round");
+  const logs = path.join(folder, "logs");
+  mkdirSync(logs);
+  await using scene = await setUp(options, { name, folder, logs });
+  await using writer = await startWriter(logs, options.bytesPerSecond);
+  const rotate = await rotationOf(MODES[plan.mode], { logs, writer });
+  const records: CommittedRecord[] = [];
+  // An agent that loses its folder before its first commit is a new one, and leaves the files that were rotated before it came.
+  await eventually(async () => {
+    records.push(...(await bed.consumer.committed(name)));
+    assert.equal(new Set(records.map(logOf)).size, 2, `no line of both logs: ${scene.current.output()}`);
+    assert.ok(scene.current.checkpoints(), "the agent has no checkpoints");
+  }, START);
+  await scene.backUp();
+  await options.allBegun();
+  const rotations = await trouble(options, { scene, rotate });
+  const journal = await writer.finish();
+  scene.note("the writer has ended");
+  const { figures, violations } = await judge(bed, { name, scene, journal, records });
+  if (violations.length > 0 && keepIn !== undefined) {
+    writeFileSync(
+      path.join(folder, "round.json"),
+      JSON.stringify({ plan, journal, violations }, undefined, 1),
+    );
+    cpSync(folder, `${keepIn}.seed-${plan.seed}`, { recursive: true, preserveTimestamps: true });
+  }
+  rmSync(folder, { recursive: true });
+  return { figures: { ...figures, rotations, ...scene.faults }, violations };
+}
+
+async function setUp(
+  { bed, wire, plan, delivery }: RoundOptions,
+  { name, folder, logs }: Readonly<Record<"name" | "folder" | "logs", string>>,
+): Promise<Scene> {
+  const mode: Mode = MODES[plan.mode];
+  const isExact = delivery === "exactly-once";
+  await bed.kafka.createTopic(name, { partitions: 2 });
+  const entry = { path: `${logs}/${mode.pattern}`, topic: name, ...mode.entry, ...(isExact && { delivery }) };
+  const signal = AbortSignal.timeout(START.timeoutMs);
+  await bed.store.put(`/logagent/${name}/collect_config`, JSON.stringify([entry]), { signal });
+  const transactions = { id: name, timeoutMs: plan.transactionTimeoutMs };
+  const config = {
+    ip: name,
+    store: { endpoints: [bed.storeEndpoint], leaseSeconds: LEASE_SECONDS },
+    sink: { type: "kafka", brokers: [new URL(wire.endpoint).host], ...(isExact && { transactions }) },
+    allow: [`${logs}/**`],
+  };
+  const scene = new Scene({ program: bed.agentProgram, folder, config }, wire);
+  await scene.begin();
+  return scene;
+}
+
+async function rotationOf(
+  mode: Mode,
+  { logs, writer }: { readonly logs: string; readonly writer: Writer },
+): Promise<() => Promise<void>> {
+  const rotate = await prepareLogrotate({ mode, logs, writerPid: writer.pid, reopened: writer.reopened });
+  // `copytruncate` itself loses what is written between the copy and the truncation.
+  return mode.takes === "contents" ? () => whileStopped(writer.pid, rotate) : rotate;
+}
+
+/** The agent, the network and the broker have their faults at the same time. Returns the number of rotations. */
+async function trouble(
+  { plan, brokerIsBack }: RoundOptions,
+  { scene, rotate }: { readonly scene: Scene; readonly rotate: () => Promise<void> },
+): Promise<number> {
+  const agentFaults = async () => {
+    for (const fault of plan.agentFaults) await scene.hit(fault);
+  };
+  const cuts = async () => {
+    for (const cut of plan.cuts) await scene.cut(cut);
+  };
+  const faults = Promise.all([agentFaults(), cuts(), brokerIsBack]).then(() => "over");
+  let rotations = 0;
+  for (; rotations < ROTATIONS_MAX; rotations += 1) {
+    const pause = sleep(plan.rotateAfterMs[rotations % plan.rotateAfterMs.length]);
+    if ((await Promise.race([faults, pause])) === "over" && rotations > 0) break;
+    await rotate();
+    scene.note("rotated");
+  }
+  await faults;
+  return rotations;
+}
+
+async function judge(
+  { consumer }: Bed,
+  round: { name: string; scene: Scene; journal: Journal; records: readonly CommittedRecord[] },
+): Promise<RoundResult> {
+  const { name, scene, journal } = round;
+  const counts = new Map(journal.logs.map((log) => [log.name, new LogCount(recordsOf(log))]));
+  const total = (of: (count: LogCount) => number) => counts.values().reduce((sum, one) => sum + of(one), 0);
+  let read = 0;
+  let arrivedAtMs = performance.now();
+  const take = (records: readonly CommittedRecord[]) => {
+    for (const record of records) (counts.get(logOf(record)) ?? assert.fail(record.path)).add(record);
+    read += records.length;
+    if (records.length > 0) arrivedAtMs = performance.now();
+  };
+  // An agent that is behind although nothing is missing is about to repeat lines.
+  const isDone = async () => total(({ flaws }) => flaws.missing) === 0 && (await hasCaughtUp(scene));
+  take(round.records);
+  while (!(await isDone()) && performance.now() - arrivedAtMs < STILL_MS_MAX) {
+    await sleep(POLL_MS);
+    take(await consumer.committed(name));
+  }
+  const violations = (await hasCaughtUp(scene)) ? [] : ["no agent has caught up"];
+  const running = scene.agents.filter((agent) => agent.isRunning);
+  violations.push(...(await Promise.all(running.map((agent) => agent.stopAndAudit()))).flat());
+  violations.push(...scene.agents.flatMap((agent) => agent.crashes));
+  // An open transaction would hide all that follows it.
+  await eventually(async () => assert.ok(!(await consumer.hasOpenTransaction(name))), START);
+  take(await consumer.committed(name));
+  for (const [log, count] of counts)
+    violations.push(...count.describe().map((text) => `${log}.log: ${text}`));
+  const figures = {
+    lines: total(({ written }) => written),
+    missing: total(({ flaws }) => flaws.missing),
+    twice: total(({ flaws }) => flaws.twice),
+    outOfOrder: total(({ flaws }) => flaws.outOfOrder),
+    foreign: total(({ flaws }) => flaws.foreign),
+    ...(await consumer.outcomes(name)),
+    abortedLines: (await consumer.countAll(name)) - read,
+    lossRecords: scene.agents.flatMap((agent) => agent.output().match(/"loss":\{/g) ?? []).length,
+  };
+  return { figures, violations };
+}
+
+/** One of the agents has looked at the files, and has nothing left to ship. */
+async function hasCaughtUp({ agents }: Scene): Promise<boolean> {
+  for (const agent of agents.filter(({ isRunning }) => isRunning)) {
+    const hasLooked = ((await agent.metric("logagent_open_files")) ?? 0) > 0;
+    if (hasLooked && (await agent.metric("logagent_bytes_behind")) === 0) return true;
+  }
+  return false;
+}
+
+function logOf(record: CommittedRecord): string {
+  return path.basename(record.path).replace(/\.log.*/, "");
+}

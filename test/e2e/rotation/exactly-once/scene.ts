@@ -1,0 +1,161 @@
+import { appendFileSync, mkdirSync } from "node:fs";
+import path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { TcpProxy } from "../../../support/tcp-proxy.ts";
+import { Agent, type AgentOptions } from "./agent.ts";
+import type { AgentFault, Cut } from "./plan.ts";
+import { whileStopped } from "./stopped.ts";
+
+/** A fault waits so long for an agent that ships. Then it happens all the same. */
+const FAULT_WAIT_MS = 120_000;
+const POLL_MS = 250;
+/** So long a zombie and its successor run side by side, at least. */
+const SIDE_BY_SIDE_MS = 1_500;
+
+/** A fault counts only where it has met something. */
+export const NO_FAULTS = {
+  agentKills: 0,
+  /** The agent had lines acknowledged in that life. */
+  killsWhileShipping: 0,
+  /** The wire had a connection. */
+  networkCuts: 0,
+  /** The folder had checkpoints of files. */
+  lostFolders: 0,
+  /** The checkpoints that came back were not the newest. */
+  staleFolders: 0,
+  /** The zombie had shipped, and so had its successor when the zombie woke. */
+  zombies: 0,
+};
+
+/** The agents of one identity and their network, and the faults that happen to them. */
+export class Scene implements AsyncDisposable {
+  readonly faults = { ...NO_FAULTS };
+  readonly agents: Agent[] = [];
+  readonly #options: AgentOptions;
+  readonly #wire: TcpProxy;
+  readonly #backup: string;
+  #backedUp: string | undefined;
+  #current: Agent | undefined;
+
+  constructor(options: AgentOptions, wire: TcpProxy) {
+    this.#options = options;
+    this.#wire = wire;
+    this.#backup = path.join(options.folder, "backup");
+  }
+
+  /** The agent that the next fault hits. */
+  get current(): Agent {
+    if (this.#current === undefined) throw new Error("The scene has not begun");
+    return this.#current;
+  }
+
+  async begin(): Promise<void> {
+    this.#current = await this.#newAgent();
+    await this.#current.start();
+  }
+
+  /** A stale folder is the one of this moment. */
+  backUp(): Promise<void> {
+    const agent = this.current;
+    return whileStopped(agent.pid, async () => {
+      agent.copyFolder(this.#backup);
+      this.#backedUp = agent.checkpoints();
+    });
+  }
+
+  /** Writes to `events.log`, with the time as the agents' logs have it. */
+  note(event: string): void {
+    appendFileSync(path.join(this.#options.folder, "events.log"), `${new Date().toISOString()} ${event}\n`);
+  }
+
+  async hit(fault: AgentFault): Promise<void> {
+    const agent = this.current;
+    if (!fault.isEarly) await untilShipping(agent);
+    await sleep(fault.afterMs);
+    if (!agent.isRunning) return;
+    if (fault.kind === "zombie") return this.#wakeZombie(agent, fault);
+    // A folder is worth losing when it has checkpoints, and the backup is stale when they are newer.
+    const hasMovedOn = () => ![undefined, this.#backedUp].includes(agent.checkpoints());
+    if (fault.kind !== "kill" && !fault.isEarly) await until(agent, hasMovedOn);
+    await this.#kill(agent);
+    const newest = agent.checkpoints();
+    if (fault.kind === "lost folder") {
+      agent.replaceFolder();
+      if (newest !== undefined) this.faults.lostFolders += 1;
+    } else if (fault.kind === "stale folder") {
+      agent.replaceFolder(this.#backup);
+      if (agent.checkpoints() !== newest) this.faults.staleFolders += 1;
+    }
+    this.note(`start after ${fault.kind}`);
+    await agent.start();
+  }
+
+  async cut({ kind, afterMs, forMs }: Cut): Promise<void> {
+    const wire = this.#wire;
+    await sleep(afterMs);
+    const closedBefore = wire.closedByClient;
+    this.note(`network: ${kind}`);
+    if (kind === "break") wire.cut({ refuse: true });
+    else if (kind === "hang") wire.hang();
+    else wire.isMute = true;
+    await sleep(forMs);
+    if (wire.accepted > closedBefore) this.faults.networkCuts += 1;
+    // A connection that has lost bytes cannot go on.
+    if (kind === "mute") wire.cut();
+    wire.isMute = false;
+    wire.heal();
+    this.note("network: whole");
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.agents.map((agent) => agent.kill()));
+  }
+
+  async #wakeZombie(zombie: Agent, fault: AgentFault & { readonly kind: "zombie" }): Promise<void> {
+    const successor = await this.#newAgent();
+    const hadShipped = await hasShipped(zombie);
+    await whileStopped(zombie.pid, async () => {
+      this.note(`SIGSTOP, and a successor starts with ${fault.successorHas}`);
+      if (fault.successorHas === "a copy") zombie.copyFolder(successor.dataDir);
+      await successor.start();
+      if ((await untilShipping(successor)) && hadShipped) this.faults.zombies += 1;
+    });
+    this.note("SIGCONT");
+    await sleep(SIDE_BY_SIDE_MS);
+    this.#current = fault.dies === "successor" ? zombie : successor;
+    if (fault.dies !== "nobody") await this.#kill(fault.dies === "zombie" ? zombie : successor);
+  }
+
+  async #kill(agent: Agent): Promise<void> {
+    if (await hasShipped(agent)) this.faults.killsWhileShipping += 1;
+    await agent.kill();
+    this.faults.agentKills += 1;
+    this.note(`SIGKILL of agent-${this.agents.indexOf(agent)}`);
+  }
+
+  async #newAgent(): Promise<Agent> {
+    const folder = path.join(this.#options.folder, `agent-${this.agents.length}`);
+    mkdirSync(folder);
+    const agent = await Agent.prepare({ ...this.#options, folder });
+    this.agents.push(agent);
+    return agent;
+  }
+}
+
+async function hasShipped(agent: Agent): Promise<boolean> {
+  return ((await agent.metric("logagent_lines_acked_total")) ?? 0) > 0;
+}
+
+function untilShipping(agent: Agent): Promise<boolean> {
+  return until(agent, () => hasShipped(agent));
+}
+
+/** False: it did not come to that in the time that a fault waits. */
+async function until(agent: Agent, isSo: () => boolean | Promise<boolean>): Promise<boolean> {
+  const endMs = performance.now() + FAULT_WAIT_MS;
+  while (!(await isSo())) {
+    if (performance.now() >= endMs || !agent.isRunning) return false;
+    await sleep(POLL_MS);
+  }
+  return true;
+}

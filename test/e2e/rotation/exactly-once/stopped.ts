@@ -1,0 +1,16 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { eventually } from "../../../support/process.ts";
+
+/** Does something between SIGSTOP and SIGCONT of a process. */
+export async function whileStopped<T>(pid: number, work: () => Promise<T>): Promise<T> {
+  process.kill(pid, "SIGSTOP");
+  try {
+    await eventually(() => assert.match(readFileSync(`/proc/${pid}/stat`, "latin1"), /\) T /), {
+      intervalMs: 2,
+    });
+    return await work();
+  } finally {
+    process.kill(pid, "SIGCONT");
+  }
+}

@@ -1,0 +1,34 @@
+import { existsSync, readFileSync } from "node:fs";
+import path from "node:path";
+import { type RunningProcess, startProcess, temporaryFolder } from "../../support/process.ts";
+import type { Journal } from "./journal.ts";
+
+/** Of all bytes, most go to one log. */
+const SMALL_LOG_SHARE = 0.01;
+
+export interface Writer extends AsyncDisposable {
+  readonly pid: number;
+  readonly reopened: string;
+  finish(): Promise<Journal>;
+}
+
+/** Starts `writer.ts`, which writes `app.log` and `audit.log` in the folder `logs`. */
+export async function startWriter(logs: string, bytesPerSecond: number): Promise<Writer> {
+  const folder = temporaryFolder("writer");
+  const [journal, reopened] = [path.join(folder, "journal.json"), path.join(folder, "reopened")];
+  const small = Math.round(bytesPerSecond * SMALL_LOG_SHARE);
+  const args = [path.join(import.meta.dirname, "writer.ts"), "--folder", logs];
+  args.push("--journal", journal, "--reopened", reopened);
+  args.push("--log", `app=${bytesPerSecond - small}`, "--log", `audit=${small}`);
+  const process_: RunningProcess = await startProcess(process.execPath, args, { readyLine: "writing" });
+  return {
+    pid: process_.pid,
+    reopened,
+    finish: async () => {
+      await process_.stop();
+      if (!existsSync(journal)) throw new Error(`The writer ended without a journal: ${process_.output()}`);
+      return JSON.parse(readFileSync(journal, "utf8")) as Journal;
+    },
+    [Symbol.asyncDispose]: async () => void (await process_.kill()),
+  };
+}
