@@ -1,17 +1,18 @@
 import path from "node:path";
 import type { StoreClient } from "../../../../store/client/client.ts";
 import { builtPackage } from "../../../installed/built-package.ts";
-import { type KafkaServer, startKafka } from "../../../support/kafka.ts";
+import { startKafka } from "../../../support/kafka.ts";
 import { freePort, PROGRAMS_VARIABLE } from "../../../support/process.ts";
 import { openClient, startLogstore } from "../../../support/scene.ts";
 import { TcpProxy } from "../../../support/tcp-proxy.ts";
 import { JavaConsumer } from "./java-consumer.ts";
+import { SharedBroker } from "./shared-broker.ts";
 
 const HOST = "127.0.0.1";
 
 /** What the rounds share: a broker that is ours to kill, a store and a consumer. */
 export interface Bed extends AsyncDisposable {
-  readonly kafka: KafkaServer;
+  readonly broker: SharedBroker;
   /** Each leads to a listener of its own, which advertises the wire. So the network of one round is cut alone. */
   readonly wires: readonly TcpProxy[];
   readonly consumer: JavaConsumer;
@@ -44,7 +45,7 @@ export async function startBed(options: {
   const programs = process.env[PROGRAMS_VARIABLE] || (await builtPackage());
   const owned = stack.move();
   return {
-    kafka,
+    broker: new SharedBroker(kafka),
     wires: doors.map(({ wire }) => wire),
     consumer,
     storeEndpoint: endpoint,

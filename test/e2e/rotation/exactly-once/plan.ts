@@ -43,8 +43,8 @@ const KEEPING_MODES = MODE_NAMES.filter((name) => {
   const mode: Mode = MODES[name];
   return mode.takes !== "files" && mode.unseenMs === undefined;
 });
-/** With ten rounds on a broker, it is killed in about half of the waves. */
-const BROKER_KILL_SHARE = 0.07;
+/** Each kill hits about a dozen rounds. */
+const BROKER_KILL_SHARE = 0.04;
 /** The short one is over before a long cut is. */
 const TRANSACTION_TIMEOUTS_MS = [2_000, 60_000];
 
@@ -58,7 +58,7 @@ export function planOf(seed: number): Plan {
     ...moment(),
   }));
   const successorHas = pick(["no folder", "a copy"] as const);
-  const dies = pick(["zombie", "successor", "nobody"] as const);
+  const dies = pick(["zombie", "zombie", "nobody", "nobody", "successor"] as const);
   const third: AgentFault =
     random.next() < 0.5 ? { kind: "zombie", successorHas, dies, ...moment() } : { kind: "kill", ...moment() };
   return {
@@ -66,7 +66,8 @@ export function planOf(seed: number): Plan {
     mode: KEEPING_MODES[seed % KEEPING_MODES.length] as ModeName,
     // With `dateext` the names go by the second.
     rotateAfterMs: Array.from({ length: 8 }, () => between(1_000, 4_000)),
-    agentFaults: agentFaults.toSpliced(between(0, 2), 0, third),
+    // A zombie takes long to succeed its successor, so no fault waits for that.
+    agentFaults: agentFaults.toSpliced(dies === "successor" ? 2 : between(0, 2), 0, third),
     cuts: Array.from({ length: between(0, 2) }, () => ({
       kind: pick(["break", "hang", "mute"] as const),
       afterMs: between(200, 3_000),

@@ -16,8 +16,8 @@ import type { Plan } from "./plan.ts";
 import { Scene } from "./scene.ts";
 import { whileStopped } from "./stopped.ts";
 
-/** What has not come when nothing has come for so long does not come. */
-const STILL_MS_MAX = 45_000;
+/** What has not come when nothing has come for so long does not come. A zombie waits for 45 s before it takes over. */
+const STILL_MS_MAX = 90_000;
 const START = { timeoutMs: 120_000, intervalMs: 250 };
 const POLL_MS = 500;
 /** The logs are rotated less often than `rotate 30` keeps files. */
@@ -31,10 +31,6 @@ export interface RoundOptions {
   readonly plan: Plan;
   readonly delivery: "exactly-once" | "at-least-once";
   readonly bytesPerSecond: number;
-  /** Says that this round is under load. Resolves when all rounds on the broker are. */
-  readonly allBegun: () => Promise<void>;
-  /** Resolves when the broker has had its fault, if any, and serves. The load lasts until then. */
-  readonly brokerIsBack: Promise<unknown>;
   /** A round that breaks a promise leaves its files in the folder `<keepIn>.seed-N`. */
   readonly keepIn?: string | undefined;
 }
@@ -63,10 +59,11 @@ export async function playRound(options: RoundOptions): Promise<RoundResult> {
     assert.ok(scene.current.checkpoints(), "the agent has no checkpoints");
   }, START);
   await scene.backUp();
-  await options.allBegun();
+  const killsBefore = bed.broker.kills;
   const rotations = await trouble(options, { scene, rotate });
   const journal = await writer.finish();
   scene.note("the writer has ended");
+  const roundsWithBrokerKill = Number(bed.broker.kills > killsBefore);
   const { figures, violations } = await judge(bed, { name, scene, journal, records });
   if (violations.length > 0 && keepIn !== undefined) {
     writeFileSync(
@@ -76,7 +73,7 @@ export async function playRound(options: RoundOptions): Promise<RoundResult> {
     cpSync(folder, `${keepIn}.seed-${plan.seed}`, { recursive: true, preserveTimestamps: true });
   }
   rmSync(folder, { recursive: true });
-  return { figures: { ...figures, rotations, ...scene.faults }, violations };
+  return { figures: { ...figures, rotations, ...scene.faults, roundsWithBrokerKill }, violations };
 }
 
 async function setUp(
@@ -85,7 +82,7 @@ async function setUp(
 ): Promise<Scene> {
   const mode: Mode = MODES[plan.mode];
   const isExact = delivery === "exactly-once";
-  await bed.kafka.createTopic(name, { partitions: 2 });
+  await bed.broker.createTopic(name);
   const entry = { path: `${logs}/${mode.pattern}`, topic: name, ...mode.entry, ...(isExact && { delivery }) };
   const signal = AbortSignal.timeout(START.timeoutMs);
   await bed.store.put(`/logagent/${name}/collect_config`, JSON.stringify([entry]), { signal });
@@ -112,7 +109,7 @@ async function rotationOf(
 
 /** The agent, the network and the broker have their faults at the same time. Returns the number of rotations. */
 async function trouble(
-  { plan, brokerIsBack }: RoundOptions,
+  { plan, bed }: RoundOptions,
   { scene, rotate }: { readonly scene: Scene; readonly rotate: () => Promise<void> },
 ): Promise<number> {
   const agentFaults = async () => {
@@ -121,7 +118,12 @@ async function trouble(
   const cuts = async () => {
     for (const cut of plan.cuts) await scene.cut(cut);
   };
-  const faults = Promise.all([agentFaults(), cuts(), brokerIsBack]).then(() => "over");
+  const outage = async () => {
+    if (plan.killBrokerAfterMs === undefined) return;
+    await sleep(plan.killBrokerAfterMs);
+    await bed.broker.killAndRestart();
+  };
+  const faults = Promise.all([agentFaults(), cuts(), outage()]).then(() => "over");
   let rotations = 0;
   for (; rotations < ROTATIONS_MAX; rotations += 1) {
     const pause = sleep(plan.rotateAfterMs[rotations % plan.rotateAfterMs.length]);

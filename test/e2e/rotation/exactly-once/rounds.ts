@@ -1,8 +1,8 @@
 import { parseArgs } from "node:util";
 import { readTotal, writeTotal } from "../../../support/running-total.ts";
 import { startBed } from "./bed.ts";
-import { planOf } from "./plan.ts";
-import { playWave, type WaveResult } from "./wave.ts";
+import { type Plan, planOf } from "./plan.ts";
+import { playRound, type RoundResult } from "./round.ts";
 
 /** Plays rounds until the state file has as many as are asked for. README.md tells the options. Ends with 1 when a round broke a promise. */
 interface State {
@@ -14,8 +14,8 @@ interface State {
   failed: { seed: number; mode: string; violations: readonly string[] }[];
 }
 
-/** So many waves share a broker. A broker that was killed reads all its partitions when it starts. */
-const WAVES_OF_A_BROKER = 5;
+/** So many rounds share a broker. A broker that was killed reads all its partitions when it starts. */
+const ROUNDS_OF_A_BROKER = 100;
 
 const { values } = parseArgs({
   options: {
@@ -23,7 +23,7 @@ const { values } = parseArgs({
     state: { type: "string" },
     seed: { type: "string" },
     delivery: { type: "string", default: "exactly-once" },
-    together: { type: "string", default: "10" },
+    together: { type: "string", default: "12" },
     megabytes: { type: "string", default: "0.2" },
     minutes: { type: "string", default: "1e9" },
     "transaction-version": { type: "string" },
@@ -40,41 +40,49 @@ const nothing: State = { rounds: 0, nextSeed: 1, seconds: 0, byMode: {}, totals:
 const state = stateFile === undefined ? nothing : readTotal(stateFile, nothing);
 if (values.seed !== undefined) state.nextSeed = Number(values.seed);
 const secondsBefore = state.seconds;
-const roundsLeft = () => Number(values.rounds) - state.rounds;
-const isMore = () => roundsLeft() > 0 && process.uptime() < Number(values.minutes) * 60;
+let begun = state.rounds;
+const isMore = () => begun < Number(values.rounds) && process.uptime() < Number(values.minutes) * 60;
 
-for (let brokers = 0; isMore(); brokers += 1) {
-  const transactionVersion = version === "1" || (version === undefined && brokers % 2 === 1) ? 1 : 2;
-  await using bed = await startBed({ wires: together, transactionVersion });
-  for (let wave = 0; wave < WAVES_OF_A_BROKER && isMore(); wave += 1) {
-    const length = Math.min(together, roundsLeft());
-    const plans = Array.from({ length }, (_, index) => planOf(state.nextSeed + index));
-    add(await playWave(plans, { ...options, bed }), transactionVersion);
-    if (stateFile !== undefined) writeTotal(stateFile, state);
-  }
-}
+for (let brokers = 0; isMore(); brokers += 1)
+  await playOnOneBroker(version === "1" || (version === undefined && brokers % 2 === 1) ? 1 : 2);
 console.log(`${state.rounds} rounds in ${state.seconds} s. ${state.failed.length} broke a promise.`);
 console.table(state.totals);
 for (const { seed, mode, violations } of state.failed) console.log(`seed ${seed}, ${mode}: ${violations[0]}`);
 if (state.failed.length > 0) process.exitCode = 1;
 
-function add({ rounds, isBrokerKilled }: WaveResult, transactionVersion: number): void {
-  for (const { plan, figures, violations } of rounds) {
-    const { seed, mode } = plan;
-    console.log(`seed ${seed}, ${mode}: ${JSON.stringify(figures)}`);
-    for (const text of violations) console.log(`  VIOLATION ${text}`);
-    count(state.totals, figures);
-    count(state.byMode, { [mode]: 1 });
-    if (violations.length > 0) state.failed.push({ seed, mode, violations });
-  }
-  count(state.totals, {
-    brokerKills: Number(isBrokerKilled),
-    roundsWithBrokerKill: isBrokerKilled ? rounds.length : 0,
-    [`roundsWithTransactionVersion${transactionVersion}`]: rounds.length,
-  });
-  state.rounds += rounds.length;
-  state.nextSeed += rounds.length;
+/** Each wire has one round after another. */
+async function playOnOneBroker(transactionVersion: 1 | 2): Promise<void> {
+  await using bed = await startBed({ wires: together, transactionVersion });
+  const last = begun + ROUNDS_OF_A_BROKER;
+  let killsCounted = 0;
+  await Promise.all(
+    bed.wires.map(async (wire) => {
+      while (isMore() && begun < last) {
+        const plan = planOf(state.nextSeed);
+        state.nextSeed += 1;
+        begun += 1;
+        const result = await playRound({ ...options, bed, wire, plan });
+        const brokerKills = bed.broker.kills - killsCounted;
+        killsCounted += brokerKills;
+        add(plan, result, { brokerKills, [`roundsWithTransactionVersion${transactionVersion}`]: 1 });
+      }
+    }),
+  );
+}
+
+function add(
+  { seed, mode }: Plan,
+  { figures, violations }: RoundResult,
+  ofBroker: Record<string, number>,
+): void {
+  console.log(`seed ${seed}, ${mode}: ${JSON.stringify(figures)}`);
+  for (const text of violations) console.log(`  VIOLATION ${text}`);
+  count(state.totals, { ...figures, ...ofBroker });
+  count(state.byMode, { [mode]: 1 });
+  if (violations.length > 0) state.failed.push({ seed, mode, violations });
+  state.rounds += 1;
   state.seconds = secondsBefore + Math.round(process.uptime());
+  if (stateFile !== undefined) writeTotal(stateFile, state);
 }
 
 function count(totals: Record<string, number>, figures: Readonly<Record<string, number>>): void {

@@ -1,0 +1,34 @@
+import type { KafkaServer } from "../../../support/kafka.ts";
+
+/** A broker that any round may kill, at any moment of the others. */
+export class SharedBroker {
+  kills = 0;
+  readonly #kafka: KafkaServer;
+  /** No topic is made during a kill. */
+  #turn: Promise<void> = Promise.resolve();
+  #outage: Promise<void> | undefined;
+
+  constructor(kafka: KafkaServer) {
+    this.#kafka = kafka;
+  }
+
+  createTopic(name: string): Promise<void> {
+    return this.#inTurn(() => this.#kafka.createTopic(name, { partitions: 2 }));
+  }
+
+  /** SIGKILL, unless it is down already. Resolves when it serves again. */
+  killAndRestart(): Promise<void> {
+    this.#outage ??= this.#inTurn(async () => {
+      await this.#kafka.kill();
+      this.kills += 1;
+      await this.#kafka.restart();
+      this.#outage = undefined;
+    });
+    return this.#outage;
+  }
+
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    this.#turn = this.#turn.then(work);
+    return this.#turn;
+  }
+}
