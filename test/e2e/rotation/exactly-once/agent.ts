@@ -94,13 +94,16 @@ export class Agent implements AsyncDisposable {
 
   /** The text of its checkpoints. Undefined: they know no file. */
   checkpoints(): string | undefined {
-    try {
-      const text = readFileSync(path.join(this.dataDir, "checkpoints", "checkpoints"), "utf8");
-      return text.includes('"ino":') ? text : undefined;
-    } catch (error) {
-      if (errorCode(error) !== "ENOENT") throw error;
-      return undefined;
+    // The first name is missing for a moment in each write.
+    for (const name of ["checkpoints", "checkpoints.previous"]) {
+      try {
+        const text = readFileSync(path.join(this.dataDir, "checkpoints", name), "utf8");
+        return text.includes('"ino":') ? text : undefined;
+      } catch (error) {
+        if (errorCode(error) !== "ENOENT") throw error;
+      }
     }
+    return undefined;
   }
 
   /** The agent must stand still. The copy names no owner, as on another machine. */

@@ -46,7 +46,7 @@ const KEEPING_MODES = MODE_NAMES.filter((name) => {
 /** Each kill hits about a dozen rounds. */
 const BROKER_KILL_SHARE = 0.04;
 /** The short one is over before a long cut is. */
-const TRANSACTION_TIMEOUTS_MS = [2_000, 60_000];
+const TRANSACTION_TIMEOUTS_MS = [2_000, 60_000, 60_000];
 
 export function planOf(seed: number): Plan {
   const random = seededRandom(seed);

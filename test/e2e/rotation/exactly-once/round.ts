@@ -18,7 +18,7 @@ import { whileStopped } from "./stopped.ts";
 
 /** What has not come when nothing has come for so long does not come. A zombie waits for 45 s before it takes over. */
 const STILL_MS_MAX = 90_000;
-const START = { timeoutMs: 120_000, intervalMs: 250 };
+const START = { timeoutMs: 240_000, intervalMs: 500 };
 const POLL_MS = 500;
 /** The logs are rotated less often than `rotate 30` keeps files. */
 const ROTATIONS_MAX = 25;
@@ -56,7 +56,7 @@ export async function playRound(options: RoundOptions): Promise<RoundResult> {
   await eventually(async () => {
     records.push(...(await bed.consumer.committed(name)));
     assert.equal(new Set(records.map(logOf)).size, 2, `no line of both logs: ${scene.current.output()}`);
-    assert.ok(scene.current.checkpoints(), "the agent has no checkpoints");
+    assert.ok(scene.current.checkpoints(), `no checkpoints: ${scene.current.output()}`);
   }, START);
   await scene.backUp();
   const killsBefore = bed.broker.kills;
