@@ -24,7 +24,10 @@ export function nextForRotated(file: TailedFile, nowMs: number): "wait" | "finis
 }
 
 /** Has a rotated file kept its successor waiting for too long, because it goes on growing or can't be read? A backlog does not count. */
-export function isOverdue({ generation, cursor, failedReads, grownAtMs }: TailedFile, nowMs: number): boolean {
+export function isOverdue(
+  { generation, cursor, failedReads, grownAtMs }: TailedFile,
+  nowMs: number,
+): boolean {
   const { movedAtMs } = generation;
   if (movedAtMs === undefined || nowMs - movedAtMs < ROTATE_WAIT_MAX_MS) return false;
   // An unfinished line that is read again is no growth.

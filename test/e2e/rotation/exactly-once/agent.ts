@@ -71,11 +71,15 @@ export class Agent implements AsyncDisposable {
     await this.#lives.at(-1)?.kill();
   }
 
-  /** SIGTERM, and then `logagent audit`. Returns what is wrong with them. */
-  async stopAndAudit(): Promise<string[]> {
+  /** SIGTERM. Returns what is wrong with its end. */
+  async stop(): Promise<string[]> {
     this.#isRunning = false;
     const exit = await this.#lives.at(-1)?.stop();
-    if (exit?.code !== 0) return [`the agent ended with ${JSON.stringify(exit)} at SIGTERM`];
+    return exit?.code === 0 ? [] : [`the agent ended with ${JSON.stringify(exit)} at SIGTERM`];
+  }
+
+  /** Returns what `logagent audit` says, if it does not add up. */
+  async audit(): Promise<string[]> {
     const { code, stdout, stderr } = await run(process.execPath, this.#command("audit"));
     return code === 0 ? [] : [`logagent audit ended with ${code}: ${stdout}${stderr}`];
   }

@@ -9,6 +9,7 @@ import type { Journal } from "../journal.ts";
 import { prepareLogrotate } from "../logrotate.ts";
 import { MODES, type Mode } from "../modes.ts";
 import { startWriter, type Writer } from "../running-writer.ts";
+import type { Agent } from "./agent.ts";
 import type { Bed } from "./bed.ts";
 import type { CommittedRecord } from "./java-consumer.ts";
 import { LogCount, recordsOf } from "./log-count.ts";
@@ -150,15 +151,19 @@ async function judge(
     if (records.length > 0) arrivedAtMs = performance.now();
   };
   // An agent that is behind although nothing is missing is about to repeat lines.
-  const isDone = async () => total(({ flaws }) => flaws.missing) === 0 && (await hasCaughtUp(scene));
+  const isDone = async () =>
+    total(({ flaws }) => flaws.missing) === 0 && (await caughtUp(scene)) !== undefined;
   take(round.records);
   while (!(await isDone()) && performance.now() - arrivedAtMs < STILL_MS_MAX) {
     await sleep(POLL_MS);
     take(await consumer.committed(name));
   }
-  const violations = (await hasCaughtUp(scene)) ? [] : ["no agent has caught up"];
+  const shipper = await caughtUp(scene);
+  const violations = shipper === undefined ? ["no agent has caught up"] : [];
   const running = scene.agents.filter((agent) => agent.isRunning);
-  violations.push(...(await Promise.all(running.map((agent) => agent.stopAndAudit()))).flat());
+  violations.push(...(await Promise.all(running.map((agent) => agent.stop()))).flat());
+  // The checkpoints of a fenced agent are stale, so they need not add up.
+  violations.push(...((await shipper?.audit()) ?? []));
   violations.push(...scene.agents.flatMap((agent) => agent.crashes));
   // An open transaction would hide all that follows it.
   await eventually(async () => assert.ok(!(await consumer.hasOpenTransaction(name))), START);
@@ -178,13 +183,13 @@ async function judge(
   return { figures, violations };
 }
 
-/** One of the agents has looked at the files, and has nothing left to ship. */
-async function hasCaughtUp({ agents }: Scene): Promise<boolean> {
+/** The agent that has looked at the files, and has nothing left to ship. */
+async function caughtUp({ agents }: Scene): Promise<Agent | undefined> {
   for (const agent of agents.filter(({ isRunning }) => isRunning)) {
     const hasLooked = ((await agent.metric("logagent_open_files")) ?? 0) > 0;
-    if (hasLooked && (await agent.metric("logagent_bytes_behind")) === 0) return true;
+    if (hasLooked && (await agent.metric("logagent_bytes_behind")) === 0) return agent;
   }
-  return false;
+  return undefined;
 }
 
 function logOf(record: CommittedRecord): string {

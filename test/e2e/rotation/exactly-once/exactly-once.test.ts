@@ -1,0 +1,53 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { startBed } from "./bed.ts";
+import type { Plan } from "./plan.ts";
+import { playRound } from "./round.ts";
+
+const BYTES_PER_SECOND = 100_000;
+const moment = { afterMs: 300, isEarly: false };
+const calm = { rotateAfterMs: [2_500], cuts: [], killBrokerAfterMs: undefined, transactionTimeoutMs: 60_000 };
+
+/** `rounds.ts` plays hundreds by seed. Here each fault comes once. */
+const PLANS: readonly Plan[] = [
+  {
+    ...calm,
+    seed: 1,
+    mode: "create, compress",
+    // The second life writes newer checkpoints than the stale folder has.
+    agentFaults: [
+      { kind: "lost folder", ...moment },
+      { kind: "stale folder", ...moment },
+    ],
+    killBrokerAfterMs: 1_000,
+  },
+  {
+    ...calm,
+    seed: 2,
+    mode: "copytruncate",
+    agentFaults: [
+      { kind: "kill", ...moment },
+      { kind: "zombie", successorHas: "a copy", dies: "nobody", ...moment },
+    ],
+    cuts: [{ kind: "mute", afterMs: 0, forMs: 800 }],
+  },
+];
+
+test("a read_committed consumer sees each line once and in order, through kills, a cut, lost and stale folders and a zombie", async (t) => {
+  await using bed = await startBed({ wires: PLANS.length, transactionVersion: 2 });
+  const options = { bed, delivery: "exactly-once", bytesPerSecond: BYTES_PER_SECOND } as const;
+  const rounds = await Promise.all(
+    PLANS.map((plan, index) => playRound({ ...options, plan, wire: bed.wires[index] ?? assert.fail() })),
+  );
+  for (const { figures } of rounds) t.diagnostic(JSON.stringify(figures));
+  assert.deepEqual(
+    rounds.flatMap(({ violations }) => violations),
+    [],
+  );
+  const faults = ["killsWhileShipping", "networkCuts", "lostFolders", "staleFolders", "zombies"];
+  for (const name of ["lines", "commits", "rotations", "roundsWithBrokerKill", ...faults])
+    assert.ok(
+      rounds.some(({ figures }) => (figures[name] ?? 0) > 0),
+      `there were no ${name}`,
+    );
+});
