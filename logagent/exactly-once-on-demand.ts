@@ -1,19 +1,27 @@
 import type { Entry, FileEntry } from "../conf/collect-config.ts";
 import { isExactlyOnce } from "../conf/delivery-field.ts";
+import type { Beginning } from "./positions/beginning.ts";
 import type { ExactlyOnce, ExactlyOnceDeps, StartOn } from "./positions/exactly-once.ts";
 import type { TransactionalSink } from "./sink/transactional-port.ts";
 import type { Condition } from "./status/agent-view.ts";
-import type { Sender, TailTask } from "./task/types.ts";
+import type { Sender, TailDeps, TailTask } from "./task/types.ts";
 
-export interface OnDemandDeps extends Omit<ExactlyOnceDeps, "openSink" | "isExactlyOnce"> {
+export interface OnDemandDeps
+  extends Omit<ExactlyOnceDeps, "openSink" | "isExactlyOnce" | "whenNoTaskStops"> {
   readonly loadSink: () => Promise<ExactlyOnceDeps["openSink"]>;
 }
 
-/** Knows which entries ship exactly once. The code for that is loaded when the first of them starts. */
+/**
+ * Knows which entries ship exactly once. The code for that is loaded when the first of them starts: `loadSink` (open-sinks.ts) gives the
+ * transactional sink, and positions/exactly-once.ts keeps one such sink and its sessions for the current identity.
+ */
 export class ExactlyOnceOnDemand {
   readonly #deps: OnDemandDeps;
   #entries: readonly Entry[] = [];
   #modes: ReadonlyMap<string, boolean> | undefined;
+  #whenNoTaskStops: ExactlyOnceDeps["whenNoTaskStops"];
+  /** By the path of the entry. A beginning outlasts a change of its entry. */
+  readonly #beginnings = new Map<string, Beginning>();
   #loaded: ExactlyOnce | undefined;
 
   constructor(deps: OnDemandDeps) {
@@ -35,9 +43,33 @@ export class ExactlyOnceOnDemand {
   }
 
   /** Call this with the whole list before anything of it starts or stops. */
-  follow(entries: readonly Entry[]): void {
+  follow(entries: readonly Entry[], whenNoTaskStops?: () => Promise<void>): void {
+    this.#whenNoTaskStops = whenNoTaskStops;
     this.#entries = entries;
     this.#modes = undefined;
+    for (const path of this.#beginnings.keys())
+      if (this.#modeOf(path) !== true) this.#beginnings.delete(path);
+  }
+
+  /** Looks at the files of an entry that the checkpoints do not know. Rejects with the signal's reason. */
+  async noteBeginning(
+    entry: FileEntry,
+    deps: TailDeps,
+    options: { readonly signal: AbortSignal },
+  ): Promise<void> {
+    if (deps.checkpoints.wasApplied(entry.path) || this.#beginnings.has(entry.path)) return;
+    const { Beginning } = await import("./positions/beginning.ts");
+    const beginning = await Beginning.take(entry, deps, options);
+    if (this.#modeOf(entry.path) === true) this.#beginnings.set(entry.path, beginning);
+  }
+
+  /** Call this after the merge. Undefined: the entry is not new. */
+  enterBeginning(entry: FileEntry, deps: TailDeps): Beginning | undefined {
+    const beginning = this.#beginnings.get(entry.path);
+    this.#beginnings.delete(entry.path);
+    if (deps.checkpoints.wasApplied(entry.path)) return undefined;
+    beginning?.enter(entry, deps);
+    return beginning;
   }
 
   async load(): Promise<(entry: FileEntry, sender: Sender, start: StartOn) => TailTask> {
@@ -48,6 +80,7 @@ export class ExactlyOnceOnDemand {
     this.#loaded ??= new ExactlyOnce({
       ...this.#deps,
       openSink,
+      whenNoTaskStops: async () => await this.#whenNoTaskStops?.(),
       isExactlyOnce: (path) => this.#modeOf(path),
     });
     const loaded = this.#loaded;

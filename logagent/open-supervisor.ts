@@ -52,11 +52,11 @@ export function openSupervisor(
   const pulse = new Pulse(deps);
   const folder = dataPath(config.dataDir, "syslogBuffers");
   const syslog = new SyslogOnDemand({ ...deps, ...config.syslog, folder, descriptors, disk, random });
-  return new Supervisor({
+  const supervisor: Supervisor = new Supervisor({
     startTask: (entry, sender) => startTask(entry, { ...deps, ...sender, sender, config, syslog }, pulse),
     onConfig: (entries) => {
       parts.own.noteEntries(entries);
-      parts.exactlyOnce.follow(entries);
+      parts.exactlyOnce.follow(entries, () => supervisor.settled());
       void followPaths(entries.filter(isFileEntry), deps);
     },
     onClose: () => leftFiles.close(),
@@ -66,4 +66,5 @@ export function openSupervisor(
     clock,
     log: logger,
   });
+  return supervisor;
 }

@@ -25,12 +25,15 @@ export function startTask(entry: Entry, deps: TaskDeps & Parts, pulse: Pulse): T
 }
 
 function startExactlyOnce(entry: FileEntry, deps: TaskDeps & Parts, pulse: Pulse): TailTask {
-  return startLoadedTask(entry, deps, async () => {
-    const start = await deps.exactlyOnce.load();
+  return startLoadedTask(entry, deps, async (options) => {
+    const { exactlyOnce, sender, taps } = deps;
+    const start = await exactlyOnce.load();
+    await exactlyOnce.noteBeginning(entry, deps, options);
     return () =>
-      start(entry, deps.sender, (sink) =>
-        startTailTask(entry, { ...deps, sink: deps.taps.before(sink) }, pulse),
-      );
+      start(entry, sender, (sink) => {
+        const beginning = exactlyOnce.enterBeginning(entry, deps);
+        return startTailTask(entry, { ...deps, beginning, sink: taps.before(sink) }, pulse);
+      });
   });
 }
 

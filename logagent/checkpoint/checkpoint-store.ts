@@ -128,7 +128,7 @@ export class CheckpointStore implements AsyncDisposable {
       id: mintFileId(this.#options.random),
       ...fields,
       account,
-      foundAtMs: this.#options.clock.wallMs(),
+      foundAtMs: fields.foundAtMs ?? this.#options.clock.wallMs(),
     };
     this.#records.add(record);
     this.touch(record);

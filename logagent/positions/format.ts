@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { CodedError } from "../../base/errors.ts";
+import { jsonOf } from "../../base/json-of.ts";
 import { toldTo } from "../checkpoint/checkpoint-codec.ts";
 import type { CheckpointRecord } from "../checkpoint/record.ts";
 import { keyPrefixOf, type Position } from "../sink/transactional-port.ts";
@@ -37,6 +38,11 @@ export function fileKey(identity: string, { ino, birthtimeNs, fingerprint, id }:
   return `${keyPrefixOf(identity)}file/${ino}/${birthtimeNs}/${fingerprint.hash}/${id}`;
 }
 
+/** The id of the content that a key names. Undefined: it is no key of a file. */
+export function idOfKey(key: string): string | undefined {
+  return /\/file\/-?\d+\/-?\d+\/[0-9a-f]*\/([^/]+)$/.exec(key)?.[1];
+}
+
 export function entryKey(identity: string, path: string): string {
   return `${keyPrefixOf(identity)}entry/${path}`;
 }
@@ -71,7 +77,7 @@ export function encodeEntry(entry: Pick<EntryMark, "path" | "appliedAtMs">, stam
 /** Throws CodedError "EPOSITION_VERSION" for a value of a newer agent. To pass over it would send its file again. */
 export function decodePosition(position: Position): Decoded {
   const key = position.key.toString();
-  const json = parseJson(position.value);
+  const json = jsonOf(position.value);
   const version = versionSchema.safeParse(json).data?.version ?? POSITION_VERSION;
   if (version > POSITION_VERSION) {
     throw new CodedError(
@@ -89,14 +95,6 @@ export function decodePosition(position: Position): Decoded {
 function asJson(record: SharedRecord): object {
   const { dev, ino, birthtimeNs } = record;
   return { ...record, dev: `${dev}`, ino: `${ino}`, birthtimeNs: `${birthtimeNs}` };
-}
-
-function parseJson(bytes: Buffer): unknown {
-  try {
-    return JSON.parse(bytes.toString());
-  } catch {
-    return undefined;
-  }
 }
 
 const count = z.int().min(0);

@@ -1,15 +1,17 @@
 import { newAccount } from "../checkpoint/account.ts";
 import type { CheckpointStore } from "../checkpoint/checkpoint-store.ts";
-import { type CheckpointRecord, isDone, isParted } from "../checkpoint/record.ts";
-import type { Decoded, FilePosition, SharedRecord } from "./format.ts";
+import { type CheckpointRecord, isParted } from "../checkpoint/record.ts";
+import { fateOf } from "./fate.ts";
+import { type Decoded, type FilePosition, idOfKey, type SharedRecord } from "./format.ts";
 
 export interface MergeOptions {
   readonly identity: string;
   readonly checkpoints: CheckpointStore;
   /** The path of the entry that the config gives this file to. */
   readonly ownerOf: (record: SharedRecord) => string;
-  /** Does an entry with this path run at least once? The topic has no say about its files. */
-  readonly isAtLeastOnce: (entryPath: string) => boolean;
+  /** The mode of the entry with this path. Undefined: the config has no such entry. The topic has no say about at-least-once files. */
+  readonly isExactlyOnce: (entryPath: string) => boolean | undefined;
+  readonly isAtItsPath: (record: CheckpointRecord) => boolean;
 }
 
 export interface Merged {
@@ -21,41 +23,65 @@ export interface Merged {
   readonly vanished: number;
 }
 
+/** The two sides as they were before the merge. */
+interface Sides {
+  readonly files: Merged["files"];
+  /** The records of which no position was made. */
+  readonly plain: ReadonlySet<CheckpointRecord>;
+}
+
 /**
  * Brings the checkpoints up to the committed positions. No exactly-once task may run meanwhile. Records change in place, because a
  * deleted file that waits for its next task refers to its record.
  */
 export function mergePositions(positions: readonly Decoded[], options: MergeOptions): Merged {
-  const { checkpoints, identity, ownerOf, isAtLeastOnce } = options;
+  const { checkpoints, ownerOf, isExactlyOnce } = options;
   const files = newestById(positions);
-  const isOurs = (record: SharedRecord) => !isAtLeastOnce(ownerOf(record));
-  const cached = [...checkpoints.records()];
-  const topicSerial = positions.reduce((most, one) => Math.max(most, "serial" in one ? one.serial : 0), 0);
-  const isCacheStale = hasMissedWriter([...cached, ...checkpoints.graves.all()], files);
-  let [serial, vanished] = [topicSerial, 0];
-  for (const record of cached.filter(({ id }) => !files.has(id))) {
-    const committed = record.committed?.identity === identity ? record.committed.serial : undefined;
-    delete record.mirrored;
-    delete record.committed;
-    serial = Math.max(serial, committed ?? 0);
-    if (!isOurs(record)) continue;
-    // A later writer has deleted its position, or may have shipped the same content under another id.
-    if (committed === undefined ? isCacheStale && isUntouched(record) : committed < topicSerial)
-      forget(record, checkpoints);
-    else if (committed !== undefined && (topicSerial === 0 || !isDone(record))) vanished += 1;
-  }
+  const plain = new Set([...checkpoints.records()].filter(({ mirrored }) => mirrored === undefined));
+  const { serial, vanished } = settleMissing(positions, files, options);
   for (const { id } of checkpoints.graves.all()) if (!files.has(id)) checkpoints.graves.delete(id);
   // Of two contents of one file, the later one stands later in the checkpoints.
   const oldestFirst = [...files.values()].sort(
     (a, b) => (a.record.foundAtMs ?? 0) - (b.record.foundAtMs ?? 0),
   );
-  for (const position of oldestFirst) if (isOurs(position.record)) mergeFile(position, files, options);
+  for (const position of oldestFirst)
+    if (isExactlyOnce(ownerOf(position.record)) !== false) mergeFile(position, { files, plain }, options);
   for (const mark of positions) {
-    if (mark.kind !== "entry" || isAtLeastOnce(mark.path)) continue;
+    if (mark.kind !== "entry" || isExactlyOnce(mark.path) === false) continue;
     if (mark.appliedAtMs > (checkpoints.appliedAtMs(mark.path) ?? 0))
       checkpoints.markApplied(mark.path, mark.appliedAtMs);
   }
-  return { files, serial, vanished };
+  // The position of a rival may have replaced a record meanwhile.
+  return { files, serial, vanished: vanished.filter((id) => checkpoints.get(id) !== undefined).length };
+}
+
+/** Gives each record without a position its fate. Returns the highest serial, and the ids whose positions have vanished. */
+function settleMissing(positions: readonly Decoded[], files: Merged["files"], options: MergeOptions) {
+  const { checkpoints, identity, ownerOf, isExactlyOnce, isAtItsPath } = options;
+  const cached = [...checkpoints.records()];
+  const topicSerial = positions.reduce((most, one) => Math.max(most, "serial" in one ? one.serial : 0), 0);
+  const isCacheStale = hasMissedWriter([...cached, ...checkpoints.graves.all()], files);
+  const unreadable = new Set(
+    positions.filter(({ kind }) => kind === "unreadable").map(({ key }) => idOfKey(key)),
+  );
+  const vanished: string[] = [];
+  let serial = topicSerial;
+  for (const record of cached.filter(({ id }) => !files.has(id))) {
+    const fate = fateOf(record, {
+      identity,
+      topicSerial,
+      isCacheStale,
+      isExactlyOnce: isExactlyOnce(ownerOf(record)),
+      isUnreadable: unreadable.has(record.id),
+      isAtItsPath: () => isAtItsPath(record),
+    });
+    if (record.committed?.identity === identity) serial = Math.max(serial, record.committed.serial);
+    delete record.mirrored;
+    delete record.committed;
+    if (fate === "forgotten") forget(record, checkpoints);
+    if (fate === "vanished") vanished.push(record.id);
+  }
+  return { serial, vanished };
 }
 
 function newestById(positions: readonly Decoded[]): ReadonlyMap<string, FilePosition> {
@@ -69,13 +95,16 @@ function newestById(positions: readonly Decoded[]): ReadonlyMap<string, FilePosi
 }
 
 /** Has a session of which the checkpoints know nothing written the newest position? */
-function hasMissedWriter(cached: readonly Pick<CheckpointRecord, "mirrored">[], files: Merged["files"]): boolean {
+function hasMissedWriter(
+  cached: readonly Pick<CheckpointRecord, "mirrored">[],
+  files: Merged["files"],
+): boolean {
   if (files.size === 0) return false;
   const { writer } = files.values().reduce((newest, one) => (one.serial > newest.serial ? one : newest));
   return !cached.some(({ mirrored }) => mirrored?.[writer] !== undefined);
 }
 
-function mergeFile(position: FilePosition, files: Merged["files"], options: MergeOptions): void {
+function mergeFile(position: FilePosition, { files, plain }: Sides, options: MergeOptions): void {
   const { checkpoints, identity, ownerOf } = options;
   const { record: shared, writer, serial } = position;
   // The record was removed after this position was made of it. The mirror deletes the position.
@@ -84,7 +113,9 @@ function mergeFile(position: FilePosition, files: Merged["files"], options: Merg
   if (record !== undefined && hasSeen(record, position)) advance(record, shared);
   else {
     const rivals = rivalsOf(shared, options).filter(({ id }) => !files.has(id));
-    if (record === undefined && rivals.some((rival) => isShippedSince(rival, shared))) return;
+    const wins = (rival: CheckpointRecord) =>
+      isShippedSince(rival, shared) || (plain.has(rival) && hasOvertaken(rival, shared));
+    if (record === undefined && rivals.some(wins)) return;
     for (const rival of rivals) forget(rival, checkpoints);
     if (record === undefined) {
       record = { ...shared, account: checkpoints.graves.reopen(shared.id) ?? newAccount(0, 0) };
@@ -106,12 +137,13 @@ function hasSeen({ mirrored, offset }: CheckpointRecord, { writer, serial, recor
 
 /** The records that stand for the same file. Without a birth time only the path tells a file from others with its number. */
 function rivalsOf(shared: SharedRecord, options: MergeOptions): readonly CheckpointRecord[] {
-  const { checkpoints, ownerOf, isAtLeastOnce } = options;
+  const { checkpoints, ownerOf, isExactlyOnce } = options;
   if (isParted(shared)) return [];
   return checkpoints
     .find(shared)
     .filter(
-      (other) => (shared.birthtimeNs !== 0n || other.path === shared.path) && !isAtLeastOnce(ownerOf(other)),
+      (other) =>
+        (shared.birthtimeNs !== 0n || other.path === shared.path) && isExactlyOnce(ownerOf(other)) !== false,
     );
 }
 
@@ -121,8 +153,12 @@ function isShippedSince(rival: CheckpointRecord, shared: SharedRecord): boolean 
   return isLater && (rival.offset > shared.offset || rival.fingerprint.hash !== shared.fingerprint.hash);
 }
 
-function isUntouched({ offset }: CheckpointRecord): boolean {
-  return offset === 0;
+/** Has a rival gone further in what may be the same content? Its id may have been renewed, which empties its account. */
+function hasOvertaken({ offset, fingerprint }: CheckpointRecord, shared: SharedRecord): boolean {
+  // The fingerprint of a short file grows, and hashes of two lengths cannot be compared.
+  const mayBeSame =
+    fingerprint.length > shared.fingerprint.length || fingerprint.hash === shared.fingerprint.hash;
+  return mayBeSame && offset > shared.offset;
 }
 
 /** Its bytes are another record's matter, so they are not lost. */

@@ -8,6 +8,7 @@ import {
   entryKey,
   fileKey,
   gistOf,
+  idOfKey,
   type Stamp,
   sharedOf,
 } from "./format.ts";
@@ -62,6 +63,9 @@ export class Mirror implements StagedChanges {
     this.#serial = merged.serial;
     for (const position of positions) {
       if (position.kind === "entry") this.#marks.set(position.path, position.appliedAtMs);
+      // An unreadable position is written anew or deleted, like any that differs from the checkpoints.
+      const damagedId = position.kind === "unreadable" ? idOfKey(position.key) : undefined;
+      if (damagedId !== undefined) this.#heldOf(damagedId).keys.add(position.key);
       if (position.kind !== "file") continue;
       const { key, record } = position;
       const held = this.#heldOf(record.id);

@@ -1,5 +1,5 @@
 import { type Clock, sleepUnlessAborted } from "../../base/clock.ts";
-import { errorMessage } from "../../base/errors.ts";
+import { errorCode, errorMessage } from "../../base/errors.ts";
 import { InvariantError } from "../../base/invariant.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
@@ -7,6 +7,7 @@ import { untilAborted } from "../../base/until-aborted.ts";
 import type { FileEntry } from "../../conf/collect-config.ts";
 import type { CheckpointStore } from "../checkpoint/checkpoint-store.ts";
 import type { Position, SessionLoss, TransactionalSink } from "../sink/transactional-port.ts";
+import { isAtItsPath } from "../source/disk/stat-of.ts";
 import type { FileClaims } from "../source/shared/file-claims.ts";
 import type { Condition } from "../status/agent-view.ts";
 import type { TailDeps, TailTask } from "../task/types.ts";
@@ -30,6 +31,8 @@ export interface SessionsDeps {
   readonly claims: Pick<FileClaims, "heirOf">;
   /** The mode of the entry with this path. Undefined: the config has no such entry. */
   readonly isExactlyOnce: (entryPath: string) => boolean | undefined;
+  /** Resolves when no task of the agent is on its way out. Undefined: the agent has no other tasks. */
+  readonly whenNoTaskStops?: (() => Promise<void>) | undefined;
   /** Does the agent hold the status key of its identity, with no rival in sight? */
   readonly isAlone: () => boolean;
   readonly clock: Clock;
@@ -37,7 +40,10 @@ export interface SessionsDeps {
   readonly logger: Logger;
 }
 
-/** Runs the exactly-once tasks of one identity, session after session. No task looks at a file before the topic's positions are merged. */
+/**
+ * Runs the exactly-once tasks of one identity, session after session. The sink's `open` fences, marks the topic with its run and reads
+ * the positions. Then the old tasks leave, the positions are merged, and the new tasks join. No task changes a record before that.
+ */
 export class Sessions {
   readonly #deps: SessionsDeps;
   readonly #before: Promise<void>;
@@ -119,7 +125,9 @@ export class Sessions {
         const reason = errorMessage(error);
         if (reason !== this.#hindrance) logger.error({ reason }, "exactly-once entries wait");
         this.#hindrance = reason;
-        await sleepUnlessAborted(clock, RETRY_MS, { signal });
+        // Each try fences, and the newer agent that wrote these positions may still run.
+        if (errorCode(error) === "EPOSITION_VERSION") await this.#untilAlone(signal);
+        else await sleepUnlessAborted(clock, RETRY_MS, { signal });
       }
     }
   }
@@ -129,6 +137,8 @@ export class Sessions {
     const { positions, lost } = await sink.open({ signal });
     // The tasks of the last session have held their files until now, because these may be deleted while the brokers are away.
     await this.#leaveAll();
+    // A task that drains still changes its records, and the config already gives them another mode.
+    await untilAborted(Promise.resolve(this.#deps.whenNoTaskStops?.()), { signal });
     signal.throwIfAborted();
     const mirror = this.#merge(positions);
     const end = new AbortController();
@@ -161,7 +171,8 @@ export class Sessions {
       identity,
       checkpoints,
       ownerOf: (record) => claims.heirOf(record) ?? record.entry,
-      isAtLeastOnce: (path) => isExactlyOnce(path) === false,
+      isExactlyOnce,
+      isAtItsPath,
     });
     this.#vanished ||= merged.vanished;
     if (merged.vanished > 0)
@@ -180,14 +191,25 @@ export class Sessions {
 
   /** To open again would fence the successor, and the two would take turns for ever. */
   async #standBack(reason: string, signal: AbortSignal): Promise<void> {
-    const { clock, isAlone, identity, logger } = this.#deps;
+    const { identity, logger } = this.#deps;
     logger.error({ reason }, "another agent has taken over; exactly-once entries stop");
     this.#hindrance = `Cannot ship exactly once: another agent has taken over as ${identity}. This one goes on when the other is gone`;
     await this.#leaveAll();
-    for (let aloneMs = 0; aloneMs < ALONE_MS; aloneMs = isAlone() ? aloneMs + ALONE_LOOK_MS : 0)
-      await clock.sleep(ALONE_LOOK_MS, { signal });
+    await this.#untilAlone(signal);
+    signal.throwIfAborted();
     this.#hindrance = undefined;
     logger.info("the other agent is gone; exactly-once entries start anew");
+  }
+
+  /** Also resolves when the signal is aborted. */
+  async #untilAlone(signal: AbortSignal): Promise<void> {
+    const { clock, isAlone } = this.#deps;
+    for (
+      let aloneMs = 0;
+      aloneMs < ALONE_MS && !signal.aborted;
+      aloneMs = isAlone() ? aloneMs + ALONE_LOOK_MS : 0
+    )
+      await sleepUnlessAborted(clock, ALONE_LOOK_MS, { signal });
   }
 
   async #leaveAll(): Promise<void> {

@@ -11,7 +11,7 @@ const RETRY: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
 export function startLoadedTask<Kind extends Entry, Deps extends Pick<TailDeps, "logger" | "clock">>(
   entry: Kind,
   deps: Deps,
-  load: () => Promise<StartTask<Kind, Deps>>,
+  load: (options: { readonly signal: AbortSignal }) => Promise<StartTask<Kind, Deps>>,
 ): TailTask {
   let task: TailTask | undefined;
   let status = idleStatus(entry);
@@ -20,10 +20,11 @@ export function startLoadedTask<Kind extends Entry, Deps extends Pick<TailDeps, 
   async function keepStarting(): Promise<void> {
     for (let failures = 0; !signal.aborted; failures++) {
       try {
-        const start = await load();
+        const start = await load({ signal });
         if (!signal.aborted) task = start(entry, deps);
         return;
       } catch (error) {
+        if (signal.aborted) return;
         const reason = errorMessage(error);
         const problem = `Cannot start the task: ${reason}`;
         if (!status.problems.includes(problem))

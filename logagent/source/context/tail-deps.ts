@@ -11,6 +11,14 @@ import type { LeftFiles } from "../shared/left-files.ts";
 import type { OpenFiles } from "../shared/open-files.ts";
 import type { ScanQueue } from "../shared/scan-queue.ts";
 
+/** The moment at which a new entry was applied, if its task starts later. */
+export interface EntryBeginning {
+  /** Milliseconds since the Unix epoch. */
+  readonly atMs: number;
+  /** The files that matched then, by `fileKeyOf`. `from: end` skips nothing of others. */
+  readonly keys: ReadonlySet<string>;
+}
+
 /** The dependencies of tail tasks. All tasks of an agent share one object. The supervisor owns its parts and closes them. */
 export interface TailDeps {
   /** The address that identifies this agent. */
@@ -40,6 +48,8 @@ export interface TailDeps {
   readonly own?: OwnFiles;
   /** Default: WIDE_FILES_MIN. The model test lowers it, so that its few files take the short cuts too. */
   readonly wideFilesMin?: number;
+  /** Of this task alone. Undefined: a new entry begins with the task's first scan. */
+  readonly beginning?: EntryBeginning | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }

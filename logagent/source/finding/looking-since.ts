@@ -14,7 +14,7 @@ const NONE: ReadonlyMap<string, number> = new Map();
 
 export interface LookingSinceParts {
   readonly entry: Pick<Entry, "path" | "from">;
-  readonly deps: Pick<TailDeps, "checkpoints" | "claims" | "clock">;
+  readonly deps: Pick<TailDeps, "checkpoints" | "claims" | "clock" | "beginning">;
 }
 
 /**
@@ -36,6 +36,7 @@ export class LookingSince {
     // An entry with `from: end` skips data that is older than the entry.
     const isHeir = this.#ownMs === undefined && entry.from === "beginning";
     this.#appliedBefore = isHeir ? deps.checkpoints.appliedEntries() : NONE;
+    this.#ownMs ??= deps.beginning?.atMs;
   }
 
   /** Undefined: no entry has covered the path yet. */

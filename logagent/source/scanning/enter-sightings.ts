@@ -41,7 +41,8 @@ export async function enterSightings(
   for (const sighting of [...plain, ...packed]) {
     const generation = lanes.get(sighting.key) ?? lanes.enter(sighting, nowMs);
     if (generation.isHeld) continue;
-    generation.startsAtEnd ||= startsAtEnd && sighting.isMatched;
+    generation.startsAtEnd ||=
+      startsAtEnd && sighting.isMatched && deps.beginning?.keys.has(sighting.key) !== false;
     unopened.add(lanes.of(generation));
     if (sighting.place.kind === "taken") taken.add(sighting.lane);
     if (slice.isOver) await slice.giveTurn(options);

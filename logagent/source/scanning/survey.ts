@@ -169,7 +169,7 @@ export class Survey {
     timing.nextSearchMs = deps.clock.monotonicMs() + SEARCH_MS;
     this.#searchedAtMs ??= [...deps.checkpoints.recordsOf(entry.path)].reduce(
       (latestMs, { seenAtMs }) => Math.max(latestMs, seenAtMs),
-      deps.checkpoints.appliedAtMs(entry.path) ?? options.atMs,
+      deps.checkpoints.appliedAtMs(entry.path) ?? deps.beginning?.atMs ?? options.atMs,
     );
     await search(findings, this.#held, { ...options, searchedAtMs: this.#searchedAtMs - KERNEL_TICK_MS });
     options.signal.throwIfAborted();

@@ -190,10 +190,11 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
     await eventually(() => assert.match(problemsOf(agent), /format version 2, expected 1 or less/));
     assert.deepEqual([...agent.checkpoints.records()], []);
     bed.broker.positions.clear();
+    agent.world.isAlone = true;
     await finish(bed, agent);
   });
 
-  test("looks at no file until it has its positions, while another entry runs", async () => {
+  test("makes no record until it has its positions, while another entry runs", async () => {
     await using bed = new ExactlyOnceBed();
     bed.broker.hooks.fence = () => {
       throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "again" });
