@@ -116,7 +116,10 @@ export class LeftFiles {
     const { checkpoints, logger } = this.#options;
     const { record } = waiting.file;
     if (checkpoints.get(record.id) === record) return false;
-    logger.warn({ path: record.path }, "a deleted file is let go, because another run has committed positions since");
+    logger.warn(
+      { path: record.path },
+      "a deleted file is let go, because another run has committed positions since",
+    );
     this.#drop(waiting);
     return true;
   }
