@@ -2,10 +2,10 @@ import { accessSync, constants, globSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { ensureDebianPrograms } from "../../deploy/writer-parts.js";
 import type { Compression } from "../../logagent/hot-path/batch-header.ts";
-import { startProcess } from "../../test/support/process.ts";
+import { type RunningProcess, type StartOptions, startProcess } from "../../test/support/process.ts";
 import type { Job, Shipper } from "./measure.ts";
 
-const fromDebian = () => ensureDebianPrograms(join(import.meta.dirname, "peers"));
+export const fromDebian = () => ensureDebianPrograms(join(import.meta.dirname, "peers"));
 
 export function kcat(codec: Compression): Shipper {
   return async ({ broker, topic, log }) =>
@@ -27,25 +27,20 @@ export function library(name: "kafkajs" | "@platformatic/kafka"): Shipper {
 
 /** Log shippers. Each sends the bare lines without compression, which costs it least. */
 export const SHIPPERS: Readonly<Record<string, Shipper>> = {
-  rsyslog: async (job) => {
-    const env = await fromDebian();
-    const config = configFile(
-      job,
-      `
-      global(workDirectory="${job.folder}")
-      module(load="imfile")
-      module(load="omkafka")
-      template(name="line" type="string" string="%msg%")
-      input(type="imfile" file="${job.log.path}" tag="log")
-      action(type="omkafka" broker="${job.broker}" topic="${job.topic}" template="line" partitions.auto="on" confParam=["acks=all"])`,
-    );
-    return startProcess("rsyslogd", ["-n", "-iNONE", "-M", modulesIn(env, "*/rsyslog"), "-f", config], {
-      env,
-    });
-  },
-  "syslog-ng": async (job) => {
-    const found = await fromDebian();
-    const env = { ...found, LD_LIBRARY_PATH: `${found.LD_LIBRARY_PATH}:${modulesIn(found, "syslog-ng")}` };
+  rsyslog: (job) =>
+    startRsyslog(
+      configFile(
+        job,
+        `
+        global(workDirectory="${job.folder}")
+        module(load="imfile")
+        module(load="omkafka")
+        template(name="line" type="string" string="%msg%")
+        input(type="imfile" file="${job.log.path}" tag="log")
+        action(type="omkafka" broker="${job.broker}" topic="${job.topic}" template="line" partitions.auto="on" confParam=["acks=all"])`,
+      ),
+    ),
+  "syslog-ng": (job) => {
     const config = configFile(
       job,
       `@version: current
@@ -55,23 +50,29 @@ export const SHIPPERS: Readonly<Record<string, Shipper>> = {
         flags(flow-control);
       };`,
     );
-    const state = ["persist-file", "pidfile", "control"].map((name) => `--${name}=${join(job.folder, name)}`);
-    return startProcess(
-      "syslog-ng",
-      [
-        "-F",
-        "-e",
-        "--no-caps",
-        `--module-path=${modulesIn(env, "syslog-ng/[0-9]*")}`,
-        "-f",
-        config,
-        ...state,
-      ],
-      { env },
-    );
+    return startSyslogNg({ config, folder: job.folder });
   },
   ...byPath(),
 };
+
+export async function startRsyslog(config: string, options: StartOptions = {}): Promise<RunningProcess> {
+  const env = await fromDebian();
+  const args = ["-n", "-iNONE", "-M", modulesIn(env, "*/rsyslog"), "-f", config];
+  return startProcess("rsyslogd", args, { ...options, env });
+}
+
+/** It keeps its state in `folder`. */
+export async function startSyslogNg(
+  { config, folder }: { readonly config: string; readonly folder: string },
+  options: StartOptions = {},
+): Promise<RunningProcess> {
+  const found = await fromDebian();
+  const env = { ...found, LD_LIBRARY_PATH: `${found.LD_LIBRARY_PATH}:${modulesIn(found, "syslog-ng")}` };
+  const modules = `--module-path=${modulesIn(env, "syslog-ng/[0-9]*")}`;
+  const state = ["persist-file", "pidfile", "control"].map((name) => `--${name}=${join(folder, name)}`);
+  const args = ["-F", "-e", "--no-caps", modules, "-f", config, ...state];
+  return startProcess("syslog-ng", args, { ...options, env });
+}
 
 /** Other shippers have no package here, so `BENCH_SHIPPERS` names a script for each. Throws if one can't be run. */
 function byPath(): Record<string, Shipper> {

@@ -1,0 +1,47 @@
+import { type ChildProcess, spawn } from "node:child_process";
+import { createInterface } from "node:readline";
+import { leash, unleash } from "../../../deploy/leash.ts";
+import { run } from "../../../test/support/process.ts";
+import { numberOf } from "./count.ts";
+
+export interface Source {
+  readonly broker: string;
+  readonly topic: string;
+  /** With which kcat runs. */
+  readonly env: Readonly<Record<string, string>>;
+}
+
+/** Follows a topic with kcat, so that a fault can wait for lines. */
+export class Follower implements Disposable {
+  readonly seen = new Set<number>();
+  readonly #kcat: ChildProcess;
+
+  constructor(source: Source) {
+    // -E: it outlives the broker.
+    const args = [...argumentsOf(source), "-u", "-E", "-X", "reconnect.backoff.max.ms=1000"];
+    const kcat = spawn("kcat", args, { env: source.env, stdio: ["ignore", "pipe", "ignore"] });
+    const { pid } = kcat;
+    if (pid === undefined) throw new Error("kcat cannot be started");
+    leash(pid);
+    kcat.once("exit", () => unleash(pid));
+    createInterface(kcat.stdout).on("line", (record) => {
+      this.seen.add(numberOf(record));
+    });
+    this.#kcat = kcat;
+  }
+
+  [Symbol.dispose](): void {
+    this.#kcat.kill("SIGKILL");
+  }
+}
+
+/** All committed records, read anew from the start. These are the ones that are counted. */
+export async function recordsOf(source: Source): Promise<string[]> {
+  const { code, stdout, stderr } = await run("kcat", [...argumentsOf(source), "-e"], { env: source.env });
+  if (code !== 0) throw new Error(`kcat cannot read ${source.topic}: ${stderr}`);
+  return stdout.split("\n").slice(0, -1);
+}
+
+function argumentsOf({ broker, topic }: Source): string[] {
+  return ["-C", "-q", "-b", broker, "-t", topic, "-o", "beginning", "-X", "isolation.level=read_committed"];
+}

@@ -1,0 +1,201 @@
+import assert from "node:assert/strict";
+import { copyFileSync, mkdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { rename } from "node:fs/promises";
+import { join } from "node:path";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import { LIVE, type Trial } from "./trial.ts";
+import type { Wire } from "./wire.ts";
+
+export const SMALL_DISK_BYTES = 16 * 1024 * 1024;
+
+/** What a fault has beside its trial. */
+export interface Stage {
+  /** Only a fault that needs it sends through it. */
+  readonly wire: Wire;
+  /** Resolves when the broker is dead, which is when all trials of the fault have asked for it. */
+  killBroker(): Promise<void>;
+  restartBroker(): Promise<void>;
+}
+
+/** Before `play`, the shipper has shipped some lines of the live file and is at rest. After it, some more are written. */
+export interface Fault {
+  readonly name: string;
+  readonly title: string;
+  /** `the machine`: it takes much CPU, or must not wait for it. So it runs after the others, and alone. */
+  readonly needs?: "a wire" | "its own broker" | "a small disk" | "the machine";
+  play(trial: Trial, stage: Stage): Promise<void>;
+}
+
+export const FAULTS: readonly Fault[] = [
+  {
+    name: "rename",
+    title: "rename rotation under load",
+    async play(trial) {
+      for (let round = 0; round < 5; round++) {
+        const first = trial.files.length;
+        await trial.load(2_000);
+        // The shipper has found this generation. One that it never saw is the fault "down".
+        await trial.arrival(first);
+        trial.write(1_000);
+        await trial.rotate("create");
+      }
+    },
+  },
+  {
+    name: "compress",
+    title: "rotated and compressed at once",
+    play: (trial) =>
+      trial.shipper.heldStill(async () => {
+        trial.write(1_000);
+        await trial.rotate("create", "compress");
+      }),
+  },
+  {
+    name: "down",
+    title: "rotated twice while the shipper is down",
+    async play(trial) {
+      await trial.shipper.stop();
+      for (let round = 0; round < 2; round++) {
+        await trial.load(1_000);
+        await trial.rotate("create");
+      }
+      await trial.load(200);
+      await trial.shipper.start();
+    },
+  },
+  {
+    name: "copytruncate",
+    title: "`copytruncate`, all lines read before",
+    play: (trial) => trial.rotate("copytruncate"),
+  },
+  {
+    name: "copytruncate-unread",
+    title: "`copytruncate`, unread lines in the copy",
+    play: (trial) =>
+      trial.shipper.heldStill(async () => {
+        trial.write(1_000);
+        await trial.rotate("copytruncate");
+      }),
+  },
+  {
+    name: "copytruncate-gap",
+    title: "`copytruncate`, lines between copy and cut",
+    // logrotate has no hook between its two steps.
+    play: (trial) =>
+      trial.shipper.heldStill(() => {
+        const live = join(trial.logs, LIVE);
+        copyFileSync(live, `${live}.1`);
+        trial.write(10);
+        truncateSync(live);
+      }),
+  },
+  {
+    name: "kill",
+    title: "`kill -9` every few seconds",
+    needs: "a wire",
+    async play(trial, { wire }) {
+      for (let round = 0; round < 3; round++) {
+        for (const reach of [underLoad, arrivedButUnanswered, sentButNotArrived]) {
+          await reach(trial, wire);
+          await trial.shipper.kill();
+          wire.state = "sound";
+          trial.write(100);
+          await trial.shipper.start();
+          if (!(await trial.arrival())) return;
+        }
+      }
+    },
+  },
+  {
+    name: "broker",
+    title: "broker away for a minute",
+    needs: "its own broker",
+    async play(trial, stage) {
+      await stage.killBroker();
+      for (let second = 0; second < 60; second++) {
+        trial.write(100);
+        await sleep(1_000);
+      }
+      await stage.restartBroker();
+    },
+  },
+  {
+    name: "disk",
+    title: "the disk of the shipper's state is full",
+    needs: "a small disk",
+    async play(trial) {
+      const ballast = join(trial.state, "ballast");
+      assert.throws(() => writeFileSync(ballast, Buffer.alloc(SMALL_DISK_BYTES)), { code: "ENOSPC" });
+      await trial.load(10_000);
+      rmSync(ballast);
+    },
+  },
+  {
+    name: "many",
+    title: "ten thousand short files",
+    needs: "the machine",
+    async play(trial) {
+      // In two halves: rsyslog takes two descriptors for a file, and the machine's limit must not decide.
+      const names = Array.from({ length: 10_000 }, (_, file) => `job-${file}-done.log`);
+      await shipBacklog(trial, names.slice(0, 5_000));
+      await trial.end();
+      await trial.shipper.stop();
+      const aside = join(trial.folder, "aside");
+      mkdirSync(aside);
+      // They are kept, so that chance does not decide whether their inodes are used again.
+      for (const name of names.slice(0, 5_000)) await rename(join(trial.logs, name), join(aside, name));
+      await shipBacklog(trial, names.slice(5_000));
+    },
+  },
+  {
+    name: "deleted",
+    title: "a file is deleted right after its last line",
+    play: (trial) =>
+      trial.shipper.heldStill(() => {
+        trial.write(1_000);
+        rmSync(join(trial.logs, LIVE));
+      }),
+  },
+  {
+    name: "brief",
+    title: "files that live for half a second",
+    needs: "the machine",
+    async play(trial) {
+      // A shipper that looks once a second misses some of them, whenever it looks.
+      for (const letter of "abcdefghijkl") {
+        trial.write(10, `job-${letter}.log`);
+        await sleep(500);
+        rmSync(join(trial.logs, `job-${letter}.log`));
+        await sleep(200);
+      }
+    },
+  },
+];
+
+async function shipBacklog(trial: Trial, names: readonly string[]): Promise<void> {
+  await trial.shipper.stop();
+  for (const name of names) {
+    trial.write(3, name);
+    await nextTurn();
+  }
+  await trial.shipper.start();
+}
+
+function underLoad(trial: Trial): Promise<void> {
+  return trial.load(1_000);
+}
+
+/** The moment at which a shipper repeats lines, unless it asks the broker what has arrived. */
+async function arrivedButUnanswered(trial: Trial, wire: Wire): Promise<void> {
+  wire.state = "answers late";
+  await trial.arrival(trial.write(100));
+}
+
+/** The moment at which a shipper loses lines, if its position moves before the broker has them. */
+async function sentButNotArrived(trial: Trial, wire: Wire): Promise<void> {
+  const before = wire.droppedBytes;
+  wire.state = "drops requests";
+  trial.write(100);
+  await trial.until(() => wire.droppedBytes > before);
+  await trial.load(1_000);
+}

@@ -1,0 +1,75 @@
+import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { Command, Option } from "commander";
+import { PartError } from "../../../deploy/part-cache.js";
+import { ensureKafka, ensureLogrotate } from "../../../deploy/parts.js";
+import { builtPackage } from "../../../test/installed/built-package.ts";
+import { temporaryFolder } from "../../../test/support/process.ts";
+import { startLogstore } from "../../../test/support/scene.ts";
+import { cleanUpOnSignals } from "../../runner/clean-up.ts";
+import { fromDebian } from "../../shipping/peers.ts";
+import { FAULTS } from "./faults.ts";
+import { playAll } from "./play.ts";
+import { agents, byPath, PEERS } from "./shippers.ts";
+import { countTable, differences, type Outcome, verdictTable, withTable } from "./table.ts";
+
+const RESULT = join(import.meta.dirname, "../result.json");
+const README = join(import.meta.dirname, "../../../README.md");
+
+const command = new Command("node bench/faults/run.ts")
+  .description("Runs the same faults against each shipper, and counts what arrives in Kafka.")
+  .addOption(new Option("--fault <name...>", "only these faults").choices(FAULTS.map(({ name }) => name)))
+  .option("--shipper <name...>", "only these shippers, by the heads of their columns")
+  .option("--also <program...>", "more shippers: each gets a pattern, a broker, a topic and a folder")
+  .option("--keep <folder>", "leave logs, configs and each shipper's output in this folder")
+  .addOption(
+    new Option("--record", "write result.json and the README's table").conflicts([
+      "fault",
+      "shipper",
+      "also",
+    ]),
+  );
+const options = command
+  .parse()
+  .opts<{ fault?: string[]; shipper?: string[]; also?: string[]; keep?: string; record?: true }>();
+
+cleanUpOnSignals();
+try {
+  report(await measure());
+} catch (error) {
+  console.error(error instanceof PartError ? `${error.message}\n${error.output}` : error);
+  // Other trials are still running. They end with this process.
+  process.exit(1);
+}
+
+async function measure(): Promise<Outcome[]> {
+  const others = (options.also ?? []).map(byPath);
+  for (const ensure of [ensureKafka, ensureLogrotate, fromDebian]) await ensure();
+  const program = join(await builtPackage(), "logagent/bin.js");
+  await using store = await startLogstore();
+  const all = [...agents({ program, store: store.endpoint }), ...PEERS, ...others];
+  const names = all.map(({ name }) => name);
+  const unknown = options.shipper?.find((name) => !names.includes(name));
+  if (unknown !== undefined)
+    command.error(`There is no shipper "${unknown}". There are: ${names.join("; ")}`);
+  if (new Set(names).size < names.length) command.error(`Two shippers have one name: ${names.join("; ")}`);
+  if (options.keep !== undefined) mkdirSync(options.keep, { recursive: true });
+  return await playAll(
+    FAULTS.filter(({ name }) => options.fault?.includes(name) ?? true),
+    all.filter(({ name }) => options.shipper?.includes(name) ?? true),
+    options.keep === undefined ? temporaryFolder("faults") : mkdtempSync(resolve(options.keep, "run-")),
+  );
+}
+
+function report(outcomes: readonly Outcome[]): void {
+  console.error(`\n${countTable(outcomes)}`);
+  process.stdout.write(verdictTable(outcomes));
+  if (options.record) {
+    writeFileSync(RESULT, `${JSON.stringify(outcomes, undefined, 2)}\n`);
+    writeFileSync(README, withTable(readFileSync(README, "utf8"), verdictTable(outcomes)));
+  }
+  for (const difference of differences(outcomes, JSON.parse(readFileSync(RESULT, "utf8")))) {
+    console.error(difference);
+    process.exitCode = 1;
+  }
+}

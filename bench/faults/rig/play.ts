@@ -1,0 +1,130 @@
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { type KafkaServer, startKafka } from "../../../test/support/kafka.ts";
+import { must } from "../../../test/support/namespace.ts";
+import { freePort } from "../../../test/support/process.ts";
+import { fromDebian } from "../../shipping/peers.ts";
+import { Follower, recordsOf } from "./consumer.ts";
+import { count, verdictOf } from "./count.ts";
+import { type Fault, SMALL_DISK_BYTES, type Stage } from "./faults.ts";
+import { Service } from "./service.ts";
+import type { Shipper } from "./shippers.ts";
+import type { Outcome } from "./table.ts";
+import { Trial } from "./trial.ts";
+import { Wire } from "./wire.ts";
+
+const LINES_BEFORE = 1_000;
+/** Fewer than before: a truncated file stays shorter than it was, so that its size shows the cut. */
+const LINES_AFTER = 100;
+
+interface Player {
+  readonly shipper: Shipper;
+  readonly wire: Wire;
+}
+
+/** Runs each fault against each shipper. Each pair has a folder below `folder`, a topic and a process of its own. */
+export async function playAll(
+  faults: readonly Fault[],
+  shippers: readonly Shipper[],
+  folder: string,
+): Promise<Outcome[]> {
+  using wires = new DisposableStack();
+  const players: Player[] = [];
+  for (const shipper of shippers)
+    players.push({ shipper, wire: wires.use(await Wire.open(await freePort())) });
+  const isApart = ({ needs }: Fault) => needs === "its own broker";
+  const apart = faults.some(isApart) ? startKafka({ own: true }) : undefined;
+  await using shared = await startWiredKafka(players.map(({ wire }) => wire));
+  await using mortal = await apart;
+
+  const rows = new Map<Fault, Outcome[]>();
+  const play = async (fault: Fault) => {
+    rows.set(fault, await playRow(fault, players, { kafka: (isApart(fault) && mortal) || shared, folder }));
+  };
+  await Promise.all(faults.filter(({ needs }) => needs !== "the machine").map(play));
+  for (const fault of faults) if (fault.needs === "the machine") await play(fault);
+  return faults.flatMap((fault) => rows.get(fault) ?? []);
+}
+
+interface Place {
+  readonly kafka: KafkaServer;
+  readonly folder: string;
+}
+
+function playRow(fault: Fault, players: readonly Player[], place: Place): Promise<Outcome[]> {
+  const killBroker = whenAllAsk(players.length, () => place.kafka.kill());
+  const restartBroker = whenAllAsk(players.length, () => place.kafka.restart());
+  return Promise.all(
+    players.map(({ shipper, wire }) =>
+      playOne(fault, shipper, { ...place, wire, killBroker, restartBroker }),
+    ),
+  );
+}
+
+async function playOne(fault: Fault, shipper: Shipper, stage: Stage & Place): Promise<Outcome> {
+  const topic = `${fault.name}-${shipper.name.replace(/\W+/g, "-")}`;
+  const folder = join(stage.folder, topic);
+  const folders = { folder, logs: join(folder, "logs"), state: join(folder, "state") };
+  // logrotate refuses a folder that others may write to.
+  for (const made of Object.values(folders)) mkdirSync(made, { mode: 0o755 });
+  using mounts = new DisposableStack();
+  if (fault.needs === "a small disk") {
+    must("mount", "-t", "tmpfs", "-o", `size=${SMALL_DISK_BYTES}`, "tmpfs", folders.state);
+    mounts.defer(() => must("umount", "--lazy", folders.state));
+  }
+  await stage.kafka.createTopic(topic);
+  const source = { broker: stage.kafka.brokers.join(), topic, env: await fromDebian() };
+  const broker = fault.needs === "a wire" ? stage.wire.address : source.broker;
+  const service = new Service(shipper, { ...folders, broker, topic });
+  using follower = new Follower(source);
+  const trial = new Trial({ ...folders, shipper: service, follower });
+
+  trial.write(LINES_BEFORE);
+  await service.start();
+  if (!(await trial.arrival()))
+    throw new Error(`${shipper.name} ships nothing, before any fault. With --keep, ${topic} has its output.`);
+  await trial.rest();
+  await fault.play(trial, stage);
+  trial.write(LINES_AFTER);
+  await trial.end();
+  await service.stop();
+
+  const counts = count(trial.files, await recordsOf(source));
+  console.error(`${Math.round(process.uptime())} s: ${topic}: ${verdictOf(counts)}`);
+  const { crashes, peakMiB } = service;
+  return { fault: fault.title, shipper: shipper.name, ...counts, crashes, peakMiB };
+}
+
+/** A client goes to the address that the broker names. So the broker has a listener for each wire, which names the wire. */
+async function startWiredKafka(wires: readonly Wire[]): Promise<KafkaServer> {
+  const [port, controller] = [await freePort(), `127.0.0.1:${await freePort()}`];
+  const listeners = [
+    { name: "PLAINTEXT", at: `127.0.0.1:${port}`, named: `127.0.0.1:${port}` },
+    { name: "CONTROLLER", at: controller, named: controller },
+    ...wires.map((wire, index) => ({
+      name: `WIRE${index}`,
+      at: `127.0.0.1:${wire.brokerPort}`,
+      named: wire.address,
+    })),
+  ];
+  const settings = {
+    "controller.quorum.voters": `1@${controller}`,
+    listeners: listeners.map(({ name, at }) => `${name}://${at}`).join(),
+    "advertised.listeners": listeners.map(({ name, named }) => `${name}://${named}`).join(),
+    "listener.security.protocol.map": listeners.map(({ name }) => `${name}:PLAINTEXT`).join(),
+    // Kafka's default. With less, a busy machine would add faults of its own.
+    "broker.session.timeout.ms": "9000",
+  };
+  return startKafka({ own: true, port, settings });
+}
+
+/** Returns a function for `callers` callers. `work` is done once, when the last of them has called. */
+function whenAllAsk(callers: number, work: () => Promise<void>): () => Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  let asked = 0;
+  return () => {
+    asked += 1;
+    if (asked === callers) resolve(work());
+    return promise;
+  };
+}

@@ -1,0 +1,69 @@
+import { accessSync, constants, readFileSync, writeFileSync } from "node:fs";
+import { basename, join, resolve } from "node:path";
+import { type RunningProcess, startProcess } from "../../../test/support/process.ts";
+import { openClient } from "../../../test/support/scene.ts";
+import { startRsyslog, startSyslogNg } from "../../shipping/peers.ts";
+
+const PUT_TIMEOUT_MS = 60_000;
+
+/** A shipper sends each line of `logs/*.log` as one record. */
+export interface Job {
+  /** For its config. */
+  readonly folder: string;
+  readonly logs: string;
+  /** For all that it keeps on disk. */
+  readonly state: string;
+  readonly broker: string;
+  readonly topic: string;
+  readonly logFile: string;
+}
+
+export interface Shipper {
+  readonly name: string;
+  start(job: Job): Promise<RunningProcess>;
+}
+
+export function agents({ program, store }: { readonly program: string; readonly store: string }): Shipper[] {
+  const agent = (name: string, fields: object): Shipper => ({
+    name,
+    async start(job) {
+      using client = openClient(store);
+      const key = `/logagent/${job.topic}/collect_config`;
+      const list = JSON.stringify([{ path: `${job.logs}/*.log`, topic: job.topic, ...fields }]);
+      await client.put(key, list, { signal: AbortSignal.timeout(PUT_TIMEOUT_MS) });
+      const args = [program, "run", "--config", configFor(job, "logagent.yaml", { STORE: store })];
+      return await startProcess(process.execPath, args, { logFile: job.logFile });
+    },
+  });
+  return [agent("logagent, exactly once", { delivery: "exactly-once" }), agent("logagent", {})];
+}
+
+export const PEERS: readonly Shipper[] = [
+  { name: "rsyslog", start: (job) => startRsyslog(configFor(job, "rsyslog.conf"), { logFile: job.logFile }) },
+  {
+    name: "syslog-ng",
+    start: (job) =>
+      startSyslogNg(
+        { config: configFor(job, "syslog-ng.conf"), folder: job.state },
+        { logFile: job.logFile },
+      ),
+  },
+];
+
+/** A program that takes the arguments of those in `BENCH_SHIPPERS`, with a pattern as its file. Throws if it can't be run. */
+export function byPath(program: string): Shipper {
+  accessSync(program, constants.X_OK);
+  return {
+    name: basename(program, ".sh"),
+    start: ({ logs, broker, topic, state, logFile }) =>
+      startProcess(resolve(program), [`${logs}/*.log`, broker, topic, state], { logFile }),
+  };
+}
+
+function configFor(job: Job, name: string, more: Readonly<Record<string, string>> = {}): string {
+  const values = { LOGS: job.logs, STATE: job.state, BROKER: job.broker, TOPIC: job.topic, ...more };
+  let text = readFileSync(join(import.meta.dirname, "../configs", name), "utf8");
+  for (const [key, value] of Object.entries(values)) text = text.replaceAll(`\${${key}}`, () => value);
+  writeFileSync(join(job.folder, name), text);
+  return join(job.folder, name);
+}

@@ -1,0 +1,100 @@
+import { appendFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ensureLogrotate } from "../../../deploy/parts.js";
+import { run } from "../../../test/support/process.ts";
+import type { Follower } from "./consumer.ts";
+import { lineOf } from "./count.ts";
+import type { Service } from "./service.ts";
+
+export const LIVE = "app.log";
+/** No event says that a line will never come. So a wait ends when the topic has got no new line for so long. */
+const PATIENCE_MS = 40_000;
+/** A shipper has written down its position by then. */
+const REST_MS = 3_000;
+const POLL_MS = 20;
+const LOAD = { lines: 50, everyMs: 50 };
+
+interface Parts {
+  readonly folder: string;
+  readonly logs: string;
+  readonly state: string;
+  readonly shipper: Service;
+  readonly follower: Follower;
+}
+
+/** One shipper under one fault: the program that logs, and what a fault may do and wait for. */
+export class Trial {
+  /** The name of the file for each line that was written. */
+  readonly files: string[] = [];
+  readonly folder: string;
+  readonly logs: string;
+  readonly state: string;
+  readonly shipper: Service;
+  readonly #follower: Follower;
+
+  constructor(parts: Parts) {
+    this.logs = parts.logs;
+    this.state = parts.state;
+    this.shipper = parts.shipper;
+    this.folder = parts.folder;
+    this.#follower = parts.follower;
+  }
+
+  /** Returns the number of the first of these lines. */
+  write(lines: number, file = LIVE): number {
+    const first = this.files.length;
+    let text = "";
+    for (let done = 0; done < lines; done++) text += `${lineOf(this.files.push(file) - 1, file)}\n`;
+    appendFileSync(join(this.logs, file), text);
+    return first;
+  }
+
+  /** Writes at a steady rate. */
+  async load(lines: number): Promise<void> {
+    for (let done = 0; done < lines; done += LOAD.lines) {
+      await sleep(LOAD.everyMs);
+      this.write(LOAD.lines);
+    }
+  }
+
+  /** Runs the real logrotate on the live file. */
+  async rotate(...directives: readonly string[]): Promise<void> {
+    const { program, libraries } = await ensureLogrotate();
+    const config = join(this.folder, "logrotate.conf");
+    const lines = [`${join(this.logs, LIVE)} {`, "rotate 9", ...directives, "}", ""];
+    writeFileSync(config, lines.join("\n"), { mode: 0o600 });
+    const args = ["--force", "--state", join(this.folder, "logrotate.state"), config];
+    const { code, stderr } = await run(program, args, { env: { LD_LIBRARY_PATH: libraries.join(":") } });
+    if (code !== 0) throw new Error(`logrotate ended with ${code}: ${stderr}`);
+  }
+
+  /** Waits for a line, by default the last one. False if it does not come. */
+  arrival(number = this.files.length - 1): Promise<boolean> {
+    return this.until(() => this.#follower.seen.has(number));
+  }
+
+  /** Waits until the shipper has nothing on its way. */
+  async rest(): Promise<void> {
+    await this.arrival();
+    await sleep(REST_MS);
+  }
+
+  /** Waits for all lines that will still come. */
+  async end(): Promise<void> {
+    if (!(await this.arrival())) return;
+    await this.until(() => this.files.every((_, number) => this.#follower.seen.has(number)));
+    await sleep(REST_MS);
+  }
+
+  /** Patience is counted in polls, so it stretches when the machine is busy. */
+  async until(holds: () => boolean): Promise<boolean> {
+    for (let idleMs = 0; idleMs < PATIENCE_MS; ) {
+      if (holds()) return true;
+      const before = this.#follower.seen.size;
+      await sleep(POLL_MS);
+      idleMs = this.#follower.seen.size > before ? 0 : idleMs + POLL_MS;
+    }
+    return false;
+  }
+}

@@ -1,0 +1,19 @@
+// Prints the no-loss table; README.md beside this file has the options. This file has no types, so that any Node starts it.
+// It installs the clone's packages, and runs rig/main.ts with the clone's Node in a mount namespace of its own.
+const { spawnSync } = require("node:child_process");
+const { join } = require("node:path");
+
+const root = join(__dirname, "../..");
+const unshare = [...(process.getuid?.() === 0 ? [] : ["--map-root-user"]), "--mount"];
+const node = [join(root, "node_modules/.bin/node"), "--disable-warning=TimeoutNegativeWarning"];
+
+if (spawnSync("unshare", [...unshare, "true"]).status !== 0) {
+  console.error(
+    "The full disk is a tmpfs. It needs Linux, unshare (util-linux), and root or user namespaces.",
+  );
+  process.exit(1);
+}
+if (spawnSync(process.execPath, [join(root, "deploy/prepare.js")], { stdio: ["ignore", 2, 2] }).status !== 0)
+  process.exit(1);
+const main = [...node, join(__dirname, "rig/main.ts"), ...process.argv.slice(2)];
+process.exit(spawnSync("unshare", [...unshare, ...main], { stdio: "inherit" }).status ?? 1);
