@@ -1,8 +1,9 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { type KafkaServer, startKafka } from "../../../test/support/kafka.ts";
+import { type KafkaServer, startKafka, withAdmin } from "../../../test/support/kafka.ts";
 import { must } from "../../../test/support/namespace.ts";
 import { freePort } from "../../../test/support/process.ts";
+import { linesIn } from "../../runner/topic-lines.ts";
 import { fromDebian } from "../../shipping/peers.ts";
 import { Follower, recordsOf } from "./consumer.ts";
 import { count, verdictOf } from "./count.ts";
@@ -13,9 +14,12 @@ import type { Outcome } from "./table.ts";
 import { Trial } from "./trial.ts";
 import { Wire } from "./wire.ts";
 
+const CREATE_TIMEOUT_MS = 30_000;
 const LINES_BEFORE = 1_000;
 /** Fewer than before: a truncated file stays shorter than it was, so that its size shows the cut. */
 const LINES_AFTER = 100;
+/** Kafka's default. With the tests' shorter one, a busy machine would add faults of its own. */
+const PATIENT = { "broker.session.timeout.ms": "9000" };
 
 interface Player {
   readonly shipper: Shipper;
@@ -33,7 +37,7 @@ export async function playAll(
   for (const shipper of shippers)
     players.push({ shipper, wire: wires.use(await Wire.open(await freePort())) });
   const isApart = ({ needs }: Fault) => needs === "its own broker";
-  const apart = faults.some(isApart) ? startKafka({ own: true }) : undefined;
+  const apart = faults.some(isApart) ? startKafka({ own: true, settings: PATIENT }) : undefined;
   await using shared = await startWiredKafka(players.map(({ wire }) => wire));
   await using mortal = await apart;
 
@@ -51,7 +55,12 @@ interface Place {
   readonly folder: string;
 }
 
-function playRow(fault: Fault, players: readonly Player[], place: Place): Promise<Outcome[]> {
+async function playRow(fault: Fault, players: readonly Player[], place: Place): Promise<Outcome[]> {
+  await withAdmin(place.kafka.brokers, async (admin) => {
+    const topics = players.map(({ shipper }) => ({ topic: topicOf(fault, shipper), numPartitions: 1 }));
+    await admin.createTopics({ topics, waitForLeaders: false, timeout: CREATE_TIMEOUT_MS });
+    for (const { topic } of topics) await linesIn(admin, topic);
+  });
   const killBroker = whenAllAsk(players.length, () => place.kafka.kill());
   const restartBroker = whenAllAsk(players.length, () => place.kafka.restart());
   return Promise.all(
@@ -62,7 +71,7 @@ function playRow(fault: Fault, players: readonly Player[], place: Place): Promis
 }
 
 async function playOne(fault: Fault, shipper: Shipper, stage: Stage & Place): Promise<Outcome> {
-  const topic = `${fault.name}-${shipper.name.replace(/\W+/g, "-")}`;
+  const topic = topicOf(fault, shipper);
   const folder = join(stage.folder, topic);
   const folders = { folder, logs: join(folder, "logs"), state: join(folder, "state") };
   // logrotate refuses a folder that others may write to.
@@ -72,7 +81,6 @@ async function playOne(fault: Fault, shipper: Shipper, stage: Stage & Place): Pr
     must("mount", "-t", "tmpfs", "-o", `size=${SMALL_DISK_BYTES}`, "tmpfs", folders.state);
     mounts.defer(() => must("umount", "--lazy", folders.state));
   }
-  await stage.kafka.createTopic(topic);
   const source = { broker: stage.kafka.brokers.join(), topic, env: await fromDebian() };
   const broker = fault.needs === "a wire" ? stage.wire.address : source.broker;
   const service = new Service(shipper, { ...folders, broker, topic });
@@ -95,6 +103,10 @@ async function playOne(fault: Fault, shipper: Shipper, stage: Stage & Place): Pr
   return { fault: fault.title, shipper: shipper.name, ...counts, crashes, peakMiB };
 }
 
+function topicOf(fault: Fault, shipper: Shipper): string {
+  return `${fault.name}-${shipper.name.replace(/\W+/g, "-")}`;
+}
+
 /** A client goes to the address that the broker names. So the broker has a listener for each wire, which names the wire. */
 async function startWiredKafka(wires: readonly Wire[]): Promise<KafkaServer> {
   const [port, controller] = [await freePort(), `127.0.0.1:${await freePort()}`];
@@ -112,8 +124,7 @@ async function startWiredKafka(wires: readonly Wire[]): Promise<KafkaServer> {
     listeners: listeners.map(({ name, at }) => `${name}://${at}`).join(),
     "advertised.listeners": listeners.map(({ name, named }) => `${name}://${named}`).join(),
     "listener.security.protocol.map": listeners.map(({ name }) => `${name}:PLAINTEXT`).join(),
-    // Kafka's default. With less, a busy machine would add faults of its own.
-    "broker.session.timeout.ms": "9000",
+    ...PATIENT,
   };
   return startKafka({ own: true, port, settings });
 }

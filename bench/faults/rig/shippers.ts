@@ -1,6 +1,6 @@
 import { accessSync, constants, readFileSync, writeFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
-import { type RunningProcess, startProcess } from "../../../test/support/process.ts";
+import { eventually, type RunningProcess, startProcess } from "../../../test/support/process.ts";
 import { openClient } from "../../../test/support/scene.ts";
 import { startRsyslog, startSyslogNg } from "../../shipping/peers.ts";
 
@@ -30,7 +30,7 @@ export function agents({ program, store }: { readonly program: string; readonly 
       using client = openClient(store);
       const key = `/logagent/${job.topic}/collect_config`;
       const list = JSON.stringify([{ path: `${job.logs}/*.log`, topic: job.topic, ...fields }]);
-      await client.put(key, list, { signal: AbortSignal.timeout(PUT_TIMEOUT_MS) });
+      await eventually(() => client.put(key, list, { signal: AbortSignal.timeout(PUT_TIMEOUT_MS) }), { timeoutMs: PUT_TIMEOUT_MS });
       const args = [program, "run", "--config", configFor(job, "logagent.yaml", { STORE: store })];
       return await startProcess(process.execPath, args, { logFile: job.logFile });
     },
