@@ -15,6 +15,8 @@ import { Trial } from "./trial.ts";
 import { Wire } from "./wire.ts";
 
 const CREATE_TIMEOUT_MS = 30_000;
+/** Dozens of shippers start at one time. */
+const START_MS = 180_000;
 const LINES_BEFORE = 1_000;
 /** Fewer than before: a truncated file stays shorter than it was, so that its size shows the cut. */
 const LINES_AFTER = 100;
@@ -41,9 +43,12 @@ export async function playAll(
   await using shared = await startWiredKafka(players.map(({ wire }) => wire));
   await using mortal = await apart;
 
+  const kafkaOf = (fault: Fault) => (isApart(fault) && mortal) || shared;
+  for (const [kafka, some] of Map.groupBy(faults, kafkaOf)) await prepare(some, shippers, { kafka, folder });
+
   const rows = new Map<Fault, Outcome[]>();
   const play = async (fault: Fault) => {
-    rows.set(fault, await playRow(fault, players, { kafka: (isApart(fault) && mortal) || shared, folder }));
+    rows.set(fault, await playRow(fault, players, { kafka: kafkaOf(fault), folder }));
   };
   await Promise.all(faults.filter(({ needs }) => needs !== "the machine").map(play));
   for (const fault of faults) if (fault.needs === "the machine") await play(fault);
@@ -55,12 +60,18 @@ interface Place {
   readonly folder: string;
 }
 
-async function playRow(fault: Fault, players: readonly Player[], place: Place): Promise<Outcome[]> {
+/** Makes topics and configs while the machine is still calm. */
+async function prepare(faults: readonly Fault[], shippers: readonly Shipper[], place: Place): Promise<void> {
+  const pairs = faults.flatMap((fault) => shippers.map((shipper) => ({ shipper, topic: topicOf(fault, shipper) })));
   await withAdmin(place.kafka.brokers, async (admin) => {
-    const topics = players.map(({ shipper }) => ({ topic: topicOf(fault, shipper), numPartitions: 1 }));
+    const topics = pairs.map(({ topic }) => ({ topic, numPartitions: 1 }));
     await admin.createTopics({ topics, waitForLeaders: false, timeout: CREATE_TIMEOUT_MS });
-    for (const { topic } of topics) await linesIn(admin, topic);
+    await Promise.all(pairs.map(({ topic }) => linesIn(admin, topic)));
   });
+  for (const { shipper, topic } of pairs) await shipper.prepare?.({ logs: join(place.folder, topic, "logs"), topic });
+}
+
+function playRow(fault: Fault, players: readonly Player[], place: Place): Promise<Outcome[]> {
   const killBroker = whenAllAsk(players.length, () => place.kafka.kill());
   const restartBroker = whenAllAsk(players.length, () => place.kafka.restart());
   return Promise.all(
@@ -89,7 +100,7 @@ async function playOne(fault: Fault, shipper: Shipper, stage: Stage & Place): Pr
 
   trial.write(LINES_BEFORE);
   await service.start();
-  if (!(await trial.arrival()))
+  if (!(await trial.arrival(LINES_BEFORE - 1, START_MS)))
     throw new Error(`${shipper.name} ships nothing, before any fault. With --keep, ${topic} has its output.`);
   await trial.rest();
   await fault.play(trial, stage);

@@ -20,19 +20,24 @@ export interface Job {
 
 export interface Shipper {
   readonly name: string;
+  /** Called once for each job, before any shipper starts. */
+  prepare?(job: Pick<Job, "logs" | "topic">): Promise<void>;
   start(job: Job): Promise<RunningProcess>;
 }
 
 export function agents({ program, store }: { readonly program: string; readonly store: string }): Shipper[] {
   const agent = (name: string, fields: object): Shipper => ({
     name,
-    async start(job) {
+    async prepare({ logs, topic }) {
       using client = openClient(store);
-      const key = `/logagent/${job.topic}/collect_config`;
-      const list = JSON.stringify([{ path: `${job.logs}/*.log`, topic: job.topic, ...fields }]);
-      await eventually(() => client.put(key, list, { signal: AbortSignal.timeout(PUT_TIMEOUT_MS) }), { timeoutMs: PUT_TIMEOUT_MS });
+      const list = JSON.stringify([{ path: `${logs}/*.log`, topic, ...fields }]);
+      const put = () =>
+        client.put(`/logagent/${topic}/collect_config`, list, { signal: AbortSignal.timeout(PUT_TIMEOUT_MS) });
+      await eventually(put, { timeoutMs: PUT_TIMEOUT_MS });
+    },
+    start(job) {
       const args = [program, "run", "--config", configFor(job, "logagent.yaml", { STORE: store })];
-      return await startProcess(process.execPath, args, { logFile: job.logFile });
+      return startProcess(process.execPath, args, { logFile: job.logFile });
     },
   });
   return [agent("logagent, exactly once", { delivery: "exactly-once" }), agent("logagent", {})];

@@ -70,8 +70,8 @@ export class Trial {
   }
 
   /** Waits for a line, by default the last one. False if it does not come. */
-  arrival(number = this.files.length - 1): Promise<boolean> {
-    return this.until(() => this.#follower.seen.has(number));
+  arrival(number = this.files.length - 1, patienceMs = PATIENCE_MS): Promise<boolean> {
+    return this.until(() => this.#follower.seen.has(number), patienceMs);
   }
 
   /** Waits until the shipper has nothing on its way. */
@@ -88,8 +88,8 @@ export class Trial {
   }
 
   /** Patience is counted in polls, so it stretches when the machine is busy. */
-  async until(holds: () => boolean): Promise<boolean> {
-    for (let idleMs = 0; idleMs < PATIENCE_MS; ) {
+  async until(holds: () => boolean, patienceMs = PATIENCE_MS): Promise<boolean> {
+    for (let idleMs = 0; idleMs < patienceMs; ) {
       if (holds()) return true;
       const before = this.#follower.seen.size;
       await sleep(POLL_MS);
