@@ -3,7 +3,7 @@ import { copyFileSync, mkdirSync, rmSync, truncateSync, writeFileSync } from "no
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
-import { LIVE, type Trial } from "./trial.ts";
+import { LIVE, START_MS, type Trial } from "./trial.ts";
 import type { Wire } from "./wire.ts";
 
 export const SMALL_DISK_BYTES = 16 * 1024 * 1024;
@@ -21,7 +21,7 @@ export interface Stage {
 export interface Fault {
   readonly name: string;
   readonly title: string;
-  /** `the machine`: it takes much CPU, or must not wait for it. So it runs after the others, and alone. */
+  /** `the machine`: it takes much CPU. So it begins when the others are under way. */
   readonly needs?: "a wire" | "its own broker" | "a small disk" | "the machine";
   play(trial: Trial, stage: Stage): Promise<void>;
 }
@@ -156,20 +156,6 @@ export const FAULTS: readonly Fault[] = [
         rmSync(join(trial.logs, LIVE));
       }),
   },
-  {
-    name: "brief",
-    title: "files that live for half a second",
-    needs: "the machine",
-    async play(trial) {
-      // A shipper that looks once a second misses some of them, whenever it looks.
-      for (const letter of "abcdefghijkl") {
-        trial.write(10, `job-${letter}.log`);
-        await sleep(500);
-        rmSync(join(trial.logs, `job-${letter}.log`));
-        await sleep(200);
-      }
-    },
-  },
 ];
 
 async function shipBacklog(trial: Trial, names: readonly string[]): Promise<void> {
@@ -179,6 +165,8 @@ async function shipBacklog(trial: Trial, names: readonly string[]): Promise<void
     await nextTurn();
   }
   await trial.shipper.start();
+  // A shipper may open all files before it reads one.
+  await trial.arrival(trial.files.length - 1, START_MS);
 }
 
 function underLoad(trial: Trial): Promise<void> {

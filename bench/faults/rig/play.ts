@@ -11,12 +11,10 @@ import { type Fault, SMALL_DISK_BYTES, type Stage } from "./faults.ts";
 import { Service } from "./service.ts";
 import type { Shipper } from "./shippers.ts";
 import type { Outcome } from "./table.ts";
-import { Trial } from "./trial.ts";
+import { START_MS, Trial } from "./trial.ts";
 import { Wire } from "./wire.ts";
 
 const CREATE_TIMEOUT_MS = 30_000;
-/** Dozens of shippers start at one time. */
-const START_MS = 180_000;
 const LINES_BEFORE = 1_000;
 /** Fewer than before: a truncated file stays shorter than it was, so that its size shows the cut. */
 const LINES_AFTER = 100;
@@ -46,13 +44,10 @@ export async function playAll(
   const kafkaOf = (fault: Fault) => (isApart(fault) && mortal) || shared;
   for (const [kafka, some] of Map.groupBy(faults, kafkaOf)) await prepare(some, shippers, { kafka, folder });
 
-  const rows = new Map<Fault, Outcome[]>();
-  const play = async (fault: Fault) => {
-    rows.set(fault, await playRow(fault, players, { kafka: kafkaOf(fault), folder }));
-  };
-  await Promise.all(faults.filter(({ needs }) => needs !== "the machine").map(play));
-  for (const fault of faults) if (fault.needs === "the machine") await play(fault);
-  return faults.flatMap((fault) => rows.get(fault) ?? []);
+  const play = (fault: Fault) => playRow(fault, players, { kafka: kafkaOf(fault), folder });
+  const light = new Map(faults.filter(({ needs }) => needs !== "the machine").map((one) => [one, play(one)]));
+  if (light.size > 0) await Promise.race(light.values());
+  return (await Promise.all(faults.map((fault) => light.get(fault) ?? play(fault)))).flat();
 }
 
 interface Place {

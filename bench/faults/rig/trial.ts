@@ -10,6 +10,8 @@ import type { Service } from "./service.ts";
 export const LIVE = "app.log";
 /** No event says that a line will never come. So a wait ends when the topic has got no new line for so long. */
 const PATIENCE_MS = 40_000;
+/** The same after a start that has much to do, or that dozens of shippers make at one time. */
+export const START_MS = 180_000;
 /** A shipper has written down its position by then. */
 const REST_MS = 3_000;
 const POLL_MS = 20;
