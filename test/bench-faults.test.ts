@@ -41,7 +41,12 @@ suite("count()", () => {
     ["finds a line behind a later one of its file", lines(1, 0, 2, 3), { outOfOrder: 1 }, "reorders"],
     ["does not take a repeat for disorder", lines(0, 1, 0, 1, 2, 3), { twice: 2 }, "repeats"],
     ["does not let a repeat make up for a gap", lines(0, 0, 2, 3), { missing: 1, twice: 1 }, "**loses**"],
-    ["does not take half a line for the line", [half, ...lines(0, 2, 3)], { missing: 1, torn: 1 }, "**loses**"],
+    [
+      "does not take half a line for the line",
+      [half, ...lines(0, 2, 3)],
+      { missing: 1, torn: 1 },
+      "**loses**",
+    ],
     ["finds records that nobody wrote", ["", ...lines(0, 1, 2, 3, 4)], { torn: 2 }, "tears"],
     ["tells a shipper that has stopped", lines(0, 1), { missing: 2, goesOn: false }, "**stalls**"],
   ] as const;

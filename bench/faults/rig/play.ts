@@ -57,13 +57,16 @@ interface Place {
 
 /** Makes topics and configs while the machine is still calm. */
 async function prepare(faults: readonly Fault[], shippers: readonly Shipper[], place: Place): Promise<void> {
-  const pairs = faults.flatMap((fault) => shippers.map((shipper) => ({ shipper, topic: topicOf(fault, shipper) })));
+  const pairs = faults.flatMap((fault) =>
+    shippers.map((shipper) => ({ shipper, topic: topicOf(fault, shipper) })),
+  );
   await withAdmin(place.kafka.brokers, async (admin) => {
     const topics = pairs.map(({ topic }) => ({ topic, numPartitions: 1 }));
     await admin.createTopics({ topics, waitForLeaders: false, timeout: CREATE_TIMEOUT_MS });
     await Promise.all(pairs.map(({ topic }) => linesIn(admin, topic)));
   });
-  for (const { shipper, topic } of pairs) await shipper.prepare?.({ logs: join(place.folder, topic, "logs"), topic });
+  for (const { shipper, topic } of pairs)
+    await shipper.prepare?.({ logs: join(place.folder, topic, "logs"), topic });
 }
 
 function playRow(fault: Fault, players: readonly Player[], place: Place): Promise<Outcome[]> {

@@ -32,7 +32,9 @@ export function agents({ program, store }: { readonly program: string; readonly 
       using client = openClient(store);
       const list = JSON.stringify([{ path: `${logs}/*.log`, topic, ...fields }]);
       const put = () =>
-        client.put(`/logagent/${topic}/collect_config`, list, { signal: AbortSignal.timeout(PUT_TIMEOUT_MS) });
+        client.put(`/logagent/${topic}/collect_config`, list, {
+          signal: AbortSignal.timeout(PUT_TIMEOUT_MS),
+        });
       await eventually(put, { timeoutMs: PUT_TIMEOUT_MS });
     },
     start(job) {
