@@ -6,7 +6,7 @@ import { ContentLedger } from "../source/context/content-ledger.ts";
 import type { Attempt, Mirror } from "./mirror.ts";
 
 /** The sink as the tasks of one session see it. It gives each file its position, and takes nothing once the session has ended. */
-export class SessionSink implements Pick<Sink, "deliver" | "topic" | "flows" | "letGo"> {
+export class SessionSink implements Pick<Sink, "deliver" | "topic" | "letGo"> {
   /** The topics of its deliveries. */
   readonly topics = new Set<string>();
   readonly #sink: TransactionalSink;
@@ -29,10 +29,6 @@ export class SessionSink implements Pick<Sink, "deliver" | "topic" | "flows" | "
 
   topic(name: string): TopicStatus {
     return this.#sink.topic(name);
-  }
-
-  flows(topic: string, file: ShippedFile, key: Uint8Array | undefined): boolean {
-    return this.#sink.flows?.(topic, this.#positioned(file), key) === true;
   }
 
   letGo({

@@ -14,6 +14,8 @@ export interface TransactionLog extends Omit<Destination, "identify" | "send"> {
    * are left out. It fences nobody, and waits for transactions that are open before that end. Rejects with DeliveryError.
    */
   read(prefix: Uint8Array, options: Abortable): Promise<readonly StoredPosition[]>;
+  /** Ends the last producer, and aborts its open transaction if that can be done. It rejects only with the signal's reason. */
+  retire(options: Abortable): Promise<void>;
 }
 
 export interface TransactionLogOptions {
@@ -25,9 +27,9 @@ export interface TransactionLogOptions {
 }
 
 /**
- * One session. It has one transaction at a time, which the first `send` or `put` begins.
+ * One producer. It has one transaction at a time, which the first `send` or `put` begins.
  *
- * A method that rejects with {@link ProducerLost} or with the signal's reason ends the session. Only `fence` goes on from there.
+ * A method that rejects with {@link ProducerLost} or with the signal's reason ends the producer. Only `fence` goes on from there.
  */
 export interface Producer {
   /**
@@ -41,7 +43,7 @@ export interface Producer {
   put(records: readonly PositionChange[]): Promise<void>;
   /**
    * Call it when every `send` and `put` has resolved. Resolves once the transaction is committed. Without an answer it asks again.
-   * After a DeliveryError the transaction is surely not committed, and `abort` is next. After ProducerLost the outcome is unknown.
+   * After ProducerLost the outcome is unknown. It never rejects with DeliveryError.
    */
   commit(options: Abortable): Promise<void>;
   /**
@@ -66,7 +68,7 @@ export interface PositionChange {
 export const SKIPPED = "TRANSACTION_SKIPPED";
 
 /**
- * The session is over: it was fenced, timed out, has expired, or has lost touch with the destination. A successor may be the
+ * The producer is gone: it was fenced, timed out, has expired, or has lost touch with the destination. A successor may be the
  * cause in each case, so `read` comes before the next `fence`. The message is a sentence for people.
  */
 export class ProducerLost extends CodedError {}

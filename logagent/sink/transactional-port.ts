@@ -13,7 +13,8 @@ export interface TransactionalSink extends Sink {
   /**
    * Fences every former producer of this identity, and resolves with the committed positions of the identity. It tries until it succeeds,
    * and `state` says why it waits. It rejects with the signal's reason, or when the sink is closed. A session that still lasts ends without
-   * a notice.
+   * a notice. If a successor has come since the last session, it fences nobody, and the new session is `superseded` at once. The call
+   * after a `superseded` session always fences.
    */
   open(options: { readonly signal: AbortSignal }): Promise<Session>;
   deliver(

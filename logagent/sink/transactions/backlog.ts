@@ -52,13 +52,13 @@ export class Backlog {
   }
 
   situation(): Situation<TopicParcel> {
-    const { deps, limits, bytes } = this.#parts;
+    const { deps, limits, bytes, setbacks } = this.#parts;
     return {
       nowMs: deps.clock.monotonicMs(),
       topics: [...this.#topics.values().filter(({ isCandidate }) => isCandidate)],
       stagedSinceMs: this.#staged.values().next().value,
       lingerMs: this.#flushes.size > 0 ? 0 : limits.lingerMs,
-      chargedBytesMax: limits.bytes,
+      chargedBytesMax: limits.bytes * setbacks.sizeShare,
       heldBytesMax: bytes.limitBytes * SHARE_OF_MEMORY,
     };
   }
@@ -138,8 +138,11 @@ export class Backlog {
   }
 
   get #parcelBytes(): number {
-    const { limits, bytes } = this.#parts;
-    return Math.min(limits.bytes / PARCELS_PER_TRANSACTION, bytes.limitBytes * SHARE_OF_MEMORY);
+    const { limits, bytes, setbacks } = this.#parts;
+    return Math.min(
+      (limits.bytes * setbacks.sizeShare) / PARCELS_PER_TRANSACTION,
+      bytes.limitBytes * SHARE_OF_MEMORY,
+    );
   }
 
   #parcels(): IteratorObject<TopicParcel> {

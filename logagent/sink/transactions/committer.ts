@@ -4,15 +4,19 @@ import { CodedError } from "../../../base/errors.ts";
 import { Wakeable } from "../../../base/wakeable.ts";
 import type { ShippedFile } from "../port.ts";
 import type { ProducerLost } from "../transaction-log.ts";
-import type { Position, SessionLoss, SessionTrouble } from "../transactional-port.ts";
+import type { SessionLoss, SessionTrouble } from "../transactional-port.ts";
 import { Backlog } from "./backlog.ts";
-import { Epochs } from "./epochs.ts";
+import { Epochs, type Opening } from "./epochs.ts";
 import type { SessionParts, SinkParts } from "./parts.ts";
 import { Schedule } from "./schedule.ts";
 import type { TopicParcel } from "./topic-parcels.ts";
 import { Transaction } from "./transaction.ts";
 
-const SIZE_SHARE_MIN = 1 / 16;
+const TOO_LARGE: SessionLoss = {
+  kind: "in-doubt",
+  reason:
+    "Transactions take longer than sink.transactions.timeoutMs. Their lines are read again, for smaller ones.",
+};
 const LEFT_IN_DOUBT: SessionLoss = {
   kind: "in-doubt",
   reason: "A task has ended while the commit of its lines was not answered. The positions are read again.",
@@ -29,14 +33,15 @@ export class Committer {
   readonly #pause: Wakeable;
   #running: Promise<unknown> = Promise.resolve();
   #transaction: Transaction | undefined;
-  /** Of the usual size of a transaction. A lost producer halves it, and a commit doubles it. */
-  #sizeShare = 1;
+  /** False: every parcel of this session was cut at the smallest size. */
+  #mayHaveLargeParcels: boolean;
 
   constructor(parts: SinkParts, onLoss: (loss: SessionLoss) => void) {
     this.#parts = { ...parts, signal: this.#ending.signal };
     // Each topic that waits is a listener.
     setMaxListeners(0, this.#ending.signal);
     this.#onLoss = onLoss;
+    this.#mayHaveLargeParcels = !parts.setbacks.isAtSmallestSize;
     this.#pause = new Wakeable(parts.deps.clock);
     this.#epochs = new Epochs(this.#parts);
     this.backlog = new Backlog(this.#parts, () => this.#pause.wake());
@@ -47,11 +52,11 @@ export class Committer {
   }
 
   /** Begins once the session before it has come to rest. Rejects when it is ended first. */
-  async open(before: Promise<void> | undefined): Promise<readonly Position[]> {
+  async open(before: Promise<void> | undefined): Promise<Opening> {
     const opening = Promise.resolve(before).then(() => this.#epochs.open());
     // A rejection of the loop is a bug of ours, and ends the process as one.
     this.#running = opening.then(
-      () => this.#run(),
+      ({ loss }) => (loss === undefined ? this.#run() : undefined),
       () => undefined,
     );
     return await opening;
@@ -91,23 +96,20 @@ export class Committer {
   async #step(): Promise<void> {
     if (this.backlog.hasUnwanted) return await this.backlog.dropUnwanted();
     const situation = this.backlog.situation();
-    const plan = this.#schedule.next({
-      ...situation,
-      chargedBytesMax: situation.chargedBytesMax * this.#sizeShare,
-    });
+    const plan = this.#schedule.next(situation);
     if (plan.kind === "wait") {
       const waitMs = plan.untilMs === undefined ? TIMER_MS_MAX : Math.ceil(plan.untilMs - situation.nowMs);
       return await this.#pause.pause(waitMs, this.#parts.signal);
     }
-    await this.#transact(plan.parcels, { isTrial: plan.kind === "trial" });
+    await this.#transact(plan.parcels, { isTrial: plan.kind === "trial", isFull: plan.isFull });
     this.#transaction = undefined;
   }
 
   async #transact(
     parcels: readonly TopicParcel[],
-    { isTrial }: { readonly isTrial: boolean },
+    { isTrial, isFull }: { readonly isTrial: boolean; readonly isFull: boolean },
   ): Promise<void> {
-    const { deps, counts, signal } = this.#parts;
+    const { deps, counts, setbacks, signal } = this.#parts;
     const transaction = new Transaction(parcels);
     this.#transaction = transaction;
     const staged = this.backlog.takeStaged();
@@ -118,23 +120,30 @@ export class Committer {
       signal,
     });
     const isCommitted =
-      typeof outcome === "string" ? outcome === "committed" : await this.#recover(outcome, transaction);
+      outcome.kind === "lost"
+        ? await this.#recover(outcome.error, transaction, beganAtMs)
+        : outcome.kind === "committed";
     signal.throwIfAborted();
     this.#transaction = undefined;
     if (!isCommitted) return await this.#aborted(transaction, isTrial ? beganAtMs : undefined);
     counts.committed += 1;
     counts.commitSeconds += (deps.clock.monotonicMs() - beganAtMs) / 1000;
-    this.#sizeShare = Math.min(1, this.#sizeShare * 2);
+    setbacks.committed({ wasFull: isFull });
+    this.#mayHaveLargeParcels ||= !setbacks.isAtSmallestSize;
     this.#epochs.committed();
     this.backlog.committed(parcels);
   }
 
   /** Resolves to whether the transaction is committed. */
-  async #recover(lost: ProducerLost, { isCommitAsked }: Transaction): Promise<boolean> {
-    this.#parts.signal.throwIfAborted();
-    this.#sizeShare = Math.max(SIZE_SHARE_MIN, this.#sizeShare / 2);
-    const verdict = await this.#epochs.recover(lost, { wasAsked: isCommitAsked });
-    if ("reason" in verdict) this.#lose(verdict);
+  async #recover(lost: ProducerLost, { isCommitAsked }: Transaction, beganAtMs: number): Promise<boolean> {
+    const { deps, setbacks, signal } = this.#parts;
+    signal.throwIfAborted();
+    const trouble = setbacks.lost(lost, { beganAtMs, nowMs: deps.clock.monotonicMs() });
+    const verdict = await this.#epochs.recover(trouble, { wasAsked: isCommitAsked });
+    if (verdict.kind === "superseded" || verdict.kind === "in-doubt") this.#lose(verdict);
+    // A parcel can't be cut, because only the source has the positions within it.
+    else if (verdict.kind === "aborted" && setbacks.keepsTimingOut && this.#mayHaveLargeParcels)
+      this.#lose(TOO_LARGE);
     return verdict.kind === "committed";
   }
 
@@ -146,7 +155,7 @@ export class Committer {
     const blamed = failures.filter(({ error }) => ownFailure === undefined || error.remedy !== "again");
     const heldUp = new Set<object>();
     for (const { parcel, piece, error } of blamed)
-      if (!heldUp.has(parcel.topic) && !(await parcel.topic.failed(parcel, piece, error)))
+      if (!heldUp.has(parcel.topic) && (await parcel.topic.failed(parcel, piece, error)) === "held-up")
         heldUp.add(parcel.topic);
     if (trialBeganAtMs !== undefined && heldUp.size > 0)
       this.#schedule.trialFailed({ beganAtMs: trialBeganAtMs, nowMs: deps.clock.monotonicMs() });

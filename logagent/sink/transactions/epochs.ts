@@ -3,17 +3,23 @@ import { invariant } from "../../../base/invariant.ts";
 import { DeliveryError } from "../destination.ts";
 import type { PositionChange, Producer, StoredPosition } from "../transaction-log.ts";
 import { ProducerLost } from "../transaction-log.ts";
-import type { Position, SessionTrouble } from "../transactional-port.ts";
+import type { Position, SessionLoss, SessionTrouble } from "../transactional-port.ts";
 import { keyPrefixOf } from "../transactional-port.ts";
 import type { SessionParts } from "./parts.ts";
 import type { Verdict } from "./run-mark.ts";
-import { encodeMark, judge, markKeyOf } from "./run-mark.ts";
+import { encodeMark, isForeign, judge, markKeyOf, SUPERSEDED } from "./run-mark.ts";
 import { retryAtMs } from "./schedule.ts";
 
 /** A successor writes its mark right after it has fenced us. It gets this long before we look. */
 export const SUCCESSOR_GRACE_MS = 1_000;
 /** The topic in the metric of errors, for those that hold up all transactions. */
 const NO_TOPIC = "";
+
+export interface Opening {
+  readonly positions: readonly Position[];
+  /** The session is lost before it has begun. */
+  readonly loss: SessionLoss | undefined;
+}
 
 /** The producers of one session, one after another, and the trouble that holds up all of its transactions. */
 export class Epochs {
@@ -24,7 +30,7 @@ export class Epochs {
   readonly #toldCodes = new Set<string>();
   #producer: Producer | undefined;
   #attempts = 0;
-  #committed = 0;
+  #lastCommitted = 0;
   #failures = 0;
   #trouble: SessionTrouble | undefined;
 
@@ -43,18 +49,28 @@ export class Epochs {
     return this.#producer;
   }
 
-  /** Fences all former runs, and reads what they have committed. It tries until it succeeds, and rejects when the session ends. */
-  async open(): Promise<readonly Position[]> {
-    const { log, identity, signal } = this.#parts;
-    await this.#persist(async () => {
+  /**
+   * Fences all former runs, and reads what they have committed. A sink that had a session before does not fence its successor.
+   * It tries until it succeeds, and rejects when the session ends.
+   */
+  async open(): Promise<Opening> {
+    const { log, identity, ownRuns, signal } = this.#parts;
+    const isSuperseded = await this.#persist(async () => {
+      if (await this.#hasSuccessor()) return true;
       this.#producer = await log.fence({ signal });
       await this.#commitMark(this.#producer);
+      return false;
     });
     const stored = await this.#persist(() => log.read(Buffer.from(keyPrefixOf(identity)), { signal }));
-    this.committed();
-    return stored
+    signal.throwIfAborted();
+    const positions = stored
       .filter(({ key }) => !this.#markKey.equals(key))
       .map(({ key, value }) => ({ key: Buffer.from(key), value: Buffer.from(value) }));
+    if (isSuperseded) return { positions, loss: SUPERSEDED };
+    ownRuns.clear();
+    ownRuns.add(this.#run);
+    this.committed();
+    return { positions, loss: undefined };
   }
 
   /** The mark of the next transaction. */
@@ -68,7 +84,7 @@ export class Epochs {
     const { clock, logger } = this.#parts.deps;
     if (this.#trouble !== undefined)
       logger.info({ heldUpMs: clock.wallMs() - this.#trouble.sinceMs }, "Transactions go on");
-    this.#committed = this.#attempts;
+    this.#lastCommitted = this.#attempts;
     this.#failures = 0;
     this.#trouble = undefined;
     this.#toldCodes.clear();
@@ -78,11 +94,14 @@ export class Epochs {
    * The producer is lost. Takes a new one, unless a successor has shown itself, and finds out what became of the open transaction.
    * `wasAsked`: its commit was asked for. It tries until it knows, and rejects when the session ends.
    */
-  async recover(lost: ProducerLost, { wasAsked }: { readonly wasAsked: boolean }): Promise<Verdict> {
+  async recover(
+    lost: ProducerLost | DeliveryError,
+    { wasAsked }: { readonly wasAsked: boolean },
+  ): Promise<Verdict> {
     const { log, deps, counts, signal } = this.#parts;
     const own = {
       run: this.#run,
-      committed: this.#committed,
+      committed: this.#lastCommitted,
       doubted: wasAsked ? this.#attempts : undefined,
     };
     const look = async () => judge(this.#markIn(await log.read(this.#markKey, { signal })), own);
@@ -106,6 +125,15 @@ export class Epochs {
     await deps.clock.sleep(retryAtMs(error, this.#failures++, { nowMs, random: deps.random }) - nowMs, {
       signal,
     });
+  }
+
+  async #hasSuccessor(): Promise<boolean> {
+    const { log, ownRuns, signal } = this.#parts;
+    if (ownRuns.size === 0) return false;
+    ownRuns.add(this.#run);
+    // The read would wait for a transaction that the session before has left open.
+    await log.retire({ signal });
+    return isForeign(this.#markIn(await log.read(this.#markKey, { signal })), ownRuns);
   }
 
   /** The mark comes before the positions are read, so a former run soon sees that it has a successor. */

@@ -27,6 +27,12 @@ const POSITIONS_GONE: SessionLoss = {
   reason: "The positions topic has lost what this agent committed last. It was deleted or cut back.",
 };
 
+export const SUPERSEDED: SessionLoss = {
+  kind: "superseded",
+  reason:
+    "Another agent with this identity has taken over the transactions. Give each agent an identity of its own.",
+};
+
 export function markKeyOf(identity: string): Buffer {
   return Buffer.from(`${keyPrefixOf(identity)}run`);
 }
@@ -35,18 +41,22 @@ export function encodeMark(mark: RunMark): Buffer {
   return Buffer.from(JSON.stringify({ version: 1, ...mark }));
 }
 
+/** Has a run other than these written the mark? */
+export function isForeign(stored: Uint8Array | undefined, runs: ReadonlySet<string>): boolean {
+  return stored !== undefined && !runs.has(decodeMark(stored)?.run ?? "");
+}
+
 /** Judges the mark that is in the topic. Only one that was read after a new epoch is final. */
 export function judge(stored: Uint8Array | undefined, own: OwnHistory): Verdict {
   if (stored === undefined) return POSITIONS_GONE;
-  const mark = jsonOf(stored) as Partial<RunMark> | null | undefined;
-  if (mark?.run !== own.run)
-    return {
-      kind: "superseded",
-      reason:
-        "Another agent with this identity has taken over the transactions. Give each agent an identity of its own.",
-    };
+  const mark = decodeMark(stored);
+  if (mark?.run !== own.run) return SUPERSEDED;
   if (mark.transaction === own.committed) return { kind: "aborted" };
   return own.doubted !== undefined && mark.transaction === own.doubted
     ? { kind: "committed" }
     : POSITIONS_GONE;
+}
+
+function decodeMark(stored: Uint8Array): Partial<RunMark> | null | undefined {
+  return jsonOf(stored) as Partial<RunMark> | null | undefined;
 }

@@ -39,7 +39,7 @@ export interface Situation<P> {
 
 export type Plan<P> =
   /** Of each topic it has the oldest parcels. A trial has one topic. */
-  | { readonly kind: "transaction" | "trial"; readonly parcels: readonly P[] }
+  | { readonly kind: "transaction" | "trial"; readonly parcels: readonly P[]; readonly isFull: boolean }
   /** Until something changes, or until this moment. */
   | { readonly kind: "wait"; readonly untilMs: number | undefined };
 
@@ -66,11 +66,11 @@ export class Schedule {
     const trialMs = Math.max(suspect?.trialAtMs ?? Number.POSITIVE_INFINITY, this.#restsUntilMs);
     if (suspect !== undefined && trialMs <= nowMs && !(this.#wasTrial && dueMs <= nowMs)) {
       this.#wasTrial = true;
-      return { kind: "trial", parcels: suspect.parcels.slice(0, 1) };
+      return { kind: "trial", parcels: suspect.parcels.slice(0, 1), isFull: false };
     }
     if (dueMs <= nowMs) {
       this.#wasTrial = false;
-      return { kind: "transaction", parcels: full ?? sound };
+      return { kind: "transaction", parcels: full ?? sound, isFull: full !== undefined };
     }
     const untilMs = Math.min(dueMs, trialMs);
     return { kind: "wait", untilMs: Number.isFinite(untilMs) ? untilMs : undefined };

@@ -116,12 +116,12 @@ export class TopicParcels implements ParcelHost {
     parcel.acknowledge();
   }
 
-  /** A batch has failed, and its transaction is aborted. Resolves to true if it was mended. */
-  async failed(parcel: TopicParcel, piece: Piece, error: DeliveryError): Promise<boolean> {
+  /** A batch has failed, and its transaction is aborted. */
+  async failed(parcel: TopicParcel, piece: Piece, error: DeliveryError): Promise<"mended" | "held-up"> {
     const { log, deps, troubleLog } = this.#parts;
     if (!error.needsMending) {
       this.#holdUp(error);
-      return false;
+      return "held-up";
     }
     deps.observer?.onError({ topic: this.name, code: error.code });
     try {
@@ -133,11 +133,11 @@ export class TopicParcels implements ParcelHost {
     } catch (thrown) {
       if (!(thrown instanceof DeliveryError)) throw thrown;
       this.#holdUp(thrown);
-      return false;
+      return "held-up";
     }
     this.#trialAtMs = Math.max(this.#trialAtMs ?? 0, deps.clock.monotonicMs());
     if (error.isTopicStale) this.#refresh();
-    return true;
+    return "mended";
   }
 
   /** No transaction may be open. */

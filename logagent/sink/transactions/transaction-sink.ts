@@ -1,4 +1,5 @@
 import { setMaxListeners } from "node:events";
+import { sleepUnlessAborted } from "../../../base/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
 import type { Abortable } from "../../../base/until-aborted.ts";
 import { untilAborted } from "../../../base/until-aborted.ts";
@@ -19,6 +20,10 @@ import type {
 import { TroubleLog } from "../trouble-log.ts";
 import { Committer } from "./committer.ts";
 import type { SinkParts, TransactionLimits } from "./parts.ts";
+import { Setbacks } from "./setbacks.ts";
+
+/** A sink that closes gives the abort of its open transaction this long. */
+export const LAST_ABORT_MS = 1_000;
 
 export interface TransactionSinkOptions {
   readonly identity: string;
@@ -50,7 +55,14 @@ export class TransactionSink implements TransactionalSink {
     ...given
   }: TransactionSinkOptions) {
     const counts = { committed: 0, aborted: 0, fenced: 0, commitSeconds: 0 };
-    this.#parts = { ...given, bytes, counts, troubleLog: new TroubleLog(given.deps) };
+    this.#parts = {
+      ...given,
+      bytes,
+      counts,
+      troubleLog: new TroubleLog(given.deps),
+      setbacks: new Setbacks(given.limits.timeoutMs),
+      ownRuns: new Set(),
+    };
     this.#onClose = onClose;
     // Each delivery that waits is a listener.
     setMaxListeners(0, this.#closing.signal);
@@ -74,19 +86,23 @@ export class TransactionSink implements TransactionalSink {
     this.#closing.signal.throwIfAborted();
     const lost = Promise.withResolvers<SessionLoss>();
     const before = this.#committer?.end();
-    const committer = new Committer(this.#parts, (loss) => {
+    const lose = (loss: SessionLoss) => {
+      // The caller decides when the successor is gone, so its next `open()` fences.
+      if (loss.kind === "superseded") this.#parts.ownRuns.clear();
       this.#enter("closed", loss);
       lost.resolve(loss);
-    });
+    };
+    const committer = new Committer(this.#parts, lose);
     this.#committer = committer;
     this.#session += 1;
     this.#enter("opening");
     try {
-      const positions = await untilAborted(committer.open(before), { signal });
+      const { positions, loss } = await untilAborted(committer.open(before), { signal });
       this.#closing.signal.throwIfAborted();
       if (this.#committer !== committer)
         throw new CodedError("ECANCELED", "Cannot open a session: another one was opened");
-      this.#enter("open");
+      if (loss === undefined) this.#enter("open");
+      else lose(loss);
       return { positions, lost: lost.promise };
     } catch (error) {
       void committer.end();
@@ -151,7 +167,17 @@ export class TransactionSink implements TransactionalSink {
   async #close(): Promise<void> {
     this.#closing.abort(new CodedError("ESINKCLOSED", "Cannot deliver: the sink is closed"));
     this.#enter("closed");
-    await Promise.all([this.#committer?.end(), this.#parts.log.close()]);
+    const ended = this.#committer?.end();
+    await this.#abortLast();
+    await Promise.all([ended, this.#parts.log.close()]);
     this.#onClose?.();
+  }
+
+  /** An open transaction would hold up the readers of its partitions until it times out. */
+  async #abortLast(): Promise<void> {
+    const { log, deps } = this.#parts;
+    const over = new AbortController();
+    await Promise.race([log.retire(over), sleepUnlessAborted(deps.clock, LAST_ABORT_MS, over)]);
+    over.abort(new CodedError("ESINKCLOSED", "Cannot abort a transaction: the sink is closed"));
   }
 }

@@ -11,12 +11,16 @@ export interface BatchFailure {
   readonly error: DeliveryError;
 }
 
+export type Outcome =
+  | { readonly kind: "committed" | "aborted" }
+  | { readonly kind: "lost"; readonly error: ProducerLost };
+
 /** One attempt to commit some parcels with their positions. */
 export class Transaction {
   readonly parcels: readonly TopicParcel[];
   /** The batches that are to blame. */
   readonly failures: BatchFailure[] = [];
-  /** A failure of the positions or of the commit. */
+  /** A failure of the positions. */
   ownFailure: DeliveryError | undefined;
   /** From then on only the destination knows whether it is committed. */
   isCommitAsked = false;
@@ -49,15 +53,19 @@ export class Transaction {
     producer: Producer,
     positions: readonly PositionChange[],
     { signal }: { readonly signal: AbortSignal },
-  ): Promise<"committed" | "aborted" | ProducerLost> {
+  ): Promise<Outcome> {
     try {
       await this.#write(producer, positions);
       signal.throwIfAborted();
-      if (!this.#isSpoiled && (await this.#commit(producer, signal))) return "committed";
-      await producer.abort({ signal });
-      return "aborted";
+      if (this.#isSpoiled) {
+        await producer.abort({ signal });
+        return { kind: "aborted" };
+      }
+      this.isCommitAsked = true;
+      await producer.commit({ signal });
+      return { kind: "committed" };
     } catch (error) {
-      if (error instanceof ProducerLost) return error;
+      if (error instanceof ProducerLost) return { kind: "lost", error };
       throw error;
     }
   }
@@ -95,19 +103,6 @@ export class Transaction {
       this.#isSpoiled = true;
       if (!(error instanceof DeliveryError)) this.#thrown ??= error;
       else if (error.code !== SKIPPED) blame(error);
-    }
-  }
-
-  async #commit(producer: Producer, signal: AbortSignal): Promise<boolean> {
-    this.isCommitAsked = true;
-    try {
-      await producer.commit({ signal });
-      return true;
-    } catch (error) {
-      if (!(error instanceof DeliveryError)) throw error;
-      this.isCommitAsked = false;
-      this.ownFailure = error;
-      return false;
     }
   }
 }

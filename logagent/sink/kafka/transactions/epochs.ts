@@ -7,7 +7,7 @@ import { END_TRANSACTION, END_TRANSACTION_2 } from "../protocol/transactions.ts"
 import type { Coordinator } from "./coordinator.ts";
 import { Patience } from "./patience.ts";
 
-/** So long a silent coordinator is asked again. Then the session is lost, and the positions tell the outcome. */
+/** So long a silent coordinator is asked again. Then the producer is lost, and the positions tell the outcome. */
 const END_PATIENCE_MS = 15_000;
 
 type Ending = Transactor & { readonly isCommit: boolean };

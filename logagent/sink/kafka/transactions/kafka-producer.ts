@@ -28,7 +28,7 @@ export interface ProducerParts {
   readonly deps: SinkDeps;
 }
 
-interface Transaction {
+interface OpenTransaction {
   /** By `keyOf`. */
   readonly lanes: Map<string, PartitionLane>;
   readonly partitions: AddedPartitions;
@@ -36,12 +36,12 @@ interface Transaction {
   isInDoubt: boolean;
 }
 
-/** One session of a transactional producer (KIP-98, KIP-890). */
+/** A transactional producer (KIP-98, KIP-890), from its fence until it is lost. */
 export class KafkaProducer implements Producer {
   readonly #parts: ProducerParts;
   /** The next number of each partition in the present epoch, by `keyOf`. */
   readonly #sequences = new Map<string, number>();
-  #open: Transaction | undefined;
+  #open: OpenTransaction | undefined;
   #lost: ProducerLost | undefined;
 
   constructor(parts: ProducerParts) {
@@ -50,12 +50,12 @@ export class KafkaProducer implements Producer {
 
   async send(target: SendTarget, batch: Batch): Promise<void> {
     invariant(batch instanceof KafkaBatch, "a Kafka sink sends the batches it made");
-    this.#requireSession();
+    this.#requireAlive();
     try {
       await this.#laneOf(target).send(batch, batch.count);
     } catch (error) {
       if (error instanceof ProducerLost) throw this.#lose(error);
-      this.#requireSession();
+      this.#requireAlive();
       if (!(error instanceof DeliveryError) || !isAboutProducer(error)) throw error;
       if (this.#open !== undefined) this.#open.isInDoubt = true;
       throw withRemedy(error, "again");
@@ -74,7 +74,7 @@ export class KafkaProducer implements Producer {
   }
 
   async commit({ signal }: Abortable): Promise<void> {
-    this.#requireSession();
+    this.#requireAlive();
     const open = this.#open;
     if (open === undefined) return;
     invariant(
@@ -91,12 +91,12 @@ export class KafkaProducer implements Producer {
 
   async abort({ signal }: Abortable): Promise<void> {
     await this.#orLose(this.#abort(signal), signal);
-    this.#requireSession();
+    this.#requireAlive();
   }
 
-  /** Ends the session. Its open transaction is aborted if that can be done, because it would hold up readers until it times out. */
+  /** Ends the producer. Its open transaction is aborted if that can be done, because it would hold up readers until it times out. */
   async retire({ signal }: Abortable): Promise<void> {
-    this.#lose(new ProducerLost("ECANCELED", "The session of the transactional producer has ended"));
+    this.#lose(new ProducerLost("ECANCELED", "The transactional producer has ended"));
     await this.abort({ signal }).catch(() => signal.throwIfAborted());
   }
 
@@ -119,7 +119,7 @@ export class KafkaProducer implements Producer {
     );
   }
 
-  async #end(open: Transaction, end: () => Promise<void>): Promise<void> {
+  async #end(open: OpenTransaction, end: () => Promise<void>): Promise<void> {
     const { epochs } = this.#parts;
     const before = epochs.current;
     try {
@@ -160,7 +160,7 @@ export class KafkaProducer implements Producer {
     return this.#lost;
   }
 
-  #requireSession(): void {
+  #requireAlive(): void {
     if (this.#parts.cluster !== this.#parts.destination.cluster)
       this.#lose(
         new ProducerLost("CLUSTER_REPLACED", "The Kafka cluster was replaced, so a new epoch is needed"),
@@ -191,7 +191,7 @@ export class KafkaProducer implements Producer {
     return lane;
   }
 
-  async #enter(open: Transaction, target: SendTarget, after: DeliveryError | undefined): Promise<void> {
+  async #enter(open: OpenTransaction, target: SendTarget, after: DeliveryError | undefined): Promise<void> {
     const { cluster, epochs } = this.#parts;
     if (after?.isTopicStale === true || cluster.leaderOf(target) === undefined)
       await cluster.metadata(target.topic);

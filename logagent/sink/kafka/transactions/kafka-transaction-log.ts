@@ -52,6 +52,10 @@ export class KafkaTransactionLog extends KafkaDestination implements Transaction
     return untilAborted(this.#read(prefix, signal), { signal });
   }
 
+  async retire(options: Abortable): Promise<void> {
+    await this.#producer?.retire(options);
+  }
+
   async #fence(signal: AbortSignal): Promise<Producer> {
     const { cluster } = this;
     const [options, deps] = [this.#options, this.#deps];

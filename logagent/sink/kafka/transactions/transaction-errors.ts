@@ -6,7 +6,7 @@ import type { ErrorName } from "../outcomes.ts";
 import { outcomeOf } from "../outcomes.ts";
 
 interface Meaning {
-  /** `lost` ends the session. */
+  /** `lost` ends the producer. */
   readonly remedy: "again" | "wait" | "lost";
   readonly why: (options: TransactionLogOptions) => string;
 }

@@ -13,6 +13,7 @@ export interface Hooks {
   put?: () => unknown;
   beforeCommit?: () => unknown;
   afterCommit?: () => unknown;
+  retire?: () => unknown;
 }
 
 /** Topics and positions of one transactional id, in memory. Each `connect()` is an agent's way to them. */
@@ -55,6 +56,9 @@ export class MemoryBroker {
         return [...this.positions]
           .filter(([key]) => key.startsWith(latin1(prefix)))
           .map(([key, value]) => ({ key: Buffer.from(key, "latin1"), value }));
+      },
+      retire: async () => {
+        await this.hooks.retire?.();
       },
       close: async () => undefined,
     };

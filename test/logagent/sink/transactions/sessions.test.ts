@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { ProducerLost } from "../../../../logagent/sink/transaction-log.ts";
+import { SETBACKS_IN_A_ROW } from "../../../../logagent/sink/transactions/setbacks.ts";
+import { LAST_ABORT_MS } from "../../../../logagent/sink/transactions/transaction-sink.ts";
 import { Bed, failing, LINGER_MS, NEVER, once, PlacedFile, refusal } from "./bed.ts";
 
 const NO_ANSWER = new ProducerLost("ETIMEDOUT", "The coordinator does not answer");
@@ -108,6 +110,77 @@ describe("A TransactionSink that loses its producer", () => {
   });
 });
 
+describe("A TransactionSink with one setback after another", () => {
+  const limits = { lingerMs: LINGER_MS, bytes: 64 * 1024, timeoutMs: 5_000 };
+  const reasonOf = (status: { readonly kind: string; readonly reason?: string }) => status.reason ?? "";
+
+  it("has its lines read again for smaller transactions, when a parcel is too large for the line", async () => {
+    const bed = new Bed();
+    const { sink, losses } = await bed.opened({ limits });
+    const lines = Array.from({ length: 40 }, (_, index) => `${index}`.padEnd(500));
+    const ship = async (file: PlacedFile) => {
+      for (const line of lines) await sink.deliver(file.next("t", [line]), NEVER);
+      await bed.clock.advance(60_000);
+    };
+    bed.broker.hooks.send = async (_, sent) => {
+      if (sent.length < lines.length / 2) return;
+      await bed.clock.sleep(limits.timeoutMs);
+      bed.broker.timeOut();
+    };
+    await ship(new PlacedFile("a"));
+    assert.deepEqual([losses, bed.broker.lines("t")], [["in-doubt"], []]);
+    await sink.open(NEVER);
+    await ship(new PlacedFile("a"));
+    assert.deepEqual(bed.broker.lines("t"), lines);
+  });
+
+  it("names timeoutMs and keeps its session, when the smallest transaction is too slow", async () => {
+    const bed = new Bed();
+    const { sink } = await bed.opened({ limits });
+    bed.broker.hooks.send = async () => {
+      await bed.clock.sleep(limits.timeoutMs);
+      bed.broker.timeOut();
+    };
+    for (const state of ["closed", "open"]) {
+      await sink.open(NEVER);
+      await sink.deliver(new PlacedFile("a").next("t", ["1"]), NEVER);
+      await bed.clock.advance(60_000);
+      assert.equal(sink.state.kind, state);
+    }
+    assert.match(reasonOf(sink.topic("t")), /raise sink\.transactions\.timeoutMs/);
+  });
+
+  it("names the id that another identity takes again and again, though it commits in between", async () => {
+    const bed = new Bed();
+    const { sink } = await bed.opened({ limits });
+    const file = new PlacedFile("a");
+    for (let fences = 1; fences <= SETBACKS_IN_A_ROW; fences++) {
+      await bed.opened({ identity: "other" });
+      await sink.deliver(file.next("t", ["1"]), NEVER);
+      await bed.clock.advance(LINGER_MS);
+      assert.equal(reasonOf(sink.topic("t")).includes("sink.transactions.id"), fences === SETBACKS_IN_A_ROW);
+      await bed.clock.advance(5_000);
+      file.assertComplete();
+    }
+  });
+});
+
+describe("TransactionSink.close()", () => {
+  it("aborts the open transaction before it closes the log, but does not wait long for that", async () => {
+    const bed = new Bed();
+    const calls: string[] = [];
+    const close = async () => void calls.push("close");
+    const { sink } = await bed.opened({ log: { ...bed.broker.connect(), close } });
+    bed.broker.hooks.retire = () => new Promise(() => calls.push("retire"));
+    const closing = sink.close();
+    await bed.clock.advance(LAST_ABORT_MS - 1);
+    assert.deepEqual(calls, ["retire"]);
+    await bed.clock.advance(1);
+    await closing;
+    assert.deepEqual(calls, ["retire", "close"]);
+  });
+});
+
 describe("TransactionSink.letGo()", () => {
   async function twoFiles() {
     const bed = new Bed();
@@ -138,6 +211,18 @@ describe("TransactionSink.letGo()", () => {
     assert.deepEqual([losses, gone.settledBytes], [["in-doubt"], 0]);
     const { positions } = await sink.open(NEVER);
     assert.equal(String(positions.find(({ key }) => String(key) === gone.key)?.value), String(gone.length));
+  });
+
+  it("does not fence a successor that has come while the commit was in doubt", async () => {
+    const { bed, sink, letGo } = await twoFiles();
+    bed.broker.hooks.beforeCommit = once(letGo);
+    await bed.clock.advance(LINGER_MS);
+    await bed.opened();
+    const { lost } = await sink.open(NEVER);
+    assert.deepEqual([bed.broker.fences, sink.state.kind], [2, "closed"]);
+    assert.equal((await lost).kind, "superseded");
+    await sink.open(NEVER);
+    assert.deepEqual([bed.broker.fences, sink.state.kind], [3, "open"]);
   });
 
   it("ends the trouble of a topic that has no lines left", async () => {

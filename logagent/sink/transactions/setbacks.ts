@@ -1,0 +1,67 @@
+import { DeliveryError } from "../destination.ts";
+import type { ProducerLost } from "../transaction-log.ts";
+
+const SIZE_SHARE_MIN = 1 / 64;
+/** So many setbacks of one kind in a row are no accident. */
+export const SETBACKS_IN_A_ROW = 3;
+/** Two agents that fence each other commit in between. So fences are in a row while they are no further apart than this. */
+const FENCES_APART_MS_MAX = 5 * 60_000;
+const FENCED_CODES: ReadonlySet<string> = new Set(["PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH"]);
+
+/** What the lost producers of a sink have taught it: how large a transaction may be, and which setting is wrong. Pure. */
+export class Setbacks {
+  readonly #timeoutMs: number;
+  #sizeShare = 1;
+  #timeouts = 0;
+  #fences = 0;
+  #fencedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(timeoutMs = Number.POSITIVE_INFINITY) {
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** Of the usual size of a transaction and of its parcels. A lost producer halves it, and the commit of a full transaction doubles it. */
+  get sizeShare(): number {
+    return this.#sizeShare;
+  }
+
+  get isAtSmallestSize(): boolean {
+    return this.#sizeShare === SIZE_SHARE_MIN;
+  }
+
+  get keepsTimingOut(): boolean {
+    return this.#timeouts >= SETBACKS_IN_A_ROW;
+  }
+
+  committed({ wasFull }: { readonly wasFull: boolean }): void {
+    this.#timeouts = 0;
+    if (wasFull) this.#sizeShare = Math.min(1, this.#sizeShare * 2);
+  }
+
+  /** Returns what to report: the loss itself, or the setting that a person must change. */
+  lost(
+    lost: ProducerLost,
+    { beganAtMs, nowMs }: { readonly beganAtMs: number; readonly nowMs: number },
+  ): ProducerLost | DeliveryError {
+    const isTimeout = nowMs - beganAtMs >= this.#timeoutMs;
+    this.#timeouts = isTimeout ? this.#timeouts + 1 : 0;
+    this.#sizeShare = this.keepsTimingOut ? SIZE_SHARE_MIN : Math.max(SIZE_SHARE_MIN, this.#sizeShare / 2);
+    if (this.keepsTimingOut)
+      return advice(
+        "TRANSACTIONS_TOO_SLOW",
+        `Cannot commit: ${this.#timeouts} transactions in a row took longer than ${this.#timeoutMs} ms. The next ones are as small as they can be. If this lasts, check the line to the brokers, or raise sink.transactions.timeoutMs`,
+      );
+    if (isTimeout || !FENCED_CODES.has(lost.code)) return lost;
+    this.#fences = nowMs - this.#fencedAtMs <= FENCES_APART_MS_MAX ? this.#fences + 1 : 1;
+    this.#fencedAtMs = nowMs;
+    if (this.#fences < SETBACKS_IN_A_ROW) return lost;
+    return advice(
+      "TRANSACTIONAL_ID_SHARED",
+      `Cannot keep the transactional id: another producer has taken it ${this.#fences} times in a row. Give each agent a sink.transactions.id of its own, or leave that setting out`,
+    );
+  }
+}
+
+function advice(code: string, message: string): DeliveryError {
+  return new DeliveryError(code, message, { remedy: "wait" });
+}
