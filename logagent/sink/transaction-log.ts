@@ -1,6 +1,7 @@
 import { CodedError } from "../../base/errors.ts";
 import type { Abortable } from "../../base/until-aborted.ts";
 import type { Batch, Destination, SendTarget } from "./destination.ts";
+import type { Position, PositionWrite } from "./transactional-port.ts";
 
 /** A destination that writes lines and positions in one transaction. It keeps producer ids, epochs and sequences to itself. */
 export interface TransactionLog extends Omit<Destination, "identify" | "send"> {
@@ -13,7 +14,7 @@ export interface TransactionLog extends Omit<Destination, "identify" | "send"> {
    * The last committed value of each key that begins with `prefix`, up to the end that the log has at the call. Deleted keys
    * are left out. It fences nobody, and waits for transactions that are open before that end. Rejects with DeliveryError.
    */
-  read(prefix: Uint8Array, options: Abortable): Promise<readonly StoredPosition[]>;
+  read(prefix: Uint8Array, options: Abortable): Promise<readonly Position[]>;
   /** Ends the last producer, and aborts its open transaction if that can be done. It rejects only with the signal's reason. */
   retire(options: Abortable): Promise<void>;
 }
@@ -40,7 +41,7 @@ export interface Producer {
    */
   send(target: SendTarget, batch: Batch): Promise<void>;
   /** Like `send`, for the positions topic. It takes any number of records. */
-  put(records: readonly PositionChange[]): Promise<void>;
+  put(records: readonly PositionWrite[]): Promise<void>;
   /**
    * Call it when every `send` and `put` has resolved. Resolves once the transaction is committed. Without an answer it asks again.
    * After ProducerLost the outcome is unknown. It never rejects with DeliveryError.
@@ -51,17 +52,6 @@ export interface Producer {
    * request that arrives late. Then the next one may begin. It never rejects with DeliveryError.
    */
   abort(options: Abortable): Promise<void>;
-}
-
-export interface StoredPosition {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-}
-
-export interface PositionChange {
-  readonly key: Uint8Array;
-  /** Undefined deletes the key. */
-  readonly value: Uint8Array | undefined;
 }
 
 /** The code of a DeliveryError for a batch that is not to blame: another one has failed before it. */

@@ -59,6 +59,14 @@ export function transactionContract(
     await bed.assertLines(["one", "two", "three"]);
   });
 
+  test("aborts the open transaction of a producer that retires, so no reader waits for it", async (t) => {
+    await using bed = await TransactionBed.start(await start(t));
+    assert.deepEqual(await bed.write(await bed.fence(), ["open"]), []);
+    await bed.log.retire(soon());
+    await bed.commit(await bed.fence(bed.newLog({ id: `${bed.options.id}-other` })), ["behind it"]);
+    await bed.assertLines(["behind it"]);
+  });
+
   test("keeps a late batch of an aborted transaction out of the next one", async (t) => {
     await using bed = await TransactionBed.start(await start(t));
     const producer = await bed.fence();

@@ -1,9 +1,9 @@
 import type { CodedError } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
 import { DeliveryError } from "../destination.ts";
-import type { PositionChange, Producer, StoredPosition } from "../transaction-log.ts";
+import type { Producer } from "../transaction-log.ts";
 import { ProducerLost } from "../transaction-log.ts";
-import type { Position, SessionLoss, SessionTrouble } from "../transactional-port.ts";
+import type { Position, PositionWrite, SessionLoss, SessionTrouble } from "../transactional-port.ts";
 import { keyPrefixOf } from "../transactional-port.ts";
 import type { SessionParts } from "./parts.ts";
 import type { Verdict } from "./run-mark.ts";
@@ -63,9 +63,7 @@ export class Epochs {
     });
     const stored = await this.#persist(() => log.read(Buffer.from(keyPrefixOf(identity)), { signal }));
     signal.throwIfAborted();
-    const positions = stored
-      .filter(({ key }) => !this.#markKey.equals(key))
-      .map(({ key, value }) => ({ key: Buffer.from(key), value: Buffer.from(value) }));
+    const positions = stored.filter(({ key }) => !this.#markKey.equals(key));
     if (isSuperseded) return { positions, loss: SUPERSEDED };
     ownRuns.clear();
     ownRuns.add(this.#run);
@@ -74,7 +72,7 @@ export class Epochs {
   }
 
   /** The mark of the next transaction. */
-  nextMark(): PositionChange {
+  nextMark(): PositionWrite {
     this.#attempts += 1;
     return { key: this.#markKey, value: encodeMark({ run: this.#run, transaction: this.#attempts }) };
   }
@@ -149,7 +147,7 @@ export class Epochs {
     }
   }
 
-  #markIn(stored: readonly StoredPosition[]): Uint8Array | undefined {
+  #markIn(stored: readonly Position[]): Uint8Array | undefined {
     return stored.find(({ key }) => this.#markKey.equals(key))?.value;
   }
 

@@ -1,7 +1,8 @@
 import { DeliveryError } from "../destination.ts";
 import type { ShippedFile } from "../port.ts";
-import type { PositionChange, Producer } from "../transaction-log.ts";
+import type { Producer } from "../transaction-log.ts";
 import { ProducerLost, SKIPPED } from "../transaction-log.ts";
+import type { PositionWrite } from "../transactional-port.ts";
 import type { Piece } from "./parcel.ts";
 import type { TopicParcel } from "./topic-parcels.ts";
 
@@ -43,7 +44,7 @@ export class Transaction {
   }
 
   /** The position of each file at the end of its last delivery. */
-  positions(): readonly PositionChange[] {
+  positions(): readonly PositionWrite[] {
     const ends = new Map(this.parcels.values().flatMap((parcel) => parcel.ends()));
     return [...ends].flatMap(([file, to]) => file.positionAt(to));
   }
@@ -51,7 +52,7 @@ export class Transaction {
   /** No batch is on its way when it settles. Rejects for bugs, and with the signal's reason. */
   async run(
     producer: Producer,
-    positions: readonly PositionChange[],
+    positions: readonly PositionWrite[],
     { signal }: { readonly signal: AbortSignal },
   ): Promise<Outcome> {
     try {
@@ -71,7 +72,7 @@ export class Transaction {
   }
 
   /** The first batches are sent while the last ones are compressed. */
-  async #write(producer: Producer, positions: readonly PositionChange[]): Promise<void> {
+  async #write(producer: Producer, positions: readonly PositionWrite[]): Promise<void> {
     const pieces = this.parcels.flatMap((parcel) => parcel.pieces.map((piece) => ({ parcel, piece })));
     // The positions then share their request with the first batch.
     await pieces[0]?.piece.prepared;

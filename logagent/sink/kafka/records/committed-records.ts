@@ -8,7 +8,7 @@ import {
 } from "../../../hot-path/batch-header.ts";
 import { checksum } from "../../../hot-path/checksum.ts";
 import { decompress } from "../../../hot-path/compress.ts";
-import type { PositionChange } from "../../transaction-log.ts";
+import type { PositionWrite } from "../../transactional-port.ts";
 import type { Fetched } from "../protocol/fetch.ts";
 import { keyAndValueOf, readRecords } from "./decoded-records.ts";
 
@@ -26,10 +26,10 @@ const ABORT_MARKER = 0;
  */
 export async function committedRecords(
   fetched: Fetched,
-): Promise<{ readonly changes: readonly PositionChange[]; readonly nextOffset: number | undefined }> {
+): Promise<{ readonly changes: readonly PositionWrite[]; readonly nextOffset: number | undefined }> {
   const ahead = fetched.aborted.toSorted((a, b) => b.firstOffset - a.firstOffset);
   const aborting = new Set<bigint>();
-  const changes: PositionChange[] = [];
+  const changes: PositionWrite[] = [];
   let nextOffset: number | undefined;
   for (const batch of wholeBatches(fetched.batches)) {
     nextOffset = Number(batch.readBigInt64BE(0)) + batch.readInt32BE(AT.lastOffsetDelta) + 1;

@@ -1,5 +1,5 @@
 import { BatchLedger } from "../../batch-ledger.ts";
-import type { PositionChange } from "../../transaction-log.ts";
+import type { PositionWrite } from "../../transactional-port.ts";
 import { varlong } from "../protocol/varint.ts";
 import type { RecordFields } from "./decoded-records.ts";
 import { writeRecords } from "./decoded-records.ts";
@@ -11,7 +11,7 @@ const NO_TIMESTAMP = -1;
 const EMPTY = Buffer.alloc(0);
 
 /** Prepared batches with the changes in their order. Only a single record makes one larger than `recordsBytesMax`. */
-export function positionBatches(changes: readonly PositionChange[], recordsBytesMax: number): KafkaBatch[] {
+export function positionBatches(changes: readonly PositionWrite[], recordsBytesMax: number): KafkaBatch[] {
   const groups: RecordFields[][] = [];
   let room = 0;
   for (const { key, value } of changes) {

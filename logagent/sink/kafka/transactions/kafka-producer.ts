@@ -4,8 +4,9 @@ import { type Abortable, untilAborted } from "../../../../base/until-aborted.ts"
 import type { Batch, SendTarget } from "../../destination.ts";
 import { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";
-import type { PositionChange, Producer, TransactionLogOptions } from "../../transaction-log.ts";
+import type { Producer, TransactionLogOptions } from "../../transaction-log.ts";
 import { ProducerLost } from "../../transaction-log.ts";
+import type { PositionWrite } from "../../transactional-port.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { KafkaDestination } from "../kafka-destination.ts";
 import { KafkaBatch } from "../records/kafka-batch.ts";
@@ -62,7 +63,7 @@ export class KafkaProducer implements Producer {
     }
   }
 
-  async put(records: readonly PositionChange[]): Promise<void> {
+  async put(records: readonly PositionWrite[]): Promise<void> {
     const { positions } = this.#parts;
     const batches = positionBatches(records, positions.recordsBytesMax);
     const results = await Promise.allSettled(batches.map((batch) => this.send(positions.target, batch)));

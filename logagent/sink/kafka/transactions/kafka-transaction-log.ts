@@ -1,13 +1,9 @@
 import { errorCode } from "../../../../base/errors.ts";
 import { type Abortable, untilAborted } from "../../../../base/until-aborted.ts";
 import type { SinkDeps } from "../../options.ts";
-import type {
-  Producer,
-  StoredPosition,
-  TransactionLog,
-  TransactionLogOptions,
-} from "../../transaction-log.ts";
+import type { Producer, TransactionLog, TransactionLogOptions } from "../../transaction-log.ts";
 import { ProducerLost } from "../../transaction-log.ts";
+import type { Position } from "../../transactional-port.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { KafkaDestination } from "../kafka-destination.ts";
 import type { KafkaOptions } from "../topic-facts.ts";
@@ -48,7 +44,7 @@ export class KafkaTransactionLog extends KafkaDestination implements Transaction
     }
   }
 
-  read(prefix: Uint8Array, { signal }: Abortable): Promise<readonly StoredPosition[]> {
+  read(prefix: Uint8Array, { signal }: Abortable): Promise<readonly Position[]> {
     return untilAborted(this.#read(prefix, signal), { signal });
   }
 
@@ -94,7 +90,7 @@ export class KafkaTransactionLog extends KafkaDestination implements Transaction
     return producer;
   }
 
-  async #read(prefix: Uint8Array, signal: AbortSignal): Promise<readonly StoredPosition[]> {
+  async #read(prefix: Uint8Array, signal: AbortSignal): Promise<readonly Position[]> {
     const { cluster } = this;
     const { target } = await this.#openPositions(cluster, signal);
     if (this.#producer?.isAlive === false) {

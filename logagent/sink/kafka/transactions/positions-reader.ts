@@ -2,7 +2,7 @@ import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import type { SendTarget } from "../../destination.ts";
 import { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";
-import type { StoredPosition } from "../../transaction-log.ts";
+import type { Position } from "../../transactional-port.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { protocolError } from "../kafka-errors.ts";
 import { CODES } from "../outcomes.ts";
@@ -47,7 +47,7 @@ export class PositionsReader {
   }
 
   /** The last committed value of each key with the prefix. The log is known to reach `endMin`. */
-  async read(prefix: Uint8Array, endMin: number): Promise<readonly StoredPosition[]> {
+  async read(prefix: Uint8Array, endMin: number): Promise<readonly Position[]> {
     const { clock } = this.#deps;
     // The last stable offset would not do: an open transaction of another agent hides our commits behind it (KAFKA-10167).
     const end = await this.offsetOf("end");
@@ -55,7 +55,7 @@ export class PositionsReader {
       this.#cluster.doubtLeader(this.#target);
       throw this.#error("STALE_LEADER", `its leader ends at offset ${end}, expected ${endMin} or more`);
     }
-    const found = new Map<string, StoredPosition>();
+    const found = new Map<string, Position>();
     let advancedAtMs = clock.monotonicMs();
     for (let offset = await this.offsetOf("start"); offset < end; ) {
       const request = { ...this.#target, offset, bytesMax: FETCH_BYTES_MAX, waitMs: FETCH_WAIT_MS };

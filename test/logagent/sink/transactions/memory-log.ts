@@ -1,8 +1,9 @@
 import type { Batch, SendTarget, TopicInfo } from "../../../../logagent/sink/destination.ts";
 import { DeliveryError } from "../../../../logagent/sink/destination.ts";
 import { lineTopic, newLineBatch, newlineBytes } from "../../../../logagent/sink/line-batch.ts";
-import type { PositionChange, Producer, TransactionLog } from "../../../../logagent/sink/transaction-log.ts";
+import type { Producer, TransactionLog } from "../../../../logagent/sink/transaction-log.ts";
 import { ProducerLost, SKIPPED } from "../../../../logagent/sink/transaction-log.ts";
+import type { PositionWrite } from "../../../../logagent/sink/transactional-port.ts";
 
 /** What a test does to the calls. A hook may wait or throw. */
 export interface Hooks {
@@ -113,7 +114,7 @@ export class MemoryBroker {
 
 interface OpenTransaction {
   readonly lines: { readonly topic: string; readonly lines: readonly string[] }[];
-  readonly changes: PositionChange[];
+  readonly changes: PositionWrite[];
   readonly lastSends: Map<string, Promise<void>>;
 }
 
