@@ -1,6 +1,7 @@
 import { CodedError } from "../../base/errors.ts";
 import type { Abortable } from "../../base/until-aborted.ts";
 import type { Batch, Destination, SendTarget } from "./destination.ts";
+import type { Position, PositionWrite } from "./transactional-port.ts";
 
 /** A destination that writes lines and positions in one transaction. It keeps producer ids, epochs and sequences to itself. */
 export interface TransactionLog extends Omit<Destination, "identify" | "send"> {
@@ -13,7 +14,9 @@ export interface TransactionLog extends Omit<Destination, "identify" | "send"> {
    * The last committed value of each key that begins with `prefix`, up to the end that the log has at the call. Deleted keys
    * are left out. It fences nobody, and waits for transactions that are open before that end. Rejects with DeliveryError.
    */
-  read(prefix: Uint8Array, options: Abortable): Promise<readonly StoredPosition[]>;
+  read(prefix: Uint8Array, options: Abortable): Promise<readonly Position[]>;
+  /** Ends the last producer, and aborts its open transaction if that can be done. It rejects only with the signal's reason. */
+  retire(options: Abortable): Promise<void>;
 }
 
 export interface TransactionLogOptions {
@@ -25,9 +28,9 @@ export interface TransactionLogOptions {
 }
 
 /**
- * One session. It has one transaction at a time, which the first `send` or `put` begins.
+ * One producer. It has one transaction at a time, which the first `send` or `put` begins.
  *
- * A method that rejects with {@link ProducerLost} or with the signal's reason ends the session. Only `fence` goes on from there.
+ * A method that rejects with {@link ProducerLost} or with the signal's reason ends the producer. Only `fence` goes on from there.
  */
 export interface Producer {
   /**
@@ -38,10 +41,10 @@ export interface Producer {
    */
   send(target: SendTarget, batch: Batch): Promise<void>;
   /** Like `send`, for the positions topic. It takes any number of records. */
-  put(records: readonly PositionChange[]): Promise<void>;
+  put(records: readonly PositionWrite[]): Promise<void>;
   /**
    * Call it when every `send` and `put` has resolved. Resolves once the transaction is committed. Without an answer it asks again.
-   * After a DeliveryError the transaction is surely not committed, and `abort` is next. After ProducerLost the outcome is unknown.
+   * After ProducerLost the outcome is unknown. It never rejects with DeliveryError.
    */
   commit(options: Abortable): Promise<void>;
   /**
@@ -51,22 +54,11 @@ export interface Producer {
   abort(options: Abortable): Promise<void>;
 }
 
-export interface StoredPosition {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-}
-
-export interface PositionChange {
-  readonly key: Uint8Array;
-  /** Undefined deletes the key. */
-  readonly value: Uint8Array | undefined;
-}
-
 /** The code of a DeliveryError for a batch that is not to blame: another one has failed before it. */
 export const SKIPPED = "TRANSACTION_SKIPPED";
 
 /**
- * The session is over: it was fenced, timed out, has expired, or has lost touch with the destination. A successor may be the
+ * The producer is gone: it was fenced, timed out, has expired, or has lost touch with the destination. A successor may be the
  * cause in each case, so `read` comes before the next `fence`. The message is a sentence for people.
  */
 export class ProducerLost extends CodedError {}

@@ -1,7 +1,8 @@
 import { DeliveryError } from "../destination.ts";
 import type { ShippedFile } from "../port.ts";
-import type { PositionChange, Producer } from "../transaction-log.ts";
+import type { Producer } from "../transaction-log.ts";
 import { ProducerLost, SKIPPED } from "../transaction-log.ts";
+import type { PositionWrite } from "../transactional-port.ts";
 import type { Piece } from "./parcel.ts";
 import type { TopicParcel } from "./topic-parcels.ts";
 
@@ -11,12 +12,16 @@ export interface BatchFailure {
   readonly error: DeliveryError;
 }
 
+export type Outcome =
+  | { readonly kind: "committed" | "aborted" }
+  | { readonly kind: "lost"; readonly error: ProducerLost };
+
 /** One attempt to commit some parcels with their positions. */
 export class Transaction {
   readonly parcels: readonly TopicParcel[];
   /** The batches that are to blame. */
   readonly failures: BatchFailure[] = [];
-  /** A failure of the positions or of the commit. */
+  /** A failure of the positions. */
   ownFailure: DeliveryError | undefined;
   /** From then on only the destination knows whether it is committed. */
   isCommitAsked = false;
@@ -39,7 +44,7 @@ export class Transaction {
   }
 
   /** The position of each file at the end of its last delivery. */
-  positions(): readonly PositionChange[] {
+  positions(): readonly PositionWrite[] {
     const ends = new Map(this.parcels.values().flatMap((parcel) => parcel.ends()));
     return [...ends].flatMap(([file, to]) => file.positionAt(to));
   }
@@ -47,23 +52,27 @@ export class Transaction {
   /** No batch is on its way when it settles. Rejects for bugs, and with the signal's reason. */
   async run(
     producer: Producer,
-    positions: readonly PositionChange[],
+    positions: readonly PositionWrite[],
     { signal }: { readonly signal: AbortSignal },
-  ): Promise<"committed" | "aborted" | ProducerLost> {
+  ): Promise<Outcome> {
     try {
       await this.#write(producer, positions);
       signal.throwIfAborted();
-      if (!this.#isSpoiled && (await this.#commit(producer, signal))) return "committed";
-      await producer.abort({ signal });
-      return "aborted";
+      if (this.#isSpoiled) {
+        await producer.abort({ signal });
+        return { kind: "aborted" };
+      }
+      this.isCommitAsked = true;
+      await producer.commit({ signal });
+      return { kind: "committed" };
     } catch (error) {
-      if (error instanceof ProducerLost) return error;
+      if (error instanceof ProducerLost) return { kind: "lost", error };
       throw error;
     }
   }
 
   /** The first batches are sent while the last ones are compressed. */
-  async #write(producer: Producer, positions: readonly PositionChange[]): Promise<void> {
+  async #write(producer: Producer, positions: readonly PositionWrite[]): Promise<void> {
     const pieces = this.parcels.flatMap((parcel) => parcel.pieces.map((piece) => ({ parcel, piece })));
     // The positions then share their request with the first batch.
     await pieces[0]?.piece.prepared;
@@ -95,19 +104,6 @@ export class Transaction {
       this.#isSpoiled = true;
       if (!(error instanceof DeliveryError)) this.#thrown ??= error;
       else if (error.code !== SKIPPED) blame(error);
-    }
-  }
-
-  async #commit(producer: Producer, signal: AbortSignal): Promise<boolean> {
-    this.isCommitAsked = true;
-    try {
-      await producer.commit({ signal });
-      return true;
-    } catch (error) {
-      if (!(error instanceof DeliveryError)) throw error;
-      this.isCommitAsked = false;
-      this.ownFailure = error;
-      return false;
     }
   }
 }

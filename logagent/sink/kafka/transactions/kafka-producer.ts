@@ -4,8 +4,9 @@ import { type Abortable, untilAborted } from "../../../../base/until-aborted.ts"
 import type { Batch, SendTarget } from "../../destination.ts";
 import { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";
-import type { PositionChange, Producer, TransactionLogOptions } from "../../transaction-log.ts";
+import type { Producer, TransactionLogOptions } from "../../transaction-log.ts";
 import { ProducerLost } from "../../transaction-log.ts";
+import type { PositionWrite } from "../../transactional-port.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { KafkaDestination } from "../kafka-destination.ts";
 import { KafkaBatch } from "../records/kafka-batch.ts";
@@ -28,7 +29,7 @@ export interface ProducerParts {
   readonly deps: SinkDeps;
 }
 
-interface Transaction {
+interface OpenTransaction {
   /** By `keyOf`. */
   readonly lanes: Map<string, PartitionLane>;
   readonly partitions: AddedPartitions;
@@ -36,12 +37,12 @@ interface Transaction {
   isInDoubt: boolean;
 }
 
-/** One session of a transactional producer (KIP-98, KIP-890). */
+/** A transactional producer (KIP-98, KIP-890), from its fence until it is lost. */
 export class KafkaProducer implements Producer {
   readonly #parts: ProducerParts;
   /** The next number of each partition in the present epoch, by `keyOf`. */
   readonly #sequences = new Map<string, number>();
-  #open: Transaction | undefined;
+  #open: OpenTransaction | undefined;
   #lost: ProducerLost | undefined;
 
   constructor(parts: ProducerParts) {
@@ -50,19 +51,19 @@ export class KafkaProducer implements Producer {
 
   async send(target: SendTarget, batch: Batch): Promise<void> {
     invariant(batch instanceof KafkaBatch, "a Kafka sink sends the batches it made");
-    this.#requireSession();
+    this.#requireAlive();
     try {
       await this.#laneOf(target).send(batch, batch.count);
     } catch (error) {
       if (error instanceof ProducerLost) throw this.#lose(error);
-      this.#requireSession();
+      this.#requireAlive();
       if (!(error instanceof DeliveryError) || !isAboutProducer(error)) throw error;
       if (this.#open !== undefined) this.#open.isInDoubt = true;
       throw withRemedy(error, "again");
     }
   }
 
-  async put(records: readonly PositionChange[]): Promise<void> {
+  async put(records: readonly PositionWrite[]): Promise<void> {
     const { positions } = this.#parts;
     const batches = positionBatches(records, positions.recordsBytesMax);
     const results = await Promise.allSettled(batches.map((batch) => this.send(positions.target, batch)));
@@ -74,7 +75,7 @@ export class KafkaProducer implements Producer {
   }
 
   async commit({ signal }: Abortable): Promise<void> {
-    this.#requireSession();
+    this.#requireAlive();
     const open = this.#open;
     if (open === undefined) return;
     invariant(
@@ -91,12 +92,12 @@ export class KafkaProducer implements Producer {
 
   async abort({ signal }: Abortable): Promise<void> {
     await this.#orLose(this.#abort(signal), signal);
-    this.#requireSession();
+    this.#requireAlive();
   }
 
-  /** Ends the session. Its open transaction is aborted if that can be done, because it would hold up readers until it times out. */
+  /** Ends the producer. Its open transaction is aborted if that can be done, because it would hold up readers until it times out. */
   async retire({ signal }: Abortable): Promise<void> {
-    this.#lose(new ProducerLost("ECANCELED", "The session of the transactional producer has ended"));
+    this.#lose(new ProducerLost("ECANCELED", "The transactional producer has ended"));
     await this.abort({ signal }).catch(() => signal.throwIfAborted());
   }
 
@@ -119,7 +120,7 @@ export class KafkaProducer implements Producer {
     );
   }
 
-  async #end(open: Transaction, end: () => Promise<void>): Promise<void> {
+  async #end(open: OpenTransaction, end: () => Promise<void>): Promise<void> {
     const { epochs } = this.#parts;
     const before = epochs.current;
     try {
@@ -160,7 +161,7 @@ export class KafkaProducer implements Producer {
     return this.#lost;
   }
 
-  #requireSession(): void {
+  #requireAlive(): void {
     if (this.#parts.cluster !== this.#parts.destination.cluster)
       this.#lose(
         new ProducerLost("CLUSTER_REPLACED", "The Kafka cluster was replaced, so a new epoch is needed"),
@@ -191,7 +192,7 @@ export class KafkaProducer implements Producer {
     return lane;
   }
 
-  async #enter(open: Transaction, target: SendTarget, after: DeliveryError | undefined): Promise<void> {
+  async #enter(open: OpenTransaction, target: SendTarget, after: DeliveryError | undefined): Promise<void> {
     const { cluster, epochs } = this.#parts;
     if (after?.isTopicStale === true || cluster.leaderOf(target) === undefined)
       await cluster.metadata(target.topic);

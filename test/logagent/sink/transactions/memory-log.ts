@@ -1,8 +1,9 @@
 import type { Batch, SendTarget, TopicInfo } from "../../../../logagent/sink/destination.ts";
 import { DeliveryError } from "../../../../logagent/sink/destination.ts";
 import { lineTopic, newLineBatch, newlineBytes } from "../../../../logagent/sink/line-batch.ts";
-import type { PositionChange, Producer, TransactionLog } from "../../../../logagent/sink/transaction-log.ts";
+import type { Producer, TransactionLog } from "../../../../logagent/sink/transaction-log.ts";
 import { ProducerLost, SKIPPED } from "../../../../logagent/sink/transaction-log.ts";
+import type { PositionWrite } from "../../../../logagent/sink/transactional-port.ts";
 
 /** What a test does to the calls. A hook may wait or throw. */
 export interface Hooks {
@@ -13,6 +14,7 @@ export interface Hooks {
   put?: () => unknown;
   beforeCommit?: () => unknown;
   afterCommit?: () => unknown;
+  retire?: () => unknown;
 }
 
 /** Topics and positions of one transactional id, in memory. Each `connect()` is an agent's way to them. */
@@ -55,6 +57,9 @@ export class MemoryBroker {
         return [...this.positions]
           .filter(([key]) => key.startsWith(latin1(prefix)))
           .map(([key, value]) => ({ key: Buffer.from(key, "latin1"), value }));
+      },
+      retire: async () => {
+        await this.hooks.retire?.();
       },
       close: async () => undefined,
     };
@@ -109,7 +114,7 @@ export class MemoryBroker {
 
 interface OpenTransaction {
   readonly lines: { readonly topic: string; readonly lines: readonly string[] }[];
-  readonly changes: PositionChange[];
+  readonly changes: PositionWrite[];
   readonly lastSends: Map<string, Promise<void>>;
 }
 
