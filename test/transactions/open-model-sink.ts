@@ -37,7 +37,11 @@ export function openModelSink(
   return new TransactionSink({
     identity,
     log: new KafkaTransactionLog(kafka, options, deps),
-    limits: { lingerMs: dice.pick([0, 40, 200]), bytes: dice.pick([2_000, 8_000, 1_000_000]) },
+    limits: {
+      lingerMs: dice.pick([0, 40, 200]),
+      bytes: dice.pick([2_000, 8_000, 1_000_000]),
+      timeoutMs: options.timeoutMs,
+    },
     deps,
     bytes: new FairBytes(dice.pick([64 * 1024, 64 * 1024 * 1024])),
   });
