@@ -295,6 +295,10 @@ suite("the rules find what they forbid", () => {
       `/* ${"FIX"}ME */`,
     ];
     for (const text of bad) assert.equal(found(habitViolations, "base/a.ts", text), 1, text);
+    assert.equal(
+      found(habitViolations, "test/a.test.ts", "afterEach(f);\nsuite(() => {\n  afterEach(f);\n});"),
+      1,
+    );
     const unrun = [
       "test.skip('a', f)",
       "t.skip()",

@@ -48,6 +48,13 @@ const HABITS: readonly Habit[] = [
     within: "code",
     applies: isTest,
   },
+  // Quick tests share a process, so such a hook would run around the tests of other files too.
+  {
+    what: "a hook for each test outside a suite",
+    pattern: /^(?:before|after)Each\(/gm,
+    within: "code",
+    applies: isTest,
+  },
 ];
 
 /** Style that a person should not have to look for. Returns a sentence per violation. */
