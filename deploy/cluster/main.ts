@@ -3,6 +3,7 @@ import { createInterface, type Interface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { CodedError, errorMessage } from "../../base/errors.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
+import { answerUsage } from "../answer-usage.ts";
 import { stopRequest } from "../stop-request.ts";
 import { type ClusterFolder, openClusterFolder } from "./cluster-folder.ts";
 import { type ClusterOptions, readClusterOptions, USAGE } from "./cluster-options.ts";
@@ -25,14 +26,7 @@ process.exitCode = await main(process.argv.slice(2));
 
 async function main(argv: readonly string[]): Promise<number> {
   const options = readClusterOptions(argv);
-  if (options === "help") {
-    process.stdout.write(USAGE);
-    return 0;
-  }
-  if ("problem" in options) {
-    process.stderr.write(`${options.problem}\n${USAGE}`);
-    return 2;
-  }
+  if (options === "help" || "problem" in options) return answerUsage(options, USAGE);
   const path = resolve(options.folder ?? join(root, DEFAULT_FOLDER));
   try {
     const folder = await openClusterFolder(path, { size: options.size, keeps: options.folder !== undefined });

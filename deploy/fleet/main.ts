@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { join } from "node:path";
 import { errorMessage } from "../../base/errors.ts";
+import { answerUsage } from "../answer-usage.ts";
 import { stopRequest } from "../stop-request.ts";
 import { takeFolder } from "../tour/own-folder.ts";
 import { type FleetOptions, readFleetOptions, USAGE } from "./fleet-options.ts";
@@ -19,14 +20,7 @@ process.exitCode = await main(process.argv.slice(2));
 
 async function main(argv: readonly string[]): Promise<number> {
   const options = readFleetOptions(argv);
-  if (options === "help") {
-    process.stdout.write(USAGE);
-    return 0;
-  }
-  if ("problem" in options) {
-    process.stderr.write(`${options.problem}\n${USAGE}`);
-    return 2;
-  }
+  if (options === "help" || "problem" in options) return answerUsage(options, USAGE);
   const stop = stopRequest().signal;
   try {
     await using lock = await takeFolder({ given: options.folder, usual: DEFAULT_FOLDER });

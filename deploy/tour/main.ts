@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { errorMessage } from "../../base/errors.ts";
+import { answerUsage } from "../answer-usage.ts";
 import { stopRequest } from "../stop-request.ts";
 import { type Destination, fileDestination } from "./destination.ts";
 import { LocalHost, USUAL_CONSOLE_PORT } from "./local-host.ts";
@@ -19,14 +20,7 @@ process.exitCode = await main(process.argv.slice(2));
 
 async function main(argv: readonly string[]): Promise<number> {
   const options = readTourOptions(argv);
-  if (options === "help") {
-    process.stdout.write(USAGE);
-    return 0;
-  }
-  if ("problem" in options) {
-    process.stderr.write(`${options.problem}\n${USAGE}`);
-    return 2;
-  }
+  if (options === "help" || "problem" in options) return answerUsage(options, USAGE);
   const { signal } = stopRequest();
   try {
     await using lock = await takeFolder({ given: options.folder, usual: DEFAULT_FOLDER });
