@@ -2,11 +2,11 @@ import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import type { CheckpointRecord } from "../../logagent/checkpoint/record.ts";
 import type { ManualClock } from "../support/manual-clock.ts";
-import { MemoryDisk } from "../support/memory-disk.ts";
 import { hold } from "../support/violation.ts";
 import { AgentLife, type LifeOptions, type ModelEntry } from "./agent-life.ts";
 import type { Arrivals } from "./arrivals.ts";
 import type { Content } from "./content.ts";
+import { quickDisk } from "./data-folder.ts";
 import { looksRedacted } from "./exceptions.ts";
 import type { Facts } from "./facts.ts";
 import { IMAGE_BORN_NS } from "./file-operations.ts";
@@ -112,7 +112,11 @@ export abstract class Lives {
   }
 
   checkWritten(): Promise<void> {
-    return checkWritten(this.disk.forProcess(), `${this.#facts.world.folder}.c`);
+    return checkWritten(this.disk.forProcess(), this.dataFolder);
+  }
+
+  protected get dataFolder(): string {
+    return `${this.#facts.world.folder}.c`;
   }
 
   protected async ends(end: (life: AgentLife) => Promise<void>): Promise<void> {
@@ -240,10 +244,6 @@ export abstract class Lives {
     }
     noteMissed(this.#facts, records);
   }
-}
-
-export function quickDisk(): MemoryDisk {
-  return Object.assign(new MemoryDisk(), { turn: async () => undefined });
 }
 
 /** Was it made for the file of a content, as the agent tells files apart? */

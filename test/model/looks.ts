@@ -1,10 +1,9 @@
 import type { BigIntStats, Stats } from "node:fs";
 import { CodedError } from "../../base/errors.ts";
-import { NS_PER_MS } from "../../logagent/source/disk/kernel-tick.ts";
 import type { Content } from "./content.ts";
 import type { Facts } from "./facts.ts";
-import { IMAGE_BORN_NS } from "./file-operations.ts";
 import type { Inode } from "./inode.ts";
+import { showAsWorld } from "./shown-stats.ts";
 import { type FsWatcher, real } from "./watched-fs.ts";
 
 /** What the agent sees of files, call by call, and what happens between two of its calls. */
@@ -70,14 +69,7 @@ export class Looks implements FsWatcher {
 
   looked(stats: BigIntStats | Stats, path: string | undefined): void {
     const { world, ids, knownIds } = this.#facts;
-    if (path !== undefined && stats.isDirectory())
-      Object.assign(stats, {
-        mtimeNs: world.changedNs(path),
-        ctimeNs: 0n,
-        ctimeMs: 0n,
-        birthtimeNs: IMAGE_BORN_NS + 1n,
-      });
-    const inode = world.byRealIno(BigInt(stats.ino));
+    const inode = showAsWorld(stats, path, world);
     if (inode === undefined) return;
     const { content } = inode;
     // The agent asks who is at a name, and not about this file: it closes another one, or has lost track of this one.
@@ -88,7 +80,6 @@ export class Looks implements FsWatcher {
     if (content.isLate && inode.agentFds === 0 && content.settled.prefix >= content.seen)
       this.#grownClosed.set(content, content.seen);
     if (isKnown) content.seen = Math.max(content.seen, Number(stats.size) > content.size ? 0 : content.size);
-    show(stats, inode);
   }
 
   opened(fd: number): void {
@@ -131,19 +122,5 @@ export class Looks implements FsWatcher {
     if (isKnown)
       content.seen = Math.max(content.seen, position + bytes > content.size ? 0 : position + bytes);
     content.noteRead(position, position + bytes);
-  }
-}
-
-/** The world's numbers in place of the kernel's. */
-function show(stats: BigIntStats | Stats, inode: Inode): void {
-  const { ino, birthNs, mtimeNs, ctimeNs } = inode;
-  if (typeof stats.ino === "bigint") {
-    Object.assign(stats, { ino, birthtimeNs: birthNs, mtimeNs, ctimeNs, mtimeMs: mtimeNs / NS_PER_MS });
-  } else {
-    Object.assign(stats, {
-      ino: Number(ino),
-      mtimeMs: Number(mtimeNs) / 1e6,
-      ctimeMs: Number(ctimeNs) / 1e6,
-    });
   }
 }

@@ -12,6 +12,7 @@ import { checkAccount, checkLetGo } from "./laws-of-moments.ts";
 import type { Lives } from "./lives.ts";
 import { Looks } from "./looks.ts";
 import { ModelSink, type SteeredSink } from "./model-sink.ts";
+import { CommitLaws } from "./once/commit-laws.ts";
 import { ModelLog } from "./once/model-log.ts";
 import { OnceLives } from "./once/once-lives.ts";
 import { PlainLives } from "./plain-lives.ts";
@@ -70,7 +71,9 @@ export class Sequence {
     this.#arrivals = new Arrivals(facts);
     const [looks, arrivals, random] = [this.#looks, this.#arrivals, this.#random];
     const sink =
-      plan.delivery === undefined ? new ModelSink(arrivals) : new ModelLog(facts, arrivals, random);
+      plan.delivery === undefined
+        ? new ModelSink(arrivals)
+        : new ModelLog(new CommitLaws(facts, arrivals), random);
     const parts = { facts, looks, arrivals, clock, random };
     this.#sink = sink;
     this.#lives =

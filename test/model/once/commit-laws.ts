@@ -1,8 +1,12 @@
 import type { CheckpointRecord } from "../../../logagent/checkpoint/record.ts";
 import { hold } from "../../support/violation.ts";
+import type { Arrivals } from "../arrivals.ts";
 import type { Facts } from "../facts.ts";
 import { isCopyInDisguise, isCopyOfVanished, isCopyUnread, timesWritten } from "./exceptions.ts";
-import type { Lines } from "./model-producer.ts";
+import type { LogJudge } from "./model-log.ts";
+import type { Lines, Transaction } from "./model-producer.ts";
+
+type Positions = ReadonlyMap<string, Buffer>;
 
 interface Commit {
   readonly id: string;
@@ -14,18 +18,18 @@ interface Commit {
 }
 
 /** What a reader with read_committed has seen, and the laws about that and about the positions. */
-export class CommitLaws {
+export class CommitLaws implements LogJudge {
   readonly #facts: Facts;
-  readonly #positions: ReadonlyMap<string, Buffer>;
+  readonly #arrivals: Arrivals;
   /** The ids whose position has ever said that their file was cut. */
   readonly #cutIds = new Set<string>();
   /** By id: those that were known as cut before its first position. */
   readonly #cutBefore = new Map<string, ReadonlySet<string>>();
   #commits: Commit[] = [];
 
-  constructor(facts: Facts, positions: ReadonlyMap<string, Buffer>) {
+  constructor(facts: Facts, arrivals: Arrivals) {
     this.#facts = facts;
-    this.#positions = positions;
+    this.#arrivals = arrivals;
   }
 
   /** The ids under which something is committed. */
@@ -33,12 +37,23 @@ export class CommitLaws {
     return this.#commits.map(({ id }) => id);
   }
 
-  /** The positions of this transaction are in the topic already. */
-  committed(parcels: readonly Lines[]): void {
+  delivered(lines: Lines): void {
+    this.#facts.ids.resume(lines.file.id);
+    this.#arrivals.delivered(lines, lines.bytes);
+  }
+
+  committed({ parcels, writes }: Transaction, positions: Positions): void {
+    for (const { key, value } of writes)
+      this.#facts.history.push(`    committed ${key} ${value ?? "deleted"}`);
+    for (const parcel of parcels) this.#arrivals.settles(parcel);
+    this.#facts.watch(() => this.#checkCommit(parcels, positions));
+  }
+
+  #checkCommit(parcels: readonly Lines[], positions: Positions): void {
     const { ids, world } = this.#facts;
     for (const { file, from, to, bytes } of parcels)
       this.#enter({ id: file.id, from, to, bytes, isUnproven: false });
-    const offsets = this.#offsets();
+    const offsets = this.#offsets(positions);
     for (const [id, to] of new Map(parcels.map(({ file, to }) => [file.id, to])))
       hold(
         "lines are committed with their position",
@@ -78,9 +93,12 @@ export class CommitLaws {
   }
 
   /** At rest, a start from the topic alone would be as good as one from the checkpoints. */
-  checkMirrored(records: Iterable<CheckpointRecord>): void {
+  checkMirrored(records: Iterable<CheckpointRecord>, positions: Positions): void {
     const text = (offsets: Iterable<readonly [string, number]>) => [...offsets].map(String).sort().join(" ");
-    const [topic, cache] = [text(this.#offsets()), text([...records].map(({ id, offset }) => [id, offset]))];
+    const [topic, cache] = [
+      text(this.#offsets(positions)),
+      text([...records].map(({ id, offset }) => [id, offset])),
+    ];
     hold("the topic has what the checkpoints have", topic === cache, () => `${topic} and ${cache}`);
   }
 
@@ -108,10 +126,10 @@ export class CommitLaws {
   }
 
   /** By id. It reads the format by itself, as docs/file-formats.md describes it. */
-  #offsets(): ReadonlyMap<string, number> {
+  #offsets(positions: Positions): ReadonlyMap<string, number> {
     const offsets = new Map<string, number>();
     const cutSoFar = new Set(this.#cutIds);
-    for (const value of this.#positions.values()) {
+    for (const value of positions.values()) {
       const { file } = JSON.parse(`${value}`) as {
         readonly file?: { readonly id: string; readonly offset: number; readonly cutBy?: string };
       };

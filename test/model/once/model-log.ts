@@ -2,38 +2,39 @@ import type { Random } from "../../../base/random.ts";
 import { untilAborted } from "../../../base/until-aborted.ts";
 import type { TopicStatus } from "../../../logagent/sink/port.ts";
 import type { Position } from "../../../logagent/sink/transactional-port.ts";
-import type { Arrivals } from "../arrivals.ts";
-import type { Facts } from "../facts.ts";
 import type { Parcel, SteeredSink } from "../model-sink.ts";
-import { CommitLaws } from "./commit-laws.ts";
 import type { Lines, ModelProducer, Transaction } from "./model-producer.ts";
 
 /** The share of transactions that try a topic by itself. */
 const TRIALS = 0.15;
 
+/** Judges what reaches the brokers. */
+export interface LogJudge {
+  /** The holder of the epoch has delivered them. */
+  delivered(lines: Lines): void;
+  /** `positions` has the writes of this transaction already. */
+  committed(transaction: Transaction, positions: ReadonlyMap<string, Buffer>): void;
+}
+
 /** The brokers as a transactional sink shows them: what is committed, and who has the epoch. A transaction moves a stage at a time. */
-export class ModelLog implements SteeredSink {
+export class ModelLog<Judge extends LogJudge = LogJudge> implements SteeredSink {
   /** The last committed value of each key. */
   readonly positions = new Map<string, Buffer>();
-  readonly laws: CommitLaws;
+  readonly judge: Judge;
   deliveries = 0;
   /** Of the agent that runs. */
   producer: ModelProducer | undefined;
   /** It is called right before a session gets the positions. */
   onFence: (() => void) | undefined;
-  readonly #facts: Facts;
-  readonly #arrivals: Arrivals;
   readonly #random: Random;
   /** It has the epoch. */
   #holder: ModelProducer | undefined;
   /** While the brokers are away. */
   #door: PromiseWithResolvers<void> | undefined;
 
-  constructor(facts: Facts, arrivals: Arrivals, random: Random) {
-    this.#facts = facts;
-    this.#arrivals = arrivals;
+  constructor(judge: Judge, random: Random) {
+    this.judge = judge;
     this.#random = random;
-    this.laws = new CommitLaws(facts, this.positions);
   }
 
   get parcels(): readonly Lines[] {
@@ -73,9 +74,7 @@ export class ModelLog implements SteeredSink {
   /** What a fenced agent sends reaches no reader, so the laws of arrivals do not judge it. */
   delivered(producer: ModelProducer, parcel: Lines): void {
     this.deliveries += 1;
-    if (producer !== this.#holder) return;
-    this.#facts.ids.resume(parcel.file.id);
-    this.#arrivals.delivered(parcel, parcel.bytes);
+    if (producer === this.#holder) this.judge.delivered(parcel);
   }
 
   /** One stage. A transaction that begins takes the parcels up to this index. */
@@ -104,12 +103,6 @@ export class ModelLog implements SteeredSink {
     return [];
   }
 
-  /** The topic is deleted and made anew. */
-  losePositions(): void {
-    this.positions.clear();
-    this.laws.positionsVanished();
-  }
-
   async close(): Promise<void> {
     this.#door ??= Promise.withResolvers();
   }
@@ -136,14 +129,11 @@ export class ModelLog implements SteeredSink {
   }
 
   #commit(transaction: Transaction): void {
-    const { parcels, writes } = transaction;
     transaction.stage = "committed";
-    for (const { key, value } of writes) {
+    for (const { key, value } of transaction.writes) {
       if (value === undefined) this.positions.delete(`${key}`);
       else this.positions.set(`${key}`, value);
-      this.#facts.history.push(`    committed ${key} ${value ?? "deleted"}`);
     }
-    for (const parcel of parcels) this.#arrivals.settles(parcel);
-    this.#facts.watch(() => this.laws.committed(parcels));
+    this.judge.committed(transaction, this.positions);
   }
 }

@@ -14,7 +14,7 @@ const AT_ONCE = { drain: false, signal: AbortSignal.abort() };
 export interface OnceLifeParts {
   readonly life: AgentLife;
   readonly producer: ModelProducer;
-  readonly facts: Facts;
+  readonly facts: Pick<Facts, "isEnding">;
   readonly clock: ProcessClock;
   readonly random: Random;
   readonly logger: Logger;

@@ -3,9 +3,11 @@ import { ProcessClock } from "../../fleet/rollouts/world-clock.ts";
 import type { MemoryDisk } from "../../support/memory-disk.ts";
 import { hold } from "../../support/violation.ts";
 import type { AgentLife, ModelEntry } from "../agent-life.ts";
+import { copyOfFolder, quickDisk } from "../data-folder.ts";
 import { noteMissed } from "../findable.ts";
-import { Lives, type LivesOptions, quickDisk } from "../lives.ts";
+import { Lives, type LivesOptions } from "../lives.ts";
 import type { Op } from "../plan.ts";
+import type { CommitLaws } from "./commit-laws.ts";
 import type { ModelLog } from "./model-log.ts";
 import { ModelProducer } from "./model-producer.ts";
 import { OnceLife } from "./once-life.ts";
@@ -25,17 +27,17 @@ interface Zombie {
 
 /** Agents that ship exactly once. Their data folder may be lost or stale, and one of them may come back from the dead. */
 export class OnceLives extends Lives {
-  readonly #options: LivesOptions & { readonly sink: ModelLog };
+  readonly #options: LivesOptions & { readonly sink: ModelLog<CommitLaws> };
   #once: OnceLife | undefined;
   #zombie: Zombie | undefined;
   #backup: MemoryDisk | undefined;
   /** Has the agent that lives merged the positions since anybody else has committed? */
   #isInformed = false;
 
-  constructor(options: LivesOptions & { readonly sink: ModelLog }) {
+  constructor(options: LivesOptions & { readonly sink: ModelLog<CommitLaws> }) {
     super(options);
     this.#options = options;
-    options.sink.onFence = () => options.sink.laws.sessionBegins(this.current?.checkpoints.records() ?? []);
+    options.sink.onFence = () => options.sink.judge.sessionBegins(this.current?.checkpoints.records() ?? []);
   }
 
   async apply({ kind, a, b }: Op): Promise<void> {
@@ -53,10 +55,11 @@ export class OnceLives extends Lives {
         await (a < 0.5 ? this.crash({ losesUnsynced: b < 0.5 }) : undefined);
         // A commit that was on its way is in the old topic.
         if (log.producer !== undefined) log.left(log.producer);
-        log.losePositions();
+        log.positions.clear();
+        log.judge.positionsVanished();
         return this.#loseSession();
       case "back up folder":
-        this.#backup = await this.#copyOf(this.disk);
+        this.#backup = await copyOfFolder(this.disk, this.dataFolder);
         return;
       case "lose folder":
       case "restore folder":
@@ -96,7 +99,7 @@ export class OnceLives extends Lives {
     const { sink: log, facts } = this.#options;
     await this.current?.rest();
     log.settleAll();
-    log.laws.checkMirrored(this.current?.checkpoints.records() ?? []);
+    log.judge.checkMirrored(this.current?.checkpoints.records() ?? [], log.positions);
     if (facts.plan.seed % LAST_LOSS_EVERY !== 0) return;
     facts.history.push("lose folder");
     await this.#replaceFolder(undefined);
@@ -142,7 +145,7 @@ export class OnceLives extends Lives {
     const onSource = () => {
       const records = [...life.checkpoints.records()];
       // An id that no reader has seen may be replaced.
-      facts.ids.endOthers(log.laws.ids);
+      facts.ids.endOthers(log.judge.ids);
       this.#isInformed = log.hasSession;
       this.remembers(records);
       this.sourceBegins(life);
@@ -168,7 +171,7 @@ export class OnceLives extends Lives {
 
   async #replaceFolder(backup: MemoryDisk | undefined): Promise<void> {
     await this.die();
-    this.disk = backup === undefined ? quickDisk() : await this.#copyOf(backup);
+    this.disk = backup === undefined ? quickDisk() : await copyOfFolder(backup, this.dataFolder);
     await this.start();
   }
 
@@ -180,7 +183,7 @@ export class OnceLives extends Lives {
     once.parts.clock.freeze();
     log.left(once.parts.producer);
     this.#zombie = { once, disk: this.disk, maySkip: this.maySkip, takeFilesBack: looks.setAside() };
-    this.disk = hasFolder ? await this.#copyOf(this.disk) : quickDisk();
+    this.disk = hasFolder ? await copyOfFolder(this.disk, this.dataFolder) : quickDisk();
     this.#forgetAgent();
     this.current = undefined;
     this.noteMissed();
@@ -203,17 +206,5 @@ export class OnceLives extends Lives {
     this.#options.facts.knownIds = new Set([...life.checkpoints.records()].map(({ id }) => id));
     clock.thaw();
     await life.rest();
-  }
-
-  async #copyOf(disk: MemoryDisk): Promise<MemoryDisk> {
-    const [copy, folder] = [quickDisk(), `${this.#options.facts.world.folder}.c`];
-    await copy.makeFolder(folder);
-    for (const name of await disk.list(folder)) {
-      const path = `${folder}/${name}`;
-      await copy.open(path, { create: true });
-      copy.overwrite(path, Buffer.from(disk.bytes(path)));
-    }
-    await copy.syncFolder(folder);
-    return copy;
   }
 }
