@@ -1,9 +1,6 @@
-import { mkdtempSync, realpathSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import type { Plan } from "./plan.ts";
 import { Sequence } from "./sequence.ts";
-import { real } from "./watched-fs.ts";
+import { inOwnFolder } from "./own-folder.ts";
 
 /** What a sequence came to. */
 export interface Outcome {
@@ -16,15 +13,12 @@ export interface Outcome {
   readonly losses: number;
 }
 
-/** Tests that come one after another share a folder; its name is no part of what happens. */
-const ROOT = realpathSync(mkdtempSync(join(tmpdir(), "logagent-model-")));
-process.once("exit", () => real.rmSync(ROOT, { recursive: true, force: true }));
-let runs = 0;
-
 /** Lives through a plan, one at a time in a process; the violation is in the answer. */
-export async function runPlan(plan: Plan): Promise<Outcome> {
-  runs += 1;
-  const folder = join(ROOT, `${runs}`);
+export function runPlan(plan: Plan): Promise<Outcome> {
+  return inOwnFolder((folder) => runIn(folder, plan));
+}
+
+async function runIn(folder: string, plan: Plan): Promise<Outcome> {
   const sequence = new Sequence(plan, folder);
   let violation: unknown;
   try {
@@ -33,7 +27,6 @@ export async function runPlan(plan: Plan): Promise<Outcome> {
     violation = error;
   } finally {
     await sequence.close();
-    for (const path of [folder, `${folder}.c`]) real.rmSync(path, { recursive: true, force: true });
   }
   const { world, lossRecords, history } = sequence.facts;
   return {

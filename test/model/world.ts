@@ -113,6 +113,12 @@ export class World {
     this.#write(inode, bytes, () => inode.content.append(bytes));
   }
 
+  /** As `utimensat`. */
+  setWriteTime(inode: Inode, mtimeNs: bigint): void {
+    inode.mtimeNs = mtimeNs;
+    inode.ctimeNs = this.#nowNs();
+  }
+
   /** Another file with what is in this one. */
   copy({ content }: Inode, path: string): void {
     const copy = this.create(path);
