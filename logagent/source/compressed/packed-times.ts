@@ -44,22 +44,26 @@ export function timesFitFile(
 ): boolean {
   if (keepsMtime(packed)) {
     const sinceNs = file.mtimeNs - packed.mtimeNs;
-    return sinceNs >= -STEP_NS && (hasGrown || sinceNs <= STEP_NS);
+    if (sinceNs < -STEP_NS) return false;
+    if (hasGrown || sinceNs <= STEP_NS) return true;
+    // logrotate hands on the time that the log had before the rotation. A copy of it is younger, and so is a line at the reopening.
+    if (packed.birthtimeNs < file.mtimeNs) return false;
   }
   // A compressor deletes the original only after it has compressed it.
   return file.nlink > 0n || packed.birthtimeNs <= file.ctimeNs;
 }
 
-/** Can it be a copy of a record's file, which is gone? `hasMore`: it has more bytes than were seen of that file. */
+/** Can it be a copy of a record's file, which is gone? `hasMore`: it has more bytes than were seen of that file. `mayBeCopy`: no look saw that file at the log's path. */
 export function timesFitRecord(
   packed: PackedTimes,
   record: Pick<CheckpointRecord, "birthtimeNs" | "seenAtMs" | "writtenAtMs" | "isResting">,
-  { hasMore }: { readonly hasMore: boolean },
+  { hasMore, mayBeCopy = false }: { readonly hasMore: boolean; readonly mayBeCopy?: boolean },
 ): boolean {
   if (hasTimeOf(packed, record)) return true;
   const { birthtimeNs, seenAtMs, writtenAtMs, isResting } = record;
   const writtenNs = endedNs(packed);
-  if (writtenNs + STEP_NS < birthtimeNs) return false;
+  // logrotate gives a compressed copy the time of the log, which may have been idle long before it was copied.
+  if (writtenNs + STEP_NS < birthtimeNs) return mayBeCopy && packed.birthtimeNs >= birthtimeNs;
   if (hasMore || !keepsMtime(packed)) return true;
   // The whole content was seen, so its last write cannot be later than that look. Of a file at rest, that write is known.
   if (isResting === true && writtenAtMs !== undefined)

@@ -4,6 +4,8 @@ export const SCAN_MS = 1_000;
 export const SCAN_MIN_MS = 100;
 /** The pause after a scan is at least this many times its duration. */
 const REST_FACTOR = 4;
+/** The limit of that pause. A scan also takes long if the agent was stopped in the middle of it. */
+export const REST_MAX_MS = 30_000;
 
 /** Files that have left the pattern are searched for this often, unless something has changed. */
 export const SEARCH_MS = 10_000;
@@ -32,7 +34,7 @@ export class ScanTiming {
     readonly isStale: boolean;
   }): void {
     this.#endedAtMs = endedAtMs;
-    this.#restMs = (endedAtMs - beganAtMs - this.#leftOutMs) * REST_FACTOR;
+    this.#restMs = Math.min((endedAtMs - beganAtMs - this.#leftOutMs) * REST_FACTOR, REST_MAX_MS);
     this.#leftOutMs = 0;
     // Scans lie on the grid of the looks, so an idle agent wakes once for both.
     const gridMs = SCAN_MS - (endedAtMs % SCAN_MS);

@@ -79,16 +79,18 @@ export class Candidates {
 
 /**
  * The order in which records are compared with a copy. A record with the very time of its last write comes first. The copy of a
- * truncated file may have any size. So such a record comes after each one of the right size, even one whose copy nobody wants.
+ * truncated file may have any size, and a record of a few bytes fits many files. So such a record comes after each one of the right size,
+ * even one whose copy nobody wants.
  */
 export function rank(
   records: Records,
   { stats, digest }: Copy,
   isWanted: (record: CheckpointRecord) => boolean,
 ): Records {
-  const hasCut = records.some((record) => isWanted(record) && record.cutBy !== undefined);
+  const isVague = ({ cutBy, seen }: CheckpointRecord) => cutBy !== undefined || seen < KNOWN_BYTES_MIN;
+  const hasVague = records.some((record) => isWanted(record) && isVague(record));
   const hasTime = (record: CheckpointRecord) => hasTimeOf(stats, record);
-  const hasSize = (record: CheckpointRecord) => hasCut && record.seen === digest?.size;
+  const hasSize = (record: CheckpointRecord) => hasVague && record.seen === digest?.size;
   return records
     .filter((record) => hasTime(record) || hasSize(record) || isWanted(record))
     .sort(

@@ -11,6 +11,7 @@ import { beginsWith, holdsRecord } from "../identity/digest.ts";
 import { holdsShipped } from "../identity/file-hash.ts";
 import { copiedAtMs, mayBeCopyByTime } from "../identity/may-have-copy.ts";
 import { writtenSize } from "../identity/written-end.ts";
+import { wasAtPath } from "../lanes/gap.ts";
 import type { Place } from "../lanes/sighting.ts";
 
 /** Logs of one program begin alike. A record that knows fewer bytes counts only for files that are named after its path. */
@@ -62,7 +63,7 @@ export function matchesRecord({ stats, digest }: Copy, record: CheckpointRecord)
   const isCut = record.cutBy !== undefined;
   const isInTime = isCut
     ? mayBeCopyByTime(stats, record)
-    : timesFitRecord(stats, record, { hasMore: (digest?.size ?? 0) > record.seen });
+    : timesFitRecord(stats, record, { hasMore: (digest?.size ?? 0) > record.seen, mayBeCopy: !wasAtPath(record) });
   // Little can be compared of a short content, or of a shorter copy. Then the copy has to be younger than the record.
   const mayBeShorter = isCut && copiedAtMs(stats) >= (record.foundAtMs ?? 0) - KERNEL_TICK_MS;
   if (isCut && !mayBeShorter && record.fingerprint.length < KNOWN_BYTES_MIN) return false;

@@ -2,6 +2,7 @@ import { dirname, join } from "node:path";
 import { isCompressedName, namesBefore, uncompressedPath } from "../../../base/generation-name.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { hasEndedInPlace, isDone, isParted, isUnjudged, lastingKeyOf } from "../../checkpoint/record.ts";
+import { hasTimeOf } from "../compressed/packed-times.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Whereabouts } from "../copies/made-of.ts";
 import type { Origin } from "../copies/origins.ts";
@@ -196,7 +197,7 @@ export class Relatives {
       isCompressedName(file.path) &&
       this.origins
         .orphansAt(lane)
-        .some((record) => record.seen === 0 && isBornSince(file, lastAtPathMs(record)))
+        .some((record) => record.seen === 0 && (isBornSince(file, lastAtPathMs(record)) || hasTimeOf(file.stats, record)))
     );
   }
 

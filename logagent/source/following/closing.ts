@@ -15,6 +15,7 @@ export function closeFile(file: TailedFile, held: HeldFiles, stamp?: FileStamp):
   const { context } = held;
   const { checkpoints, clock } = context.deps;
   if (stamp !== undefined) noteStamp(file, stamp, context);
+  const atMs = clock.wallMs();
   lookOnceMore(file, context);
   checkpoints.doubted(file.recordOnDisk, file.doubtedSize);
   if (file.replacement !== undefined || file.isBehindCopies) file.generation.lastClose = undefined;
@@ -22,7 +23,7 @@ export function closeFile(file: TailedFile, held: HeldFiles, stamp?: FileStamp):
   const { record } = file;
   // Another file may have been at the path since a rotated one left it. Only a search may close that gap.
   if (file.generation.isLive && !file.isDeleted && file.statAt(record.path) !== undefined)
-    checkpoints.note(record, { kind: "seen", atMs: clock.wallMs() });
+    checkpoints.note(record, { kind: "seen", atMs });
   held.release(file);
   if (!handOn(file, context)) closeSync(file.fd);
   if (file.isDeleted && file.isShipped) checkpoints.note(record, { kind: "deleted" });

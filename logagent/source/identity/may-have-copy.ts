@@ -5,7 +5,7 @@ import { isCompressedName, isNamedAfter } from "../../../base/generation-name.ts
 import type { CheckpointStore } from "../../checkpoint/checkpoint-store.ts";
 import { foldersOf } from "../../checkpoint/gone-records.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
-import { hasEndedInPlace, isDone, isWrittenUnseen } from "../../checkpoint/record.ts";
+import { hasEndedInPlace, isDistinct, isDone, isWrittenUnseen } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
@@ -25,24 +25,34 @@ const FOLDER_BYTES_MAX = 8n * 1024n;
 export function mayHaveCopy(record: CheckpointRecord, { deps }: SourceContext): boolean {
   // `rotatelogs -n` has come round to its first name. The files beside it are separate logs.
   if (hasEndedInPlace(record) && isKnownLog(`${record.path}.1`, deps.checkpoints)) return false;
-  const isCandidate = ({ path, stats }: NamedFile) =>
-    mayBeCopyByTime(stats, record) &&
-    (isCompressedName(path) ||
-      deps.checkpoints.find(stats).every((known) => known !== record && isWrittenAgain(known, stats)));
+  const isCandidate = (file: NamedFile) =>
+    mayBeCopyByTime(file.stats, record) && isUnexplained(file, record, deps.checkpoints);
   return hasNamesake(record, isCandidate, deps.scans.mounts) !== false;
 }
 
-/** Was a file with the name of a generation made since the record's file had this stamp? Undefined: its folder is too large to tell. */
+/** Was a file with the name of a generation made since this time? Undefined: only a search can tell. */
 export function isCopiedSince(
   record: CheckpointRecord,
-  { mtimeNs }: FileStamp,
+  sinceMs: number,
   { deps }: SourceContext,
 ): boolean | undefined {
-  const isFresh = ({ stats }: NamedFile) => stats.ino !== record.ino && copiedAtMs(stats) >= msOf(mtimeNs);
+  const isFresh = (file: NamedFile) =>
+    Math.ceil(copiedAtMs(file.stats)) >= sinceMs && isUnexplained(file, record, deps.checkpoints);
   return hasNamesake(record, isFresh, deps.scans.mounts);
 }
 
-/** Tests the files that are named like generations of the record's path. Undefined: a folder is too large to be read here. */
+/** False: a record says whose bytes the file has. */
+function isUnexplained(
+  { path, stats }: NamedFile,
+  record: CheckpointRecord,
+  checkpoints: CheckpointStore,
+): boolean {
+  if (isCompressedName(path)) return true;
+  const known = checkpoints.find(stats).filter(isDistinct);
+  return known.every((other) => other !== record && isWrittenAgain(other, stats));
+}
+
+/** Tests the files that are named like generations of the record's path. Undefined: a folder is too large, or its names change. */
 function hasNamesake(
   record: CheckpointRecord,
   test: (file: NamedFile) => boolean,
@@ -51,7 +61,10 @@ function hasNamesake(
   const logs = [record.path, mounts.linkTarget(record.path) ?? []].flat();
   let isComplete = true;
   const passes = (path: string) => {
-    const stats = logs.some((log) => isNamedAfter(path, { log })) ? statOf(path) : undefined;
+    if (!logs.some((log) => isNamedAfter(path, { log }))) return false;
+    const stats = statOf(path);
+    // Rotation has just renamed or compressed it.
+    isComplete &&= stats !== undefined;
     return stats !== undefined && test({ path, stats });
   };
   const isIn = (folder: string, depth: number): boolean => {

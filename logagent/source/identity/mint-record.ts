@@ -12,6 +12,7 @@ import { bytesAt, type FileBytes, type Glance } from "../disk/glance.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";
 import type { NamedFile } from "../lanes/sighting.ts";
 import { hashBefore, hashHead } from "./file-hash.ts";
+import { firstSize } from "./first-size.ts";
 import { writtenSize } from "./written-end.ts";
 
 /** `from: end` searches this many bytes back for the start of an unfinished line. */
@@ -31,7 +32,10 @@ export function mintRecord(
   const { dev, ino, birthtimeNs } = file.identity;
   const { path, glance } = file;
   const entry = context.entry.path;
-  const { size, mtimeMs } = glance;
+  const { mtimeMs } = glance;
+  const seenAtMs = clock.wallMs();
+  const fingerprint = isReadable ? hashHead(glance) : NO_BYTES;
+  const seen = firstSize(glance, fingerprint, writtenSize(glance, glance.size));
   const record = checkpoints.mint({
     dev,
     ino,
@@ -40,11 +44,11 @@ export function mintRecord(
     // A new config may have given the path to another entry.
     entry: claims.heirOf({ path, entry }) ?? entry,
     topic: topicOfFile(context.entry, path),
-    fingerprint: isReadable ? hashHead(glance) : NO_BYTES,
+    fingerprint,
     offset,
     tail: hashBefore(glance, offset),
-    seen: Math.max(writtenSize(glance, size), offset),
-    seenAtMs: clock.wallMs(),
+    seen: Math.max(seen, offset),
+    seenAtMs,
     ...(hasComeRound && { cameRoundAtMs: Math.ceil(mtimeMs) }),
   });
   checkpoints.note(record, { kind: "written", mtimeMs });

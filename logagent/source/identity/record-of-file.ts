@@ -28,6 +28,8 @@ export interface Candidate {
   readonly lane: string | undefined;
   /** A new content is shipped from its end. */
   readonly startsAtEnd: boolean;
+  /** Before the first read of the glance, in milliseconds since the Unix epoch. The file may have another content by any later time. */
+  readonly atMs: number;
 }
 
 export interface Recognition {
@@ -160,16 +162,16 @@ function mintFor(
 
 function goOnWith(
   record: CheckpointRecord,
-  { path, stats }: Candidate,
+  { path, stats, atMs }: Candidate,
   context: SourceContext,
 ): CheckpointRecord {
-  const { checkpoints, clock } = context.deps;
+  const { checkpoints } = context.deps;
   const isBack = path === record.path && !hasEndedInPlace(record);
   resume(record, context);
   record.dev = stats.dev;
   checkpoints.note(record, { kind: "found" });
   checkpoints.note(record, { kind: "written", mtimeMs: msOf(stats.mtimeNs) });
-  if (path === record.path) checkpoints.note(record, { kind: "seen", atMs: clock.wallMs() });
+  if (path === record.path) checkpoints.note(record, { kind: "seen", atMs });
   if (isBack || Number(stats.size) !== record.offset) checkpoints.note(record, { kind: "in use" });
   return record;
 }

@@ -7,7 +7,7 @@ import type { FileLook } from "../held/seen-file.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 import { cut } from "../identity/cut.ts";
 import { hashBefore, holdsFurthest, holdsShipped } from "../identity/file-hash.ts";
-import { mayHaveCopy } from "../identity/may-have-copy.ts";
+import { isCopiedSince, mayHaveCopy } from "../identity/may-have-copy.ts";
 import { mintSuccessor } from "../identity/mint-record.ts";
 import { isOverwritten, isRotated, isShredded, usageOf, wasAtRest } from "./overwritten.ts";
 import { noteSeen } from "./unread.ts";
@@ -24,13 +24,24 @@ export function followContent(file: TailedFile, look: FileLook, context: SourceC
   }
   const { checkpoints } = context.deps;
   const { recordOnDisk: record } = file;
+  const wasEmpty = record.seen === 0 && (file.size > 0 || isWrittenUnseen(record, file.mtimeMs));
   // An empty file may have been filled, copied and truncated since the last look. This opens a gap for the next search.
-  if (record.seen === 0 && isWrittenUnseen(record, file.mtimeMs))
-    checkpoints.note(record, { kind: "gap opened" });
+  if (wasEmpty) checkpoints.note(record, { kind: "gap opened" });
   const change = contentChange(file, look, context);
   if (change === undefined) file.usage = usageOf(file, look.atMs);
   else replaceContent(file, change, context);
+  if (wasEmpty && change === undefined) followFirstBytes(file, context);
   checkpoints.note(file.recordOnDisk, { kind: "written", mtimeMs: file.mtimeMs });
+}
+
+/** No hash shows whether a file that was empty has had other contents since. If a copy was made, a search has to come first. */
+function followFirstBytes(file: TailedFile, context: SourceContext): void {
+  const { recordOnDisk: record } = file;
+  file.size = record.seen;
+  const sinceMs = record.writtenAtMs ?? record.seenAtMs;
+  if (!file.generation.isLive || isCopiedSince(record, sinceMs, context) !== true) return;
+  file.isBehindCopies = true;
+  context.timing.searchSoon();
 }
 
 /**

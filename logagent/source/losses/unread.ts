@@ -3,9 +3,10 @@ import type { CheckpointStore } from "../../checkpoint/checkpoint-store.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { isDistinct } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
-import type { FileBytes, Glance } from "../disk/glance.ts";
+import { descriptorOf, type FileBytes, type Glance } from "../disk/glance.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
-import { FINGERPRINT_BYTES, hashBefore, longerHead } from "../identity/file-hash.ts";
+import { FINGERPRINT_BYTES, hashBefore, holdsBefore, longerHead, TAIL_BYTES } from "../identity/file-hash.ts";
+import { firstSize } from "../identity/first-size.ts";
 import { writtenSize } from "../identity/written-end.ts";
 import { readFailed } from "./read-trouble.ts";
 
@@ -24,13 +25,14 @@ export function noteSeen(
   record: CheckpointRecord,
   checkpoints: CheckpointStore,
 ): boolean {
+  const isFirst = record.fingerprint.length === 0;
   const headBytes = Math.min(size, FINGERPRINT_BYTES);
   if (headBytes > record.fingerprint.length) {
     const head = longerHead(bytes, record.fingerprint, headBytes);
     if (head === undefined) return false;
     checkpoints.setFingerprint(record, head);
   }
-  checkpoints.saw(record, size);
+  checkpoints.saw(record, isFirst ? firstSize(bytes, record.fingerprint, size) : size);
   return true;
 }
 
@@ -59,5 +61,12 @@ export function rememberUnread(file: TailedFile, context: SourceContext): void {
 }
 
 function noteEnd({ bytes, size }: Seen, record: CheckpointRecord, checkpoints: CheckpointStore): void {
-  if (size > (record.furthest?.to ?? 0)) checkpoints.reached(record, size, hashBefore(bytes, size));
+  if (size <= (record.furthest?.to ?? 0)) return;
+  const { fingerprint } = record;
+  const tail = hashBefore(bytes, size);
+  // After a truncation these bytes are of the next content. No copy of this one would match their hash.
+  const isSame =
+    tail.length === Math.min(size, TAIL_BYTES) &&
+    holdsBefore(descriptorOf(bytes), fingerprint, fingerprint.length);
+  if (isSame) checkpoints.reached(record, size, tail);
 }

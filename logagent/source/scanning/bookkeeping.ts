@@ -1,5 +1,5 @@
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
-import { isDone } from "../../checkpoint/record.ts";
+import { isDone, isWrittenUnseen } from "../../checkpoint/record.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { ROTATE_QUIET_MS } from "../held/rotation-times.ts";
@@ -14,15 +14,23 @@ export function noteSightings({ findings, atMs }: ScanPlan, { lanes, context }: 
   const { checkpoints } = context.deps;
   for (const { key, lane, record, isHeld } of lanes.generations) {
     if (record === undefined || findings.unsureLanes.has(lane)) continue;
-    const { place, isMatched = false, record: sighted } = findings.sightings.get(key) ?? {};
+    const { place, isMatched = false, record: sighted, isBlank } = findings.sightings.get(key) ?? {};
     // The file was truncated during the scan, which opens another gap.
     if (sighted !== undefined && sighted !== record) continue;
+    // It has got its first bytes during the scan. Other contents may have come before them.
+    if (isBlank === true && record.fingerprint.length > 0) continue;
     if (place?.kind === "moved" && isAtRest(record, place, atMs)) checkpoints.note(record, { kind: "ended" });
     if (!isHeld && !isMatched && (isDone(record) || place?.kind !== "compressed")) continue;
     const isAtPath = place?.kind === "live" && lane === record.path;
     checkpoints.note(record, { kind: isAtPath ? "gap closed" : "gap opened" });
-    checkpoints.note(record, { kind: "seen", atMs });
+    checkpoints.note(record, { kind: "seen", atMs: isAtPath ? comparedAtMs(record, place, atMs) : atMs });
   }
+}
+
+/** A scan sees only the file. If that was written since its content was compared, it may have had other contents since then. */
+function comparedAtMs(record: CheckpointRecord, { stats }: NamedFile, scannedAtMs: number): number {
+  if (!isWrittenUnseen(record, msOf(stats.mtimeNs))) return scannedAtMs;
+  return Math.max(record.seenAtMs, Math.min(scannedAtMs, record.writtenAtMs ?? 0));
 }
 
 /**

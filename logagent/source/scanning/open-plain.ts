@@ -8,6 +8,7 @@ import { isCompressed } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { sameStamp } from "../disk/file-stamp.ts";
 import { Glance } from "../disk/glance.ts";
+import { msOf } from "../disk/kernel-tick.ts";
 import type { OpenedFile } from "../disk/open-file.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { isCopiedSince } from "../identity/may-have-copy.ts";
@@ -17,7 +18,7 @@ import { isClearlyOf } from "../lanes/evidence.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";
 import type { Sighting } from "../lanes/sighting.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
-import { noteWaiting } from "../losses/unread.ts";
+import { noteSeen, noteWaiting } from "../losses/unread.ts";
 import type { LeftFile } from "../shared/left-files.ts";
 import type { Opening, StepResult } from "./opening.ts";
 import { aboutOf, openSighted } from "./opening.ts";
@@ -85,18 +86,17 @@ function isTaken({ file: { path, stats }, generation }: Opening, context: Source
 
 function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held: HeldFiles): StepResult {
   const { context } = held;
-  const { checkpoints } = context.deps;
+  const { checkpoints, clock } = context.deps;
   const { generation, file, isUnsure } = opening;
   const before = checkpoints.find(stats);
   const last = before.at(-1);
   const lane = laneOfNewContent(opening, last);
-  // Without a known byte, no hash shows whether a live file was copied and truncated since the scan.
   const isBlank = before.every(({ fingerprint }) => fingerprint.length === 0);
-  const isUnchecked = generation.isLive && isBlank && stats.mtimeNs !== file.stats.mtimeNs;
+  const checkedMtimeMs = last?.writtenAtMs ?? Math.ceil(msOf(file.stats.mtimeNs));
   const lastSeenMs = last?.leftAtMs ?? last?.seenAtMs;
   const glance = new Glance(fd, stats);
   const { record, isKnown, isCompared } = recognize(
-    { glance, stats, path: file.path, lane, startsAtEnd: generation.startsAtEnd },
+    { glance, stats, path: file.path, lane, startsAtEnd: generation.startsAtEnd, atMs: clock.wallMs() },
     context,
   );
   const wasCut = before.some(({ cutBy }) => cutBy !== undefined);
@@ -109,18 +109,34 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
     return wasCut || !generation.isLive ? "changed" : "closed";
   }
   checkpoints.foundIn(record, dirname(realPath));
-  const isCopied = isUnchecked && isCompared && isCopiedSince(record, file.stats, context);
+  const isCopied =
+    generation.isLive && isBlank && isCompared && noteFirstBytes({ glance, record, checkedMtimeMs }, context);
   const mayBeCopied = isCopied !== false;
   if (mayBeCopied || (last === undefined && (isUnsure || !generation.isLive)))
     checkpoints.note(record, { kind: "gap opened", sinceMs: lastSeenMs ?? neverAtPathMs(record) });
   const isInWrongLane = !isKnown && lane !== generation.lane;
   if (isInWrongLane) held.lanes.remove(generation);
+  // The sizes that were seen may be those of the copy's content.
+  if (isCopied === true) return "changed";
   return holdOrWait(
     { glance, stats, record, isKnown, isCompared, hasLaneChanged: wasCut || isInWrongLane || mayBeCopied },
-    // The bytes that the scan saw are in the copy, and are not lost.
-    isCopied === true ? { ...opening, file: { ...file, stats } } : opening,
+    opening,
     held,
   );
+}
+
+/**
+ * Gives a record the first bytes of its live file. No hash shows whether the file has had other contents since it had `checkedMtimeMs`.
+ * So this returns whether a copy was made since. Undefined: nothing tells.
+ */
+function noteFirstBytes(
+  { glance, record, checkedMtimeMs }: Pick<Recognized, "glance" | "record"> & { readonly checkedMtimeMs: number },
+  context: SourceContext,
+): boolean | undefined {
+  if (record.fingerprint.length === 0)
+    noteSeen({ bytes: glance, size: writtenSize(glance, glance.size) }, record, context.deps.checkpoints);
+  const isWritten = Math.ceil(msOf(statOpenFile(glance.fd).mtimeNs)) !== checkedMtimeMs;
+  return isWritten && isCopiedSince(record, checkedMtimeMs, context);
 }
 
 /** An open file with its record. */
