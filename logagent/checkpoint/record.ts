@@ -86,7 +86,7 @@ export interface CheckpointRecord extends FileIdentity {
   unclear?: readonly string[];
   /** When the record was made, milliseconds since the Unix epoch. Records of older agents do not have it. */
   readonly foundAtMs?: number;
-  /** Exactly once: the serial of the last position that each session made of this record. It names two sessions at most. */
+  /** Exactly once: the last serial of each session that this record knows of. It names three sessions at most. */
   mirrored?: Readonly<Record<string, number>>;
   /** Exactly once: the last position that is known to be committed. */
   committed?: { readonly identity: string; readonly serial: number };

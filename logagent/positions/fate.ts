@@ -1,4 +1,5 @@
-import { type CheckpointRecord, isDone, isParted } from "../checkpoint/record.ts";
+import { type CheckpointRecord, isParted } from "../checkpoint/record.ts";
+import type { Stamp } from "./format.ts";
 
 /** What is known about a record whose position is not in the topic. */
 export interface Circumstances {
@@ -7,7 +8,9 @@ export interface Circumstances {
   readonly isExactlyOnce: boolean | undefined;
   /** The highest serial in the topic; 0: it has no value. */
   readonly topicSerial: number;
-  /** A session of which the checkpoints know nothing has written the newest position. */
+  /** Undefined: the topic has none. */
+  readonly head: Stamp | undefined;
+  /** A session of which the checkpoints know nothing has written the newest value. */
   readonly isCacheStale: boolean;
   /** The topic has a key of this record with a value that cannot be read. */
   readonly isUnreadable: boolean;
@@ -24,13 +27,17 @@ export function fateOf(record: CheckpointRecord, known: Circumstances): Fate {
   if (!(isExactlyOnce ?? record.mirrored !== undefined)) return "kept";
   // Nobody has deleted the position.
   if (known.isUnreadable) return "vanished";
-  // Nothing of it is known to be committed. A later writer may have shipped the same content under another id.
-  if (record.committed?.identity !== identity)
-    return isCacheStale && record.offset === 0 ? "forgotten" : "kept";
-  // Nothing was written after it. The last transaction may have deleted the position of a finished file.
-  if (record.committed.serial >= topicSerial) return topicSerial > 0 && isDone(record) ? "kept" : "vanished";
+  // Nothing of it is known to be committed. A later head has either shipped and removed it, or has another id for its content.
+  if (record.committed?.identity !== identity) return isOvertaken(record, known.head) ? "forgotten" : "kept";
+  // Nothing was written after it.
+  if (record.committed.serial >= topicSerial) return "vanished";
   // A later writer has deleted the position, or the last one did so when the file went.
   if (isCacheStale || isParted(record) || !known.isAtItsPath()) return "forgotten";
   // The file is still there, and would ship again without its record.
   return "vanished";
+}
+
+/** Was a head committed that the record did not know of when it was saved? The topic has no say about a record that no session knew. */
+function isOvertaken({ mirrored }: CheckpointRecord, head: Stamp | undefined): boolean {
+  return mirrored !== undefined && head !== undefined && (mirrored[head.writer] ?? -1) < head.serial;
 }

@@ -32,7 +32,13 @@ export interface EntryMark extends Stamp {
   readonly appliedAtMs: number;
 }
 
-export type Decoded = FilePosition | EntryMark | { readonly kind: "unreadable"; readonly key: string };
+/** Says that the topic has all that the checkpoints of its writer had before this serial. A record that it lacks was removed. */
+export interface Head extends Stamp {
+  readonly kind: "head";
+  readonly key: string;
+}
+
+export type Decoded = FilePosition | EntryMark | Head | { readonly kind: "unreadable"; readonly key: string };
 
 export function fileKey(identity: string, { ino, birthtimeNs, fingerprint, id }: SharedRecord): string {
   return `${keyPrefixOf(identity)}file/${ino}/${birthtimeNs}/${fingerprint.hash}/${id}`;
@@ -45,6 +51,10 @@ export function idOfKey(key: string): string | undefined {
 
 export function entryKey(identity: string, path: string): string {
   return `${keyPrefixOf(identity)}entry/${path}`;
+}
+
+export function headKey(identity: string): string {
+  return `${keyPrefixOf(identity)}head`;
 }
 
 export function sharedOf(record: CheckpointRecord): SharedRecord {
@@ -74,6 +84,10 @@ export function encodeEntry(entry: Pick<EntryMark, "path" | "appliedAtMs">, stam
   return Buffer.from(JSON.stringify({ version: POSITION_VERSION, ...stamp, entry }));
 }
 
+export function encodeHead(stamp: Stamp): Buffer {
+  return Buffer.from(JSON.stringify({ version: POSITION_VERSION, ...stamp, head: true }));
+}
+
 /** Throws CodedError "EPOSITION_VERSION" for a value of a newer agent. To pass over it would send its file again. */
 export function decodePosition(position: Position): Decoded {
   const key = position.key.toString();
@@ -88,6 +102,7 @@ export function decodePosition(position: Position): Decoded {
   const value = valueSchema.safeParse(json).data;
   if (value === undefined) return { kind: "unreadable", key };
   const { writer, serial } = value;
+  if ("head" in value) return { kind: "head", key, writer, serial };
   if ("entry" in value) return { kind: "entry", key, writer, serial, ...value.entry };
   return { kind: "file", key, writer, serial, record: value.file as SharedRecord };
 }
@@ -125,4 +140,5 @@ const fileSchema = z
 const valueSchema = z.union([
   stampSchema.extend({ file: fileSchema }),
   stampSchema.extend({ entry: z.object({ path: z.string(), appliedAtMs: z.number() }) }),
+  stampSchema.extend({ head: z.literal(true) }),
 ]);

@@ -5,9 +5,11 @@ import {
   type Decoded,
   encodeEntry,
   encodeFile,
+  encodeHead,
   entryKey,
   fileKey,
   gistOf,
+  headKey,
   idOfKey,
   type Stamp,
   sharedOf,
@@ -54,12 +56,15 @@ export class Mirror implements StagedChanges {
   readonly #changedEntries = new Set<string>();
   readonly #unchecked = new Set<string>();
   #attempts: readonly Attempt[] = [];
+  /** The head that the merge found, as a record's `mirrored` names it. */
+  readonly #base: Merged["base"];
   #serial: number;
   #isClosed = false;
 
   /** Stages all in which the merged checkpoints differ from the topic. */
   constructor(options: MirrorOptions, positions: readonly Decoded[], merged: Merged) {
     this.#options = options;
+    this.#base = merged.base;
     this.#serial = merged.serial;
     for (const position of positions) {
       if (position.kind === "entry") this.#marks.set(position.path, position.appliedAtMs);
@@ -72,16 +77,17 @@ export class Mirror implements StagedChanges {
       held.keys.add(key);
       if (merged.files.get(record.id) === position) held.gist = gistOf(record);
     }
-    options.checkpoints.onChange = (changed) => this.#changed(changed);
+    options.checkpoints.onChange = (changed) =>
+      typeof changed === "string" ? this.#entryChanged(changed) : this.#recordChanged(changed);
     for (const id of this.#held.keys()) this.#checkSoon(id);
-    for (const record of options.checkpoints.records()) this.#changed(record);
-    for (const path of this.#marks.keys()) this.#changed(path);
+    for (const record of options.checkpoints.records()) this.#recordChanged(record);
+    for (const path of this.#marks.keys()) this.#entryChanged(path);
   }
 
   /** Call this when an entry begins to ship exactly once. It may have shipped at least once before. */
   include(entryPath: string): void {
-    for (const record of this.#options.checkpoints.recordsOf(entryPath)) this.#changed(record);
-    this.#changed(entryPath);
+    for (const record of this.#options.checkpoints.recordsOf(entryPath)) this.#recordChanged(record);
+    this.#entryChanged(entryPath);
   }
 
   /** The writes for `record` as it will be after a commit, which `state` describes. */
@@ -110,7 +116,9 @@ export class Mirror implements StagedChanges {
   writes(): readonly PositionWrite[] {
     this.#check();
     for (const id of this.#changedIds) if (!this.#differs(id)) this.#changedIds.delete(id);
+    const changes = this.#changedIds.size + this.#changedEntries.size;
     this.#attempts = [
+      ...(changes > 0 ? [this.#head()] : []),
       ...this.#changedIds.values().map((id) => this.#attemptOf(id)),
       ...this.#changedEntries.values().map((path) => this.#mark(path)),
     ];
@@ -127,16 +135,23 @@ export class Mirror implements StagedChanges {
     this.#isClosed = true;
   }
 
-  #changed(changed: CheckpointRecord | string): void {
+  #entryChanged(path: string): void {
     const { isExactlyOnce, checkpoints, stage } = this.#options;
-    if (typeof changed !== "string") {
-      if (isExactlyOnce(changed.entry) === true || this.#held.has(changed.id)) this.#checkSoon(changed.id);
-      return;
-    }
-    const atMs = checkpoints.appliedAtMs(changed);
-    if (atMs === this.#marks.get(changed) || (atMs !== undefined && isExactlyOnce(changed) !== true)) return;
-    this.#changedEntries.add(changed);
+    const atMs = checkpoints.appliedAtMs(path);
+    if (atMs === this.#marks.get(path) || (atMs !== undefined && isExactlyOnce(path) !== true)) return;
+    this.#changedEntries.add(path);
     stage(this);
+  }
+
+  /** A record without a position is stamped before it can reach the disk. A merge then knows whether a head came before or after it. */
+  #recordChanged(record: CheckpointRecord): void {
+    const { isExactlyOnce, writer } = this.#options;
+    if (!this.#held.has(record.id)) {
+      if (isExactlyOnce(record.entry) ?? record.mirrored !== undefined)
+        record.mirrored ??= { ...this.#base, [writer]: this.#serial };
+      else delete record.mirrored;
+    }
+    if (record.mirrored !== undefined || this.#held.has(record.id)) this.#checkSoon(record.id);
   }
 
   /** A record changes in several steps, so it is compared after the last one. */
@@ -160,8 +175,8 @@ export class Mirror implements StagedChanges {
   #differs(id: string): boolean {
     const { checkpoints, isExactlyOnce } = this.#options;
     const [record, held] = [checkpoints.get(id), this.#held.get(id)];
-    if (record === undefined) return held !== undefined;
-    if (!(isExactlyOnce(record.entry) ?? held !== undefined)) return false;
+    if (record === undefined) return held !== undefined || checkpoints.graves.get(id) !== undefined;
+    if (!(isExactlyOnce(record.entry) ?? (held ?? record.mirrored) !== undefined)) return false;
     return held === undefined || held.keys.size > 1 || held.gist !== gistOf(sharedOf(record));
   }
 
@@ -175,6 +190,11 @@ export class Mirror implements StagedChanges {
     return { writes: [...this.#heldOf(id).keys].map(deletion), committed };
   }
 
+  #head(): Attempt {
+    const key = Buffer.from(headKey(this.#options.identity));
+    return { writes: [{ key, value: encodeHead(this.#stamp()) }], committed: () => undefined };
+  }
+
   #mark(path: string): Attempt {
     const { identity, checkpoints } = this.#options;
     const appliedAtMs = checkpoints.appliedAtMs(path);
@@ -185,7 +205,7 @@ export class Mirror implements StagedChanges {
         if (appliedAtMs === undefined) this.#marks.delete(path);
         else this.#marks.set(path, appliedAtMs);
         this.#changedEntries.delete(path);
-        this.#changed(path);
+        this.#entryChanged(path);
       },
     };
   }

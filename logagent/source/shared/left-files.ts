@@ -21,7 +21,7 @@ export interface LeftFile {
 }
 
 interface Waiting {
-  readonly file: LeftFile;
+  file: LeftFile;
   readonly held: DescriptorHolder;
   readonly taken: AbortController;
 }
@@ -61,7 +61,7 @@ export class LeftFiles {
 
   /** Returns the files that an entry takes over, oldest first. The caller now owns their descriptors, and must claim the files. */
   takeFor(entryPath: string): readonly LeftFile[] {
-    for (const waiting of [...this.#waiting.values()]) this.#dropIfForgotten(waiting);
+    for (const waiting of [...this.#waiting.values()]) this.#followMerge(waiting);
     const mine = [...this.#waiting.values()].filter(({ file }) => this.#ownerOf(file) === entryPath);
     for (const waiting of mine) this.#release(waiting);
     return mine.map(({ file }) => ({ ...file, lanePath: this.#laneOf(file) }));
@@ -112,11 +112,23 @@ export class LeftFiles {
     this.#giveUp(waiting);
   }
 
-  /** Exactly once: a merge has forgotten its record, because another run has answered for the file. To ship it would repeat lines. */
-  #dropIfForgotten(waiting: Waiting): boolean {
+  /**
+   * Exactly once: a merge may have replaced the file's record by that of another run, which then counts. If that run has left none, the
+   * file is dropped, because to ship it might repeat lines. Returns false in that case.
+   */
+  #followMerge(waiting: Waiting): boolean {
+    const { checkpoints } = this.#options;
+    const { record, identity } = waiting.file;
+    const current = checkpoints.find(identity).at(-1) ?? checkpoints.get(record.id);
+    if (current === undefined) this.#dropForgotten(waiting);
+    else if (record.mirrored !== undefined || checkpoints.get(record.id) === undefined)
+      waiting.file = { ...waiting.file, record: current };
+    return current !== undefined;
+  }
+
+  #dropForgotten(waiting: Waiting): void {
     const { checkpoints, logger } = this.#options;
     const { record } = waiting.file;
-    if (checkpoints.get(record.id) !== undefined) return false;
     // Nothing says how far that run came. The old account is among the removed ones already.
     const { offset } = record;
     const rest = { ...record, seen: offset, account: newAccount(offset, offset) };
@@ -129,11 +141,10 @@ export class LeftFiles {
     checkpoints.remove(rest);
     logger.warn({ loss }, "a deleted file is let go, because another run has taken over; bytes may be lost");
     this.#drop(waiting);
-    return true;
   }
 
   #giveUp(waiting: Waiting): void {
-    if (this.#dropIfForgotten(waiting)) return;
+    if (!this.#followMerge(waiting)) return;
     const { checkpoints, logger } = this.#options;
     const { record } = waiting.file;
     for (const loss of lossesOfRest(record, record.offset, "deleted, and left by its entry"))

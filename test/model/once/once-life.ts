@@ -27,6 +27,7 @@ export class OnceLife {
   readonly parts: OnceLifeParts;
   readonly #sessions: Sessions;
   #task: TailTask | undefined;
+  #hasEntry = false;
 
   constructor(parts: OnceLifeParts) {
     const { life, producer, clock, random, logger } = parts;
@@ -36,7 +37,7 @@ export class OnceLife {
       sink: producer,
       checkpoints: life.checkpoints,
       claims: life.claims,
-      isExactlyOnce: () => (this.#task === undefined ? undefined : true),
+      isExactlyOnce: () => (this.#hasEntry ? true : undefined),
       isAlone: () => true,
       clock,
       random,
@@ -47,6 +48,7 @@ export class OnceLife {
   async addEntry(fields: ModelEntry): Promise<void> {
     const entry = entrySchema.parse({ ...fields, delivery: "exactly-once" });
     this.parts.life.claims.setOrder([entry.path]);
+    this.#hasEntry = true;
     this.#task ??= this.#sessions.startTask(entry, (sink) => this.#tailTask(entry, sink));
     await this.parts.life.rest();
   }
@@ -54,6 +56,7 @@ export class OnceLife {
   async removeEntry(): Promise<void> {
     await this.parts.life.atRest(Promise.resolve(this.#task?.stop(AT_ONCE)));
     this.#task = undefined;
+    this.#hasEntry = false;
   }
 
   /** It commits its last changes, unless its producer is closed already. */
