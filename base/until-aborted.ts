@@ -15,6 +15,11 @@ export async function untilAborted<T>(
   }
 }
 
+/** Waits for nothing but the signal, and rejects with its reason. */
+export function rejectWhenAborted(options: Abortable): Promise<never> {
+  return untilAborted(new Promise<never>(() => undefined), options);
+}
+
 /** The options of a call that waits. It rejects with the reason of the signal. */
 export interface Abortable {
   readonly signal: AbortSignal;

@@ -1,5 +1,5 @@
 import { invariant } from "../../base/invariant.ts";
-import { untilAborted } from "../../base/until-aborted.ts";
+import { rejectWhenAborted } from "../../base/until-aborted.ts";
 import type { Delivery, ShippedFile, Sink, TopicStatus } from "../sink/port.ts";
 import type { PositionedFile, PositionWrite, TransactionalSink } from "../sink/transactional-port.ts";
 import { ContentLedger } from "../source/context/content-ledger.ts";
@@ -22,7 +22,7 @@ export class SessionSink implements Pick<Sink, "deliver" | "topic" | "letGo"> {
 
   deliver(delivery: Delivery, options: { readonly signal: AbortSignal }): Promise<void> {
     // The next session may have begun, and this task does not know its positions.
-    if (this.#ended.aborted) return untilAborted(new Promise<never>(() => undefined), options);
+    if (this.#ended.aborted) return rejectWhenAborted(options);
     this.topics.add(delivery.topic);
     return this.#sink.deliver({ ...delivery, file: this.#positioned(delivery.file) }, options);
   }

@@ -1,10 +1,10 @@
 import type { TestContext } from "node:test";
 import { FETCH, LIST_OFFSETS } from "../../logagent/sink/kafka/protocol/fetch.ts";
-import { Epochs as KafkaEpochs } from "../../logagent/sink/kafka/transactions/epochs.ts";
 import { KafkaProducer } from "../../logagent/sink/kafka/transactions/kafka-producer.ts";
 import { KafkaTransactionLog } from "../../logagent/sink/kafka/transactions/kafka-transaction-log.ts";
+import { ProducerEpoch } from "../../logagent/sink/kafka/transactions/producer-epoch.ts";
 import { Committer } from "../../logagent/sink/transactions/committer.ts";
-import { Epochs } from "../../logagent/sink/transactions/epochs.ts";
+import { SessionProducers } from "../../logagent/sink/transactions/session-producers.ts";
 import { TopicParcels } from "../../logagent/sink/transactions/topic-parcels.ts";
 import { Transaction } from "../../logagent/sink/transactions/transaction.ts";
 
@@ -24,7 +24,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   },
   "an abort that commits": {
     seed: 2,
-    switchOn: (mock) => mock.method(KafkaEpochs.prototype, "abort", KafkaEpochs.prototype.commit),
+    switchOn: (mock) => mock.method(ProducerEpoch.prototype, "abort", ProducerEpoch.prototype.commit),
   },
   "lines that are acknowledged while their commit is on its way": {
     seed: 1,
@@ -50,7 +50,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   "a zombie that takes its successor for a timeout": {
     seed: 13,
     switchOn(mock) {
-      const { recover } = Epochs.prototype;
+      const { recover } = SessionProducers.prototype;
       const { read } = KafkaTransactionLog.prototype;
       let reader: KafkaTransactionLog | undefined;
       mock.method(
@@ -63,9 +63,9 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
         },
       );
       mock.method(
-        Epochs.prototype,
+        SessionProducers.prototype,
         "recover",
-        async function (this: Epochs, ...args: Parameters<typeof recover>) {
+        async function (this: SessionProducers, ...args: Parameters<typeof recover>) {
           const verdict = await recover.apply(this, args);
           if (verdict.kind !== "superseded") return verdict;
           const producer = await reader
@@ -81,20 +81,24 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   "an epoch that goes on while an EndTxn is astray": {
     seed: 99,
     switchOn(mock) {
-      const { commit } = KafkaEpochs.prototype;
-      mock.method(KafkaEpochs.prototype, "commit", async function (this: KafkaEpochs, signal: AbortSignal) {
-        await commit.call(this, signal);
-        this.hasStrayEnd = false;
-      });
+      const { commit } = ProducerEpoch.prototype;
+      mock.method(
+        ProducerEpoch.prototype,
+        "commit",
+        async function (this: ProducerEpoch, signal: AbortSignal) {
+          await commit.call(this, signal);
+          this.hasStrayEnd = false;
+        },
+      );
     },
   },
   "a plain abort while a batch is astray": {
     seed: 84,
     switchOn: (mock) =>
       mock.method(
-        KafkaEpochs.prototype,
+        ProducerEpoch.prototype,
         "abortByFencing",
-        function (this: KafkaEpochs, _: unknown, signal: AbortSignal) {
+        function (this: ProducerEpoch, _: unknown, signal: AbortSignal) {
           return this.abort(signal);
         },
       ),
@@ -133,11 +137,11 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
 };
 
 function misjudge(mock: Mock, truth: "committed" | "aborted", verdict: "committed" | "aborted"): void {
-  const { recover } = Epochs.prototype;
+  const { recover } = SessionProducers.prototype;
   mock.method(
-    Epochs.prototype,
+    SessionProducers.prototype,
     "recover",
-    async function (this: Epochs, ...args: Parameters<typeof recover>) {
+    async function (this: SessionProducers, ...args: Parameters<typeof recover>) {
       const found = await recover.apply(this, args);
       return found.kind === truth ? { kind: verdict } : found;
     },

@@ -6,9 +6,9 @@ import type { ShippedFile } from "../port.ts";
 import type { ProducerLost } from "../transaction-log.ts";
 import type { SessionLoss, SessionTrouble } from "../transactional-port.ts";
 import { Backlog } from "./backlog.ts";
-import { Epochs, type Opening } from "./epochs.ts";
 import type { SessionParts, SinkParts } from "./parts.ts";
 import { Schedule } from "./schedule.ts";
+import { type Opening, SessionProducers } from "./session-producers.ts";
 import type { TopicParcel } from "./topic-parcels.ts";
 import { Transaction } from "./transaction.ts";
 
@@ -28,7 +28,7 @@ export class Committer {
   readonly #parts: SessionParts;
   readonly #onLoss: (loss: SessionLoss) => void;
   readonly #ending = new AbortController();
-  readonly #epochs: Epochs;
+  readonly #producers: SessionProducers;
   readonly #schedule = new Schedule();
   readonly #pause: Wakeable;
   #running: Promise<unknown> = Promise.resolve();
@@ -43,17 +43,17 @@ export class Committer {
     this.#onLoss = onLoss;
     this.#mayHaveLargeParcels = !parts.setbacks.isAtSmallestSize;
     this.#pause = new Wakeable(parts.deps.clock);
-    this.#epochs = new Epochs(this.#parts);
+    this.#producers = new SessionProducers(this.#parts);
     this.backlog = new Backlog(this.#parts, () => this.#pause.wake());
   }
 
   get trouble(): SessionTrouble | undefined {
-    return this.#epochs.trouble;
+    return this.#producers.trouble;
   }
 
   /** Begins once the session before it has come to rest. Rejects when it is ended first. */
   async open(before: Promise<void> | undefined): Promise<Opening> {
-    const opening = Promise.resolve(before).then(() => this.#epochs.open());
+    const opening = Promise.resolve(before).then(() => this.#producers.open());
     // A rejection of the loop is a bug of ours, and ends the process as one.
     this.#running = opening.then(
       ({ loss }) => (loss === undefined ? this.#run() : undefined),
@@ -116,9 +116,13 @@ export class Committer {
     const positions = [...staged.flatMap((changes) => changes.writes()), ...transaction.positions()];
     if (parcels.length + positions.length === 0) return this.backlog.committed([]);
     const beganAtMs = deps.clock.monotonicMs();
-    const outcome = await transaction.run(this.#epochs.producer, [...positions, this.#epochs.nextMark()], {
-      signal,
-    });
+    const outcome = await transaction.run(
+      this.#producers.producer,
+      [...positions, this.#producers.nextMark()],
+      {
+        signal,
+      },
+    );
     const isCommitted =
       outcome.kind === "lost"
         ? await this.#recover(outcome.error, transaction, beganAtMs)
@@ -130,7 +134,7 @@ export class Committer {
     counts.commitSeconds += (deps.clock.monotonicMs() - beganAtMs) / 1000;
     setbacks.committed({ wasFull: isFull });
     this.#mayHaveLargeParcels ||= !setbacks.isAtSmallestSize;
-    this.#epochs.committed();
+    this.#producers.committed();
     this.backlog.committed(parcels);
   }
 
@@ -139,7 +143,7 @@ export class Committer {
     const { deps, setbacks, signal } = this.#parts;
     signal.throwIfAborted();
     const trouble = setbacks.lost(lost, { beganAtMs, nowMs: deps.clock.monotonicMs() });
-    const verdict = await this.#epochs.recover(trouble, { wasAsked: isCommitAsked });
+    const verdict = await this.#producers.recover(trouble, { wasAsked: isCommitAsked });
     if (verdict.kind === "superseded" || verdict.kind === "in-doubt") this.#lose(verdict);
     // A parcel can't be cut, because only the source has the positions within it.
     else if (verdict.kind === "aborted" && setbacks.keepsTimingOut && this.#mayHaveLargeParcels)
@@ -159,6 +163,6 @@ export class Committer {
         heldUp.add(parcel.topic);
     if (trialBeganAtMs !== undefined && heldUp.size > 0)
       this.#schedule.trialFailed({ beganAtMs: trialBeganAtMs, nowMs: deps.clock.monotonicMs() });
-    if (ownFailure !== undefined) await this.#epochs.backOff(ownFailure);
+    if (ownFailure !== undefined) await this.#producers.backOff(ownFailure);
   }
 }

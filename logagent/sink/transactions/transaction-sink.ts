@@ -2,7 +2,7 @@ import { setMaxListeners } from "node:events";
 import { sleepUnlessAborted } from "../../../base/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
 import type { Abortable } from "../../../base/until-aborted.ts";
-import { untilAborted } from "../../../base/until-aborted.ts";
+import { rejectWhenAborted, untilAborted } from "../../../base/until-aborted.ts";
 import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../../conf/agent-config.ts";
 import { FairBytes } from "../fair-bytes.ts";
 import type { QueueDeps } from "../options.ts";
@@ -118,10 +118,7 @@ export class TransactionSink implements TransactionalSink {
     if (!this.#sessionOf.has(file) && this.#session > 0) this.#sessionOf.set(file, this.#session);
     const backlog = this.#sessionOf.get(file) === this.#session ? this.#open?.backlog : undefined;
     if (backlog !== undefined && spans.count === 0 && spans.to === spans.from) return;
-    await untilAborted(
-      backlog?.accept(delivery, options) ?? untilAborted(new Promise(() => undefined), options),
-      this.#closing,
-    );
+    await untilAborted(backlog?.accept(delivery, options) ?? rejectWhenAborted(options), this.#closing);
   }
 
   stage(changes: StagedChanges): void {

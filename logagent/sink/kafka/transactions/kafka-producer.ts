@@ -13,9 +13,9 @@ import { KafkaBatch } from "../records/kafka-batch.ts";
 import { positionBatches } from "../records/position-batches.ts";
 import { AddedPartitions, keyOf } from "./added-partitions.ts";
 import type { Coordinator } from "./coordinator.ts";
-import type { Epochs } from "./epochs.ts";
 import { PartitionLane } from "./partition-lane.ts";
 import type { PositionsTopic } from "./positions-topic.ts";
+import type { ProducerEpoch } from "./producer-epoch.ts";
 import { explained, withRemedy } from "./transaction-errors.ts";
 
 export interface ProducerParts {
@@ -23,7 +23,7 @@ export interface ProducerParts {
   /** The one that gave the epoch. */
   readonly cluster: Cluster;
   readonly coordinator: Coordinator;
-  readonly epochs: Epochs;
+  readonly epochs: ProducerEpoch;
   readonly positions: PositionsTopic;
   readonly options: TransactionLogOptions;
   readonly deps: SinkDeps;

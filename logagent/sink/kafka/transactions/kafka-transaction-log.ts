@@ -8,11 +8,11 @@ import type { Cluster } from "../cluster/cluster.ts";
 import { KafkaDestination } from "../kafka-destination.ts";
 import type { KafkaOptions } from "../topic-facts.ts";
 import { Coordinator } from "./coordinator.ts";
-import { Epochs } from "./epochs.ts";
 import { KafkaProducer } from "./kafka-producer.ts";
 import { Patience } from "./patience.ts";
 import { PositionsReader } from "./positions-reader.ts";
 import { missingRights, PositionsTopic } from "./positions-topic.ts";
+import { ProducerEpoch } from "./producer-epoch.ts";
 import { withRemedy } from "./transaction-errors.ts";
 
 /** A coordinator creates its log, or aborts the former transaction, within this time. */
@@ -62,7 +62,7 @@ export class KafkaTransactionLog extends KafkaDestination implements Transaction
     const isVersion2 = await patience.insist(() => coordinator.hasVersion2(), signal);
     const identity = await patience.insist(() => coordinator.nextEpoch(), signal);
     signal.throwIfAborted();
-    const epochs = new Epochs({ id: options.id, ...identity }, { coordinator, deps, isVersion2 });
+    const epochs = new ProducerEpoch({ id: options.id, ...identity }, { coordinator, deps, isVersion2 });
     const producer = new KafkaProducer({
       destination: this,
       cluster,

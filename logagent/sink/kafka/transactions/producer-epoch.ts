@@ -13,7 +13,7 @@ const END_PATIENCE_MS = 15_000;
 type Ending = Transactor & { readonly isCommit: boolean };
 
 /** The producer's identity, and the ways in which a transaction ends. Methods reject with DeliveryError or ProducerLost. */
-export class Epochs {
+export class ProducerEpoch {
   readonly isVersion2: boolean;
   /** An EndTxn of the present epoch may still be on its way. It would end the next transaction in its middle (KAFKA-17754). */
   hasStrayEnd = false;

@@ -22,7 +22,7 @@ export interface Opening {
 }
 
 /** The producers of one session, one after another, and the trouble that holds up all of its transactions. */
-export class Epochs {
+export class SessionProducers {
   readonly #parts: SessionParts;
   readonly #run: string;
   readonly #markKey: Buffer;
