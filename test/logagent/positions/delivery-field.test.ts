@@ -48,6 +48,14 @@ test("adviceFor() tells the rights of transactions from those of the lines", () 
   assert.match(adviceFor(missingRights("p").message).next, /exactly-once entries/);
 });
 
+test("explained() names the timeout of a fenced producer before another agent", () => {
+  for (const code of ["PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH"])
+    assert.match(
+      explained(code, "Cannot commit", { id: "a", positionsTopic: "p", timeoutMs: 7 })?.message ?? "",
+      /\(the brokers have ended this producer\..*timeoutMs, 7 ms.*another agent has taken the transactional id a\)$/,
+    );
+});
+
 suite("judgeTransactions()", () => {
   const context = { sink: agentConfigSchema.parse({}).sink, principal: "User:web1" };
   const fit: TopicFacts = {

@@ -11,10 +11,11 @@ interface Meaning {
   readonly why: (options: TransactionLogOptions) => string;
 }
 
+/** The code does not tell the two causes apart. The session finds out afterwards, and says so if it has a successor. */
 const FENCED: Meaning = {
   remedy: "lost",
   why: ({ id, timeoutMs }) =>
-    `another agent has taken the transactional id ${id}, or the transaction was open for longer than sink.transactions.timeoutMs, ${timeoutMs} ms`,
+    `the brokers have ended this producer. They do so when its transaction is open for longer than sink.transactions.timeoutMs, ${timeoutMs} ms, as in an outage or a pause. They also do so when another agent has taken the transactional id ${id}`,
 };
 
 /** Codes that mean something else in a transaction than for a plain producer. */
