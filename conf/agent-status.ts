@@ -84,6 +84,8 @@ export const statusAcceptsSchema = z.object({
   variables: z.record(z.string(), z.string().nullable()),
   /** The type of its sink, if that has no transactions. */
   sink: z.string().optional(),
+  /** Its option `sink.transactions.positionsTopic`, if that is set. */
+  positionsTopic: z.string().optional(),
 });
 
 /**

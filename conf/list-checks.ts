@@ -6,6 +6,7 @@ import { fillEntry } from "./fill-entry.ts";
 import { insideAllow, journalInsideAllow } from "./inside-allow.ts";
 import type { EntryCheck, EntryFinding } from "./parse-collect-config.ts";
 import { TakenPorts } from "./taken-ports.ts";
+import { positionsTopicRefusal } from "./transactions-section.ts";
 import type { Variables } from "./variables-in-text.ts";
 
 /** What an agent holds a collect config against. */
@@ -15,6 +16,8 @@ export interface ListRules {
   readonly variables: Variables;
   /** The type of its sink. Undefined: it is not known. */
   readonly sink?: string | undefined;
+  /** Its `sink.transactions.positionsTopic`. */
+  readonly positionsTopic?: string | undefined;
 }
 
 /**
@@ -22,7 +25,7 @@ export interface ListRules {
  * list, whose entries they also hold against each other. `isLastGood`: as for {@link fillEntry}.
  */
 export function listChecks(
-  { allow, variables, sink }: ListRules,
+  { allow, variables, sink = "kafka", positionsTopic }: ListRules,
   options: { readonly isLastGood?: boolean } = {},
 ): readonly EntryCheck[] {
   const findingsOf = checksByKind({ patterns: allow });
@@ -32,6 +35,7 @@ export function listChecks(
     const findings: readonly EntryFinding[] = [
       ...findingsOf(filled),
       { refusal: deliveryRefusal(filled, sink) },
+      { refusal: sink === "kafka" ? positionsTopicRefusal(filled.topic, positionsTopic) : undefined },
     ];
     const refused = findings.find((finding) => finding.refusal !== undefined)?.refusal;
     const isSame = filled.path === entry.path;

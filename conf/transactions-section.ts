@@ -1,5 +1,21 @@
 import { z } from "zod";
 
+/** The name of an agent's positions topic begins with this, unless `positionsTopic` names another one. */
+export const POSITIONS_TOPIC_PREFIX = "logagent-positions-";
+
+/**
+ * A clause if an entry would ship into a positions topic. `named` is the agent's `positionsTopic`. The default topics of other agents
+ * count too, so that the answer is the same for all hosts of a group.
+ */
+export function positionsTopicRefusal(topic: string, named: string | undefined): string | undefined {
+  if (topic !== named && !topic.startsWith(POSITIONS_TOPIC_PREFIX)) return undefined;
+  const what =
+    topic === named
+      ? "is the agent's sink.transactions.positionsTopic"
+      : `begins with "${POSITIONS_TOPIC_PREFIX}"`;
+  return `field "topic" ${what}: such a topic holds the positions of exactly-once entries, and takes no lines. Choose another topic`;
+}
+
 /** The section `sink.transactions` of the agent's own file. It matters only to entries with `delivery: exactly-once`. */
 export const transactionsSection = z.strictObject({
   lingerMs: z

@@ -15,12 +15,12 @@ export function checkConfig(value: Uint8Array, accepts?: StatusAccepts): readonl
 }
 
 /** Those of the agent itself. It alone can judge an entry with a variable whose value its status does not show. */
-function checksOfAgent({ allow, variables, sink }: StatusAccepts): readonly EntryCheck[] {
+function checksOfAgent({ variables, ...rules }: StatusAccepts): readonly EntryCheck[] {
   const all = Object.entries(variables);
   const hidden = new Set(all.flatMap(([name, value]) => (value === null ? [name] : [])));
   const isShown = (text: string) => !variablesIn(text).some((name) => hidden.has(name.toLowerCase()));
   const known = new Map(all.map(([name, value]) => [name, value ?? ""]));
-  return listChecks({ allow, variables: known, sink }).map(
+  return listChecks({ ...rules, variables: known }).map(
     (check) => (entry) => (decidingTexts(entry).every(isShown) ? check(entry) : {}),
   );
 }

@@ -165,6 +165,7 @@ export class HostJudge {
       knownFields,
       accepts?.allow,
       accepts?.sink,
+      accepts?.positionsTopic,
       all.map(([name]) => name),
     ]);
     const kind = remembered(this.#kinds, inputs, () => this.#kinds.size);

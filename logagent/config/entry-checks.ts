@@ -10,7 +10,7 @@ import { POD_STAND_INS } from "../../conf/pod-variables.ts";
 import type { Variables } from "../../conf/variables-in-text.ts";
 
 type Asking = Pick<AgentConfig, "allow" | "variables" | "ip" | "machineName"> & {
-  readonly sink?: Pick<AgentConfig["sink"], "type">;
+  readonly sink?: Pick<AgentConfig["sink"], "type"> & Partial<Pick<AgentConfig["sink"], "transactions">>;
 };
 
 /** Who asks. */
@@ -43,7 +43,9 @@ export function entryChecks(config: Asking, reader: Reader = {}): readonly Entry
 
 /** What an agent with this config holds a list against. */
 export function listRules(config: Asking, { ip }: Pick<Reader, "ip"> = {}): ListRules {
-  return { allow: config.allow, variables: variablesOf(config, ip), sink: config.sink?.type };
+  const { allow, sink } = config;
+  const positionsTopic = sink?.transactions?.positionsTopic;
+  return { allow, variables: variablesOf(config, ip), sink: sink?.type, positionsTopic };
 }
 
 /** What the agent with this config knows by name. */

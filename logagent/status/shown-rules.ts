@@ -9,7 +9,8 @@ import type { ListRules } from "../../conf/list-checks.ts";
 const SECRET_NAME = /pass|pwd|secret|token|credential|auth|key/i;
 
 /** What the status tells of them. Undefined: they are too large for it, and half of them would refuse what the agent takes. */
-export function shownRules({ allow, variables, sink = "kafka" }: ListRules): StatusAccepts | undefined {
+export function shownRules(rules: ListRules): StatusAccepts | undefined {
+  const { allow, variables, sink = "kafka", positionsTopic } = rules;
   const shown = [...variables].map(([name, value]) => [
     name,
     value.length > STATUS_VARIABLE_CHARACTERS_MAX || SECRET_NAME.test(name) ? null : value,
@@ -18,6 +19,7 @@ export function shownRules({ allow, variables, sink = "kafka" }: ListRules): Sta
     allow: [...allow],
     variables: Object.fromEntries(shown),
     ...(sink !== "kafka" && { sink }),
+    ...(positionsTopic !== undefined && { positionsTopic }),
   };
   return Buffer.byteLength(JSON.stringify(accepts)) > STATUS_ACCEPTS_BYTES_MAX ? undefined : accepts;
 }

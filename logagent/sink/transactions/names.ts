@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import type { AgentConfig } from "../../../conf/agent-config.ts";
+import { POSITIONS_TOPIC_PREFIX } from "../../../conf/transactions-section.ts";
 import type { TransactionLogOptions } from "../transaction-log.ts";
 
-const TOPIC_PREFIX = "logagent-positions-";
 const TOPIC_LENGTH_MAX = 249;
 const HASH_DIGITS = 16;
 /** Kafka takes no colon, and refuses two topics that differ only in `.` and `_`. */
@@ -19,8 +19,12 @@ export function logOptionsOf(
 
 /** An identity that has to be changed gets its hash behind it, so two identities never have one topic. */
 function topicOf(identity: string): string {
-  const name = TOPIC_PREFIX + identity.replace(UNFIT, "-");
-  if (name === TOPIC_PREFIX + identity && name.length <= TOPIC_LENGTH_MAX && !LOOKS_HASHED.test(name))
+  const name = POSITIONS_TOPIC_PREFIX + identity.replace(UNFIT, "-");
+  if (
+    name === POSITIONS_TOPIC_PREFIX + identity &&
+    name.length <= TOPIC_LENGTH_MAX &&
+    !LOOKS_HASHED.test(name)
+  )
     return name;
   const hash = createHash("sha256").update(identity).digest("hex").slice(0, HASH_DIGITS);
   return `${name.slice(0, TOPIC_LENGTH_MAX - HASH_DIGITS - 1)}-${hash}`;

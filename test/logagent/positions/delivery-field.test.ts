@@ -4,7 +4,7 @@ import { agentConfigSchema } from "../../../conf/agent-config.ts";
 import { LIST_FIELDS } from "../../../conf/parse-collect-config.ts";
 import { adviceFor } from "../../../ctl/agents/advice.ts";
 import { checkConfig, checkKnownFields } from "../../../ctl/lists/check-config.ts";
-import { listRules } from "../../../logagent/config/entry-checks.ts";
+import { listRules, readLists } from "../../../logagent/config/entry-checks.ts";
 import type { TopicFacts } from "../../../logagent/doctor/judge/topics.ts";
 import { judgeTransactions } from "../../../logagent/doctor/judge/transactions.ts";
 import { missingRights } from "../../../logagent/sink/kafka/transactions/positions-topic.ts";
@@ -38,6 +38,25 @@ suite("The field delivery", () => {
     const knownFields = agent.knownFields.filter((name) => name !== "delivery");
     assert.throws(() => checkKnownFields(OF_FILES, { ...agent, knownFields }), /has the field "delivery"/);
   });
+});
+
+test("An entry of either mode is refused if its topic holds positions", () => {
+  const agentWith = (sink: object) => agentConfigSchema.parse({ sink });
+  const [usual, named] = [agentWith({}), agentWith({ transactions: { positionsTopic: "ours" } })];
+  for (const delivery of ["exactly-once", "at-least-once"]) {
+    for (const [config, topic, reason] of [
+      [usual, "logagent-positions-a", /"topic" begins with "logagent-positions-": .* takes no lines/],
+      [named, "ours", /"topic" is the agent's sink.transactions.positionsTopic: .* takes no lines/],
+    ] as const) {
+      const value = listOf({ path: "/var/log/app.log", topic, delivery });
+      assert.throws(
+        () => readLists({ lists: [{ group: undefined, value }], refusal: undefined }, config, { ip: "a" }),
+        reason,
+      );
+      assert.throws(() => checkConfig(value, shownRules(listRules(config, { ip: "a" }))), reason);
+    }
+  }
+  assert.deepEqual(checkConfig(OF_FILES, shownRules(listRules(named, { ip: "a" }))), []);
 });
 
 test("adviceFor() tells the rights of transactions from those of the lines", () => {
