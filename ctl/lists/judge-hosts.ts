@@ -31,6 +31,8 @@ export interface Verdict {
   readonly conflicts: readonly Conflict[];
   /** Paths of its own entries that would newly be off, and turn nothing off. */
   readonly idleOff: readonly string[];
+  /** Paths of the entries that ship exactly once today, and would ship at least once. */
+  readonly noLongerOnce: readonly string[];
   /** The entries that it would run, and does not run in this form today. */
   readonly fresh: readonly PlacedEntry[];
   readonly entriesBefore: number;
@@ -91,6 +93,7 @@ export class HostJudge {
       oldRefusals: sentences(true),
       conflicts: after.conflicts.filter((conflict) => !known.has(conflictName(conflict))),
       idleOff: idleOff(after).filter((path) => !idle.has(path)),
+      noLongerOnce: noLongerOnce({ before, after }),
       fresh: after.entries.filter(({ written }) => !running.has(this.#entry(written).id)),
       entriesBefore: before.entries.length,
       entriesAfter: after.entries.length,
@@ -235,6 +238,14 @@ function conflictName({ path, groups }: Conflict): string {
 
 function idleOff(merged: MergedList): readonly string[] {
   return idleOffEntries(merged).flatMap(({ path }) => path ?? []);
+}
+
+function noLongerOnce({ before, after }: Record<"before" | "after", MergedList>): readonly string[] {
+  const isOnce = ({ written }: PlacedEntry) => isSection(written) && written.delivery === "exactly-once";
+  const once = new Set(before.entries.filter(isOnce).map(({ path }) => path));
+  return after.entries
+    .filter((entry) => once.has(entry.path) && !isOnce(entry))
+    .flatMap(({ path }) => path ?? []);
 }
 
 function remembered<Key, Value>(known: Map<Key, Value>, key: Key, compute: () => Value): Value {

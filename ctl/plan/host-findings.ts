@@ -35,6 +35,12 @@ export function hostFindings({ affected, total, unknown, hostsWithLists }: Effec
             `would have a conflict: the groups ${first} and ${second} disagree on ${shownValue(path)}, and ${first} counts`,
         ),
       ),
+      ...shared(judged, ({ noLongerOnce }) =>
+        noLongerOnce.map(
+          (path) =>
+            `would no longer ship ${shownValue(path)} exactly once, so its lines may come twice. To prevent that, keep "delivery: exactly-once"`,
+        ),
+      ),
       ...shared(judged, ({ idleOff }) =>
         idleOff.map((path) => `would turn ${shownValue(path)} off, but no group there has just this path`),
       ),

@@ -264,3 +264,24 @@ suite("chooseQuestions()", () => {
     assert.equal(chooseQuestions(affected, { hostsPerEntry: 1, hostsMax: 2 }).byHost.size, 2);
   });
 });
+
+suite("makePlan(): an entry that ships exactly once", () => {
+  const once = entry("web", { delivery: "exactly-once" });
+  const keys = { "groups/web/collect_config": [once, entry("db")], "a/groups": ["web"], ...alive("a") };
+  const warningsOf = (collect: readonly object[], hosts = {}) =>
+    plan({ groups: { web: { members: ["a"], collect } }, hosts }, keys).warnings;
+
+  test("gets a warning when it loses that, also to an entry of the host's own list", () => {
+    const warning =
+      '1 host (a) would no longer ship "/var/log/web.log" exactly once, so its lines may come twice. To prevent that, keep "delivery: exactly-once"';
+    assert.deepEqual(warningsOf([entry("web")]), [warning]);
+    assert.deepEqual(warningsOf([entry("web", { delivery: "at-least-once" })]), [warning]);
+    assert.deepEqual(warningsOf([once], { a: { collect: [entry("web")] } }), [warning]);
+  });
+
+  test("gets none when it changes otherwise, moves to another list, or goes", () => {
+    assert.deepEqual(warningsOf([{ ...once, topic: "other" }]), []);
+    assert.deepEqual(warningsOf([entry("db")], { a: { collect: [once] } }), []);
+    assert.deepEqual(warningsOf([entry("db")]), []);
+  });
+});
