@@ -2,7 +2,7 @@ import { dirname } from "node:path";
 import { isCompressedName } from "../../base/generation-name.ts";
 import { Slice } from "../../base/slice.ts";
 import type { FileEntry } from "../../conf/collect-config.ts";
-import { type CheckpointRecord, identityOf } from "../checkpoint/record.ts";
+import type { CheckpointRecord } from "../checkpoint/record.ts";
 import { topicOfFile } from "../rules/file-texts.ts";
 import { isIgnoredByAge } from "../rules/ignored-by-age.ts";
 import { isCompressed } from "../source/compressed/unpack.ts";
@@ -11,8 +11,7 @@ import type { EntryBeginning, TailDeps } from "../source/context/tail-deps.ts";
 import { Glance } from "../source/disk/glance.ts";
 import { type OpenedFile, peek } from "../source/disk/open-file.ts";
 import { isAtItsPath } from "../source/disk/stat-of.ts";
-import { hashBefore, hashHead } from "../source/identity/file-hash.ts";
-import { lastLineStart } from "../source/identity/mint-record.ts";
+import { firstLook, lastLineStart } from "../source/identity/mint-record.ts";
 import { writtenSize } from "../source/identity/written-end.ts";
 import { neverAtPathMs } from "../source/lanes/gap.ts";
 import { PatternFiles } from "../source/matching/pattern-files.ts";
@@ -79,12 +78,10 @@ export class Beginning implements EntryBeginning {
     const nowMs = deps.clock.wallMs();
     const isTooOld = isIgnoredByAge(entry, { mtimeMs: glance.mtimeMs, nowMs, isKnown: false });
     if (isCompressed(glance) || (isTooOld && entry.from === "beginning")) return;
-    const seen = writtenSize(glance, glance.size);
-    const offset = entry.from === "end" ? lastLineStart(glance, seen) : 0;
-    const content = { fingerprint: hashHead(glance), offset, tail: hashBefore(glance, offset), seen };
-    const times = { foundAtMs: nowMs, seenAtMs: nowMs, writtenAtMs: glance.mtimeMs };
+    const offset = entry.from === "end" ? lastLineStart(glance, writtenSize(glance, glance.size)) : 0;
+    const look = firstLook({ path, glance, identity: stats }, { offset, nowMs });
     this.#noted.push({
-      fields: { ...identityOf(stats), path, ...content, ...times },
+      fields: { ...look, foundAtMs: nowMs, writtenAtMs: glance.mtimeMs },
       folder: dirname(realPath),
     });
   }

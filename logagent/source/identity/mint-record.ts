@@ -17,9 +17,39 @@ import { writtenSize } from "./written-end.ts";
 /** `from: end` searches this many bytes back for the start of an unfinished line. */
 const UNFINISHED_LINE_BYTES_MAX = 64 * 1024;
 
-/** Creates the record of a new content, which is read from `offset`. An unreadable file gets an empty fingerprint. */
+interface SeenFile {
+  readonly path: string;
+  readonly glance: Glance;
+  readonly identity: FileIdentity;
+}
+
+/** The fields of a new record that a look at its file gives. */
+export type FirstLook = FileIdentity &
+  Pick<CheckpointRecord, "path" | "fingerprint" | "offset" | "tail" | "seen" | "seenAtMs">;
+
+/** Looks at a new content, which is read from `offset`. An unreadable file gets an empty fingerprint. */
+export function firstLook(
+  { path, glance, identity }: SeenFile,
+  {
+    offset,
+    nowMs,
+    isReadable = true,
+  }: { readonly offset: number; readonly nowMs: number; readonly isReadable?: boolean },
+): FirstLook {
+  return {
+    ...identityOf(identity),
+    path,
+    fingerprint: isReadable ? hashHead(glance) : NO_BYTES,
+    offset,
+    tail: hashBefore(glance, offset),
+    seen: Math.max(writtenSize(glance, glance.size), offset),
+    seenAtMs: nowMs,
+  };
+}
+
+/** Creates the record of a new content, as {@link firstLook} sees it. */
 export function mintRecord(
-  file: { readonly path: string; readonly glance: Glance; readonly identity: FileIdentity },
+  file: SeenFile,
   {
     offset,
     isReadable = true,
@@ -28,23 +58,14 @@ export function mintRecord(
   context: SourceContext,
 ): CheckpointRecord {
   const { checkpoints, claims, clock } = context.deps;
-  const { dev, ino, birthtimeNs } = file.identity;
-  const { path, glance } = file;
+  const { path } = file;
   const entry = context.entry.path;
-  const { size, mtimeMs } = glance;
+  const { mtimeMs } = file.glance;
   const record = checkpoints.mint({
-    dev,
-    ino,
-    birthtimeNs,
-    path,
+    ...firstLook(file, { offset, isReadable, nowMs: clock.wallMs() }),
     // A new config may have given the path to another entry.
     entry: claims.heirOf({ path, entry }) ?? entry,
     topic: topicOfFile(context.entry, path),
-    fingerprint: isReadable ? hashHead(glance) : NO_BYTES,
-    offset,
-    tail: hashBefore(glance, offset),
-    seen: Math.max(writtenSize(glance, size), offset),
-    seenAtMs: clock.wallMs(),
     ...(hasComeRound && { cameRoundAtMs: Math.ceil(mtimeMs) }),
   });
   checkpoints.note(record, { kind: "written", mtimeMs });
