@@ -21,15 +21,18 @@ export function versionedFile<Content extends object>(options: {
   /** What is written, and the newest that is read. */
   readonly version: number;
   readonly parse: (value: unknown) => Content;
+  /** The reverse of `parse`, for a content that is no JSON value. */
+  readonly asJson?: (content: Content) => object;
 }): VersionedFile<Content> {
-  const { disk, path, version, parse } = options;
+  const { disk, path, version, parse, asJson = (content) => content } = options;
   return {
     path,
     read: async () => {
       const text = await readText(disk, path);
       return text === undefined ? undefined : decode(text, { path, version, parse });
     },
-    write: (content) => writeFileAtomically(disk, path, Buffer.from(JSON.stringify({ version, ...content }))),
+    write: (content) =>
+      writeFileAtomically(disk, path, Buffer.from(JSON.stringify({ version, ...asJson(content) }))),
   };
 }
 

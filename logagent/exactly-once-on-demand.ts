@@ -1,14 +1,23 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import type { Disk } from "../base/disk.ts";
+import { errorMessage } from "../base/errors.ts";
 import type { Entry, FileEntry } from "../conf/collect-config.ts";
 import { isExactlyOnce } from "../conf/delivery-field.ts";
 import type { Beginning } from "./positions/beginning.ts";
+import type { Beginnings } from "./positions/beginnings.ts";
 import type { ExactlyOnce, ExactlyOnceDeps, StartOn } from "./positions/exactly-once.ts";
 import type { TransactionalSink } from "./sink/transactional-port.ts";
 import type { Condition } from "./status/agent-view.ts";
 import type { Sender, TailDeps, TailTask } from "./task/types.ts";
 
+/** It lies beside the checkpoints, which replace it. An older agent leaves it alone. */
+export const BEGINNINGS_FILE = "beginnings.json";
+
 export interface OnDemandDeps
   extends Omit<ExactlyOnceDeps, "openSink" | "isExactlyOnce" | "whenNoTaskStops"> {
   readonly loadSink: () => Promise<ExactlyOnceDeps["openSink"]>;
+  readonly disk: Disk;
 }
 
 /**
@@ -20,8 +29,9 @@ export class ExactlyOnceOnDemand {
   #entries: readonly Entry[] = [];
   #modes: ReadonlyMap<string, boolean> | undefined;
   #whenNoTaskStops: ExactlyOnceDeps["whenNoTaskStops"];
-  /** By the path of the entry. A beginning outlasts a change of its entry. */
-  readonly #beginnings = new Map<string, Beginning>();
+  #hasConfig = false;
+  #beginnings: Beginnings | undefined;
+  #opening: Promise<Beginnings> | undefined;
   #loaded: ExactlyOnce | undefined;
 
   constructor(deps: OnDemandDeps) {
@@ -47,29 +57,28 @@ export class ExactlyOnceOnDemand {
     this.#whenNoTaskStops = whenNoTaskStops;
     this.#entries = entries;
     this.#modes = undefined;
-    for (const path of this.#beginnings.keys())
-      if (this.#modeOf(path) !== true) this.#beginnings.delete(path);
+    this.#beginnings?.follow();
+    // The entries of the last run may be gone, or no longer new. Then no task asks for their beginnings.
+    if (!this.#hasConfig && existsSync(this.#beginningsPath))
+      this.#openBeginnings().catch((error: unknown) =>
+        this.#deps.logger.warn({ reason: errorMessage(error) }, "new exactly-once entries cannot start"),
+      );
+    this.#hasConfig = true;
   }
 
-  /** Looks at the files of an entry that the checkpoints do not know. Rejects with the signal's reason. */
+  /** Looks at the files of an entry that the checkpoints do not know. Rejects with the signal's reason, or as {@link Beginnings.open}. */
   async noteBeginning(
     entry: FileEntry,
     deps: TailDeps,
     options: { readonly signal: AbortSignal },
   ): Promise<void> {
-    if (deps.checkpoints.wasApplied(entry.path) || this.#beginnings.has(entry.path)) return;
-    const { Beginning } = await import("./positions/beginning.ts");
-    const beginning = await Beginning.take(entry, deps, options);
-    if (this.#modeOf(entry.path) === true) this.#beginnings.set(entry.path, beginning);
+    if (deps.checkpoints.wasApplied(entry.path)) return;
+    await (await this.#openBeginnings()).note(entry, deps, options);
   }
 
   /** Call this after the merge. Undefined: the entry is not new. */
   enterBeginning(entry: FileEntry, deps: TailDeps): Beginning | undefined {
-    const beginning = this.#beginnings.get(entry.path);
-    this.#beginnings.delete(entry.path);
-    if (deps.checkpoints.wasApplied(entry.path)) return undefined;
-    beginning?.enter(entry, deps);
-    return beginning;
+    return this.#beginnings?.enter(entry, deps);
   }
 
   async load(): Promise<(entry: FileEntry, sender: Sender, start: StartOn) => TailTask> {
@@ -90,6 +99,27 @@ export class ExactlyOnceOnDemand {
   /** See {@link ExactlyOnce.close}. */
   async close(options: { readonly signal: AbortSignal }): Promise<void> {
     await this.#loaded?.close(options);
+    await Promise.allSettled([this.#opening]);
+    await this.#beginnings?.close();
+  }
+
+  get #beginningsPath(): string {
+    return join(this.#deps.checkpoints.folder, BEGINNINGS_FILE);
+  }
+
+  /** After a failure the next call tries again. */
+  #openBeginnings(): Promise<Beginnings> {
+    const isWanted = (path: string) => this.#modeOf(path) === true;
+    this.#opening ??= import("./positions/beginnings.ts")
+      .then(async ({ Beginnings }) => {
+        this.#beginnings = await Beginnings.open({ ...this.#deps, path: this.#beginningsPath, isWanted });
+        return this.#beginnings;
+      })
+      .catch((error: unknown) => {
+        this.#opening = undefined;
+        throw error;
+      });
+    return this.#opening;
   }
 
   #modeOf(entryPath: string): boolean | undefined {

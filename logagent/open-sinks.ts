@@ -1,5 +1,6 @@
 import { systemClock as clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
+import { nodeDisk as disk } from "../base/node-disk.ts";
 import { systemRandom as random } from "../base/random.ts";
 import type { AgentConfig } from "../conf/agent-config.ts";
 import { ExactlyOnceOnDemand, type OnDemandDeps } from "./exactly-once-on-demand.ts";
@@ -24,7 +25,7 @@ export function openExactlyOnce(
     const { openTransactions } = await import("./sink/transactions/open-transactions.ts");
     return (identity: string) => openTransactions(sinkOptionsOf(config), { host, identity });
   };
-  return new ExactlyOnceOnDemand({ ...deps, clock, random, loadSink });
+  return new ExactlyOnceOnDemand({ ...deps, clock, random, disk, loadSink });
 }
 
 /** What both sinks know of a topic. Trouble with transactions shows in the status of their tasks, and not in that of other entries. */

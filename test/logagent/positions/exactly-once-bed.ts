@@ -4,7 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pino } from "pino";
 import { type Clock, systemClock } from "../../../base/clock.ts";
-import { nodeDisk as disk } from "../../../base/node-disk.ts";
+import type { Disk } from "../../../base/disk.ts";
+import { nodeDisk } from "../../../base/node-disk.ts";
 import { systemRandom as random } from "../../../base/random.ts";
 import { agentConfigSchema } from "../../../conf/agent-config.ts";
 import { entrySchema, type FileEntry } from "../../../conf/collect-config.ts";
@@ -27,6 +28,14 @@ import { MemoryBroker } from "../sink/transactions/memory-log.ts";
 
 export const IDENTITY = "10.0.0.1";
 export type Agent = Awaited<ReturnType<ExactlyOnceBed["start"]>>;
+
+interface StartOptions {
+  /** The name of the data folder. */
+  readonly data?: string;
+  readonly drainMs?: number;
+  /** That of the data folder. */
+  readonly disk?: Disk;
+}
 
 /** The waits between sessions pass a hundred times as fast. */
 const hurriedClock: Clock = {
@@ -82,7 +91,10 @@ export class ExactlyOnceBed implements AsyncDisposable {
   }
 
   /** Starts an agent with one entry. It ships app.log exactly once, unless `fields` says otherwise. */
-  async start(fields: Partial<FileEntry> = {}, { data = "data", drainMs = 60_000 } = {}) {
+  async start(
+    fields: Partial<FileEntry> = {},
+    { data = "data", drainMs = 60_000, disk = nodeDisk }: StartOptions = {},
+  ) {
     const dataDir = join(this.folder, data);
     const config = agentConfigSchema.parse({ dataDir, allow: [this.path("**")], shutdown: { drainMs } });
     const logger = pino({ base: null }, { write: (line) => void this.logged.push(JSON.parse(line)) });
@@ -95,6 +107,7 @@ export class ExactlyOnceBed implements AsyncDisposable {
     const exactlyOnce = new ExactlyOnceOnDemand({
       ...deps,
       clock: hurriedClock,
+      disk,
       checkpoints,
       claims,
       isAlone: () => world.isAlone,
