@@ -74,10 +74,11 @@ function groupsOfSetting(setting: Setting, ofHost: readonly string[]): readonly 
   return setting.kind === "host groups" ? ofHost.filter((name) => name !== ALL) : [];
 }
 
-function warningsOf({ oldRefusals, conflicts, idleOff }: Verdict): readonly string[] {
+function warningsOf({ oldRefusals, conflicts, noLongerOnce, idleOff }: Verdict): readonly string[] {
   return [
     ...oldRefusals.map((reason) => `no change applies until this is mended: ${reason}`),
     ...conflicts.map(conflictText),
+    ...noLongerOnce.map((path) => `${shownValue(path)} is no longer shipped exactly once, so its lines may come twice`),
     ...idleOff.map(
       (path) => `${shownValue(path)} turns nothing off, because no group there has just this path`,
     ),
