@@ -28,7 +28,7 @@ const problemsOf = ({ supervisor }: Agent) => supervisor.statuses.flatMap(({ pro
 async function startCutOff(
   bed: ExactlyOnceBed,
   fields: Partial<FileEntry> = {},
-  disk = nodeDisk,
+  disk: Disk = nodeDisk,
 ): Promise<Agent> {
   bed.broker.hooks.fence = () => {
     throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "again" });
