@@ -78,7 +78,9 @@ function warningsOf({ oldRefusals, conflicts, noLongerOnce, idleOff }: Verdict):
   return [
     ...oldRefusals.map((reason) => `no change applies until this is mended: ${reason}`),
     ...conflicts.map(conflictText),
-    ...noLongerOnce.map((path) => `${shownValue(path)} is no longer shipped exactly once, so its lines may come twice`),
+    ...noLongerOnce.map(
+      (path) => `${shownValue(path)} is no longer shipped exactly once, so its lines may come twice`,
+    ),
     ...idleOff.map(
       (path) => `${shownValue(path)} turns nothing off, because no group there has just this path`,
     ),

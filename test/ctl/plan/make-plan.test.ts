@@ -1,10 +1,11 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the variables of a collect config
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { judgePut } from "../../../ctl/guards/judge-put.ts";
 import { VALUE_BYTES_MAX } from "../../../ctl/plan/check-changes.ts";
 import { chooseQuestions, DEFAULT_SAMPLE } from "../../../ctl/plan/choose-questions.ts";
 import { planText } from "../../../ctl/plan/plan-text.ts";
-import { alive, applied, entry, type Keys, old, planOf, writesOf } from "./planned-fleet.ts";
+import { alive, applied, entry, fleetOf, type Keys, old, planOf, writesOf } from "./planned-fleet.ts";
 
 const plan = (file: object, keys: Keys = {}, prune = false) => planOf(JSON.stringify(file), keys, prune);
 const ips = (count: number) => Array.from({ length: count }, (_, index) => `h${index}`);
@@ -277,6 +278,12 @@ suite("makePlan(): an entry that ships exactly once", () => {
     assert.deepEqual(warningsOf([entry("web")]), [warning]);
     assert.deepEqual(warningsOf([entry("web", { delivery: "at-least-once" })]), [warning]);
     assert.deepEqual(warningsOf([once], { a: { collect: [entry("web")] } }), [warning]);
+  });
+
+  test("gets one from a put too", () => {
+    const value = Buffer.from(JSON.stringify([entry("web")]));
+    const { warnings } = judgePut({ setting: { kind: "group list", group: "web" }, value }, fleetOf(keys));
+    assert.match(warnings.join(), /"\/var\/log\/web.log" is no longer shipped exactly once/);
   });
 
   test("gets none when it changes otherwise, moves to another list, or goes", () => {
