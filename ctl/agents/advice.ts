@@ -56,6 +56,11 @@ const ADVICE: readonly Row[] = [
   [/^Cannot read its status/, "critical", "use a logctl as new as the agent"],
   [/^revision \d+ refused/, "critical", "correct the config and put it again: logctl put checks it first"],
   [
+    /^identity-awaited$/,
+    "warning",
+    "wait until that lease ends, and keep its identity: it says so if the holder lives",
+  ],
+  [
     /^identity-(conflict|contested)$|has the same identity/,
     "error",
     "if one of them has a new address, put a config under that; otherwise set ip: on one of them, and restart it",

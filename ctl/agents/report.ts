@@ -156,7 +156,12 @@ function folderReports(id: string, { hasSettings, status, rivals }: Folder, cont
   const contested = own.status?.details?.["identity-contested"];
   if (rivals.length === 0 && contested === undefined) return [own];
   const duplicates = rivals.map((kv) => agentReport({ id, hasSettings, kv, state: "duplicate" }, context));
-  const shared = duplicates.map(({ status: other }) => sharedIdentity(other));
+  // A holder that has not noticed its rival may be that rival's dead former self.
+  const shared = duplicates
+    .filter(
+      ({ status: other }) => contested !== undefined || other?.flags.includes("identity-awaited") !== true,
+    )
+    .map(({ status: other }) => sharedIdentity(other));
   const problems = [...shared, ...own.problems];
   // The rival keys say more than the holder's own flag, and are newer.
   const others = own.findings.filter(({ problem }) => problem !== contested);

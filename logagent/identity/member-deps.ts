@@ -19,7 +19,7 @@ export interface MemberDeps {
   };
   readonly store: Pick<
     StoreClient,
-    "get" | "range" | "txn" | "watch" | "leaseGrant" | "leaseKeepAlive" | "leaseRevoke"
+    "get" | "range" | "txn" | "watch" | "leaseGrant" | "leaseKeepAlive" | "leaseRevoke" | "leaseTimeToLive"
   >;
   readonly machine: Machine;
   readonly supervisor: Pick<Supervisor, "apply" | "stopAll" | "renewIds" | "settled">;

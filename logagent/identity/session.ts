@@ -73,7 +73,12 @@ export class Session {
 
   get conditions(): readonly Condition[] {
     const conditions: Condition[] = [];
-    if (this.#hasRivals && !this.status.hasConflict)
+    if (this.status.isKeyTaken && !this.status.hasConflict)
+      conditions.push({
+        flag: "identity-awaited",
+        detail: `The status key of ${this.ip} is still held, perhaps by a run that was killed`,
+      });
+    if (this.#hasRivals && !this.status.isKeyTaken)
       conditions.push({ flag: "identity-contested", detail: `Another agent also goes by ${this.ip}` });
     if (this.config.state.isDeniedGroups)
       conditions.push({ flag: "groups-not-readable", detail: "Its login may not read the keys of groups" });

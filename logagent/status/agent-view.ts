@@ -26,6 +26,7 @@ export interface Condition {
     | "folder-lock-weak"
     | "groups-not-readable"
     | "http-not-served"
+    | "identity-awaited"
     | "identity-not-written"
     | "identity-contested"
     | "own-config-unused"

@@ -3,10 +3,16 @@ import { type AgentInstance, agentStatusSchema } from "../../conf/agent-status.t
 import type { StoreClient } from "../../store/client/client.ts";
 import type { Operation, Transaction } from "../../store/client/operations.ts";
 
-export type ClaimResult =
-  | { readonly kind: "written" }
-  /** Another lease holds the key; `holder` is what its status says of it, where it can be read. */
-  | { readonly kind: "taken"; readonly lease: bigint; readonly holder: AgentInstance | undefined };
+/** Another lease holds the key. */
+export interface TakenKey {
+  readonly kind: "taken";
+  readonly lease: bigint;
+  readonly modRevision: number;
+  /** What its status says of it, where it can be read. */
+  readonly holder: AgentInstance | undefined;
+}
+
+export type ClaimResult = { readonly kind: "written" } | TakenKey;
 
 /** Rounds of one claim: the key may vanish or change between two transactions. */
 const ROUNDS_MAX = 5;
@@ -44,7 +50,12 @@ export async function claimStatusKey(
     const [response] = responses;
     const found = response?.kind === "range" ? response.kvs[0] : undefined;
     if (found !== undefined && found.lease !== lease && !wasOurs(found.lease)) {
-      return { kind: "taken", lease: found.lease, holder: holderIn(found.value) };
+      return {
+        kind: "taken",
+        lease: found.lease,
+        modRevision: found.modRevision,
+        holder: holderIn(found.value),
+      };
     }
     transaction = {
       compare:

@@ -10,16 +10,17 @@ import type { StoreClient } from "../../store/client/client.ts";
 import { ignoreRefusal } from "../../store/client/client-error.ts";
 import type { LeaseKeeper } from "../../store/client/lease-keeper.ts";
 import { encodeStatus } from "./build-status.ts";
+import { KeyHolder } from "./key-holder.ts";
 import { LineRate } from "./line-rate.ts";
 import { notableFigures } from "./notable-figures.ts";
 import type { PreviousLease } from "./previous-lease.ts";
 import { RivalKey } from "./rival-key.ts";
-import { type ClaimResult, claimStatusKey } from "./status-key.ts";
+import { claimStatusKey } from "./status-key.ts";
 import { WishedTurns } from "./wished-turns.ts";
 import { WriteBudget } from "./write-budget.ts";
 
 export interface StatusWriterDeps {
-  readonly client: Pick<StoreClient, "txn" | "leaseRevoke">;
+  readonly client: Pick<StoreClient, "txn" | "leaseRevoke" | "leaseTimeToLive">;
   readonly lease: Pick<LeaseKeeper, "held" | "id" | "reportLost">;
   readonly previousLease: Pick<PreviousLease, "read" | "write" | "wasOurs">;
   readonly key: string;
@@ -77,7 +78,7 @@ interface Written {
 export class StatusWriter {
   readonly #deps: StatusWriterDeps;
   #written: Written | undefined;
-  #conflict = false;
+  readonly #holder: KeyHolder;
   /** How often the store was reached anew. */
   #connections = 0;
   #previous: bigint | undefined;
@@ -103,17 +104,23 @@ export class StatusWriter {
     this.#deps = deps;
     this.#loop = new Wakeable(deps.clock);
     this.#turns = new WishedTurns(deps.random);
+    this.#holder = new KeyHolder(deps);
     this.#rival = new RivalKey({ client: deps.client, statusKey: deps.key, clock: deps.clock });
   }
 
-  /** Another agent holds the key of our identity. */
+  /** Another agent holds the key of our identity, and has shown that it lives. */
   get hasConflict(): boolean {
-    return this.#conflict;
+    return this.#holder.kind === "alive";
+  }
+
+  /** Another lease holds the key of our identity. Its agent may be dead. */
+  get isKeyTaken(): boolean {
+    return this.#holder.kind !== "none";
   }
 
   /** Its last write of the key has succeeded, under the lease that it holds now. */
   get holdsKey(): boolean {
-    return !this.#conflict && this.#written !== undefined && this.#written.lease === this.#deps.lease.id;
+    return !this.isKeyTaken && this.#written !== undefined && this.#written.lease === this.#deps.lease.id;
   }
 
   /** The config or the lease changed: looks after `delayMs`. A further change may bring that time forward, and never puts it off. */
@@ -224,9 +231,9 @@ export class StatusWriter {
     if (lease !== this.#noted) await previousLease.write(lease, key);
     this.#noted = lease;
     const wasOurs = (other: bigint) => previousLease.wasOurs(other);
-    const isHeld = this.#written?.lease === lease && !this.#conflict;
+    const isHeld = this.#written?.lease === lease && !this.isKeyTaken;
     const result = await claimStatusKey(client, { key, value, lease, isHeld, wasOurs, signal });
-    this.#noteConflict(result);
+    await this.#holder.note(result, { wasHeld: isHeld, signal });
     this.#troubled = false;
     if (result.kind === "written") await this.#rival.remove({ signal });
     else await this.#rival.show(build, { lease, signal });
@@ -248,18 +255,6 @@ export class StatusWriter {
     if (this.#previous === undefined || this.#previous === lease) return;
     await this.#deps.client.leaseRevoke(this.#previous, { signal }).catch(ignoreRefusal);
     this.#previous = undefined;
-  }
-
-  #noteConflict(result: ClaimResult): void {
-    const { key, log } = this.#deps;
-    const isTaken = result.kind === "taken";
-    if (isTaken && !this.#conflict) {
-      const otherLease = result.lease.toString(16);
-      const message = "another agent has the same identity, set ip: on one of them";
-      log.error({ key, otherLease, otherInstance: result.holder }, message);
-    }
-    if (!isTaken && this.#conflict) log.info({ key }, "the identity is this agent's alone again");
-    this.#conflict = isTaken;
   }
 
   #trouble(error: unknown): void {

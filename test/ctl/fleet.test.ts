@@ -145,6 +145,22 @@ suite("fleetReport()", () => {
     assert.equal(only([kv("/logagent/a/status", older, 20)]).ageMs, undefined);
   });
 
+  test("a second agent that may wait for its former self gets no advice to change its identity", () => {
+    const list = fleetReport(
+      "/logagent",
+      [
+        kv("/logagent/a/status", status({ applied: 7 }), 20),
+        kv("/logagent/a/status/b2", status({ applied: 7 }, { flags: ["identity-awaited"] }), 21),
+      ],
+      NOW_MS,
+    );
+    assert.deepEqual(
+      list.map(({ problems }) => problems),
+      [[], ["identity-awaited"]],
+    );
+    assert.doesNotMatch(JSON.stringify(list), /set ip:/);
+  });
+
   test("a second agent with the same identity is a row, and a problem of the first", () => {
     const instance = { id: "b2", host: "web-2", pid: 9 };
     const list = fleetReport(

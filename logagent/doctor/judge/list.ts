@@ -135,6 +135,16 @@ export function judgeIdentity(facts: IdentityFacts, context: Context): readonly 
     return [skipped(`the agent with the identity ${ip} may be the one that cannot be seen`), ...doubts];
   const own = claimants.find((claimant) => isOwn(claimant, facts, subject));
   const others = claimants.filter((claimant) => claimant !== own);
+  // In a container the former run has the same process id, so either claimant may count as our own.
+  const isWaiting = (one: Claimant) =>
+    isOwn(one, facts, subject) && one.status?.flags.includes("identity-awaited") === true;
+  if (others.length === 1 && claimants.some(isWaiting)) {
+    const advice = "Keep the identity, and run the doctor again when that lease has ended.";
+    return [
+      warning(`the status key of ${ip} is still held, perhaps by a run that was killed`, { advice }),
+      ...doubts,
+    ];
+  }
   if (others.length > 0) {
     const names = others.map(({ status }) =>
       status?.instance ? `process ${status.instance.pid} on ${status.instance.host}` : "one without a name",

@@ -15,7 +15,16 @@ const NO_ANSWER = new ClientError("DeadlineExceeded", "no answer in time", { det
 
 type Store = Pick<
   StoreClient,
-  "get" | "range" | "put" | "delete" | "txn" | "watch" | "leaseGrant" | "leaseKeepAlive" | "leaseRevoke"
+  | "get"
+  | "range"
+  | "put"
+  | "delete"
+  | "txn"
+  | "watch"
+  | "leaseGrant"
+  | "leaseKeepAlive"
+  | "leaseRevoke"
+  | "leaseTimeToLive"
 >;
 
 export interface LinkParts {
@@ -91,6 +100,12 @@ export class StoreLink implements Store {
     this.#call(options, (store) => {
       store.revoke(id);
       return {};
+    });
+
+  readonly leaseTimeToLive: Store["leaseTimeToLive"] = (id, options) =>
+    this.#call(options, (store) => {
+      const { leftSeconds = -1, ttlSeconds = 0 } = store.leases.get(id) ?? {};
+      return { id, ttlSeconds: Math.floor(leftSeconds), grantedTtlSeconds: ttlSeconds, keys: [] };
     });
 
   /** As the real client, it waits for a store, and goes on from the next revision in whichever store answers then. */

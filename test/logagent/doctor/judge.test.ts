@@ -6,12 +6,14 @@ import { letReadFile } from "../../../logagent/doctor/judge/access.ts";
 import { type AgentFacts, judgeAgent } from "../../../logagent/doctor/judge/agent.ts";
 import { connectionMend } from "../../../logagent/doctor/judge/connections.ts";
 import { type Finding, failed, ok } from "../../../logagent/doctor/judge/finding.ts";
+import { judgeIdentity } from "../../../logagent/doctor/judge/list.ts";
 import { judgeSyslog } from "../../../logagent/doctor/judge/messages.ts";
 import { reportJson, reportText } from "../../../logagent/doctor/judge/report.ts";
 import type { Subject } from "../../../logagent/doctor/judge/subject.ts";
 import { judgeCertificates, judgeClock } from "../../../logagent/doctor/judge/time.ts";
 import { judgeTopic } from "../../../logagent/doctor/judge/topics.ts";
 import { command } from "../../../logagent/doctor/judge/words.ts";
+import { statusOf } from "../../ctl/fleet-keys.ts";
 
 const DAY_MS = 86_400_000;
 const SUBJECT: Subject = {
@@ -189,4 +191,17 @@ test("reportText() orders the checks, folds many of a kind, and lets no text ste
     ok: false,
     counts: { ok: 11, failed: 1 },
   });
+});
+
+test("judgeIdentity() advises another identity only when the holder of the key has shown life", () => {
+  const context = { store: agentConfigSchema.parse({}).store, subject: SUBJECT };
+  const adviceAt = (flag: string) => {
+    const claimants = [
+      { status: statusOf(), hasOurLease: false },
+      { status: statusOf({ flags: [flag] }), hasOurLease: true },
+    ];
+    return judgeIdentity({ ip: "a", hostname: "web-1", doubts: [], claimants }, context)[0]?.advice ?? "";
+  };
+  assert.match(adviceAt("identity-awaited"), /^Keep the identity/);
+  assert.match(adviceAt("identity-conflict"), /another ip:/);
 });

@@ -11,7 +11,7 @@ import { LEASES_KEPT_MAX, PreviousLease } from "../../../logagent/status/previou
 import { StatusWriter } from "../../../logagent/status/status-writer.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import type { Compare, Transaction } from "../../../store/client/operations.ts";
-import type { TxnResult } from "../../../store/client/results.ts";
+import type { LeaseTimeToLiveResult, TxnResult } from "../../../store/client/results.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
 import { temporaryFolder } from "../../support/process.ts";
 import { recordedLog } from "../../support/recorded-log.ts";
@@ -20,6 +20,8 @@ import { APPLIED, agentView, taskStatus } from "./task-status.ts";
 
 const KEY = "/logagent/a/status";
 const MINUTE_MS = 60_000;
+const STILL_HELD = "warn the status key is still held, perhaps by a former run; waiting for its lease to end";
+const SAME_IDENTITY = "error another agent has the same identity, set ip: on one of them";
 
 /** A store of the status key, which counts what is written to it, and of the keys below it. */
 class OneKeyStore {
@@ -30,6 +32,9 @@ class OneKeyStore {
   failure: Error | undefined;
   /** Others write the key between any two transactions. */
   isContended = false;
+  /** The seconds that the lease of another holder has left. By default it is renewed all the time. */
+  leftSeconds = () => 30;
+  raftTerm = 1;
   #revision = 1;
 
   async txn({ compare = [], success = [], failure = [] }: Transaction): Promise<TxnResult> {
@@ -58,6 +63,11 @@ class OneKeyStore {
 
   async leaseRevoke(): Promise<never> {
     throw new ClientError("LeaseNotFound", "no such lease", { detail: "", retryable: false });
+  }
+
+  async leaseTimeToLive(id: bigint): Promise<LeaseTimeToLiveResult> {
+    const header = { clusterId: 1n, memberId: 1n, revision: this.#revision, raftTerm: this.raftTerm };
+    return { header, id, ttlSeconds: this.leftSeconds(), grantedTtlSeconds: 30, keys: [] };
   }
 
   put(value: string, lease: bigint): void {
@@ -179,7 +189,7 @@ suite("StatusWriter", () => {
     withWriter(
       async ({ clock, lease, messages }) => {
         await clock.advance(MINUTE_MS);
-        assert.deepEqual(messages(), ["error another agent has the same identity, set ip: on one of them"]);
+        assert.deepEqual(messages(), [STILL_HELD, SAME_IDENTITY]);
         assert.deepEqual(lease.noted, [0xan]);
         lease.id = 0xbn;
         await clock.advance(MINUTE_MS);
@@ -395,7 +405,7 @@ suite("StatusWriter", () => {
         assert.equal(store.puts, 0);
         assert.equal(store.kv?.lease, 0x9n);
         assert.equal(writer.hasConflict, true);
-        assert.deepEqual(messages(), ["error another agent has the same identity, set ip: on one of them"]);
+        assert.deepEqual(messages(), [STILL_HELD, SAME_IDENTITY]);
         store.remove();
         await clock.advance(10_000);
         assert.equal(store.kv?.lease, 0xan);
@@ -405,12 +415,42 @@ suite("StatusWriter", () => {
       { kv: { lease: 0x9n }, previous: 0x8n },
     ));
 
+  test("takes a holder whose lease runs out for no other agent, also when a new leader has renewed it", () =>
+    withWriter(
+      async ({ store, clock, writer, messages }) => {
+        for (const raftTerm of [1, 2]) {
+          const endMs = clock.monotonicMs() + 30_000;
+          store.raftTerm = raftTerm;
+          store.leftSeconds = () => Math.max(0, Math.floor((endMs - clock.monotonicMs()) / 1000));
+          await clock.advance(40_000);
+          assert.deepEqual([writer.isKeyTaken, writer.hasConflict, writer.holdsKey], [true, false, false]);
+        }
+        store.remove();
+        await clock.advance(10_000);
+        assert.deepEqual(messages(), [STILL_HELD, "info the identity is this agent's alone again"]);
+      },
+      { kv: { lease: 0x9n } },
+    ));
+
+  test("takes a holder that writes the key for another agent, before its lease is renewed", () =>
+    withWriter(
+      async ({ store, clock, messages }) => {
+        store.leftSeconds = () => 20;
+        store.put("{}", 0x9n);
+        assert.deepEqual(messages(), [STILL_HELD]);
+        await clock.advance(5_000);
+        assert.deepEqual(messages(), [STILL_HELD, SAME_IDENTITY]);
+      },
+      { kv: { lease: 0x9n } },
+    ));
+
   test("shows itself below the key that another agent holds, under its own lease, until it has the key", () =>
     withWriter(
       async ({ store, clock }) => {
         const rival = `${KEY}/00000000000000a1`;
         assert.deepEqual([...store.below.keys()], [rival]);
         assert.equal(store.below.get(rival)?.lease, 0xan);
+        await clock.advance(10_000);
         const status = JSON.parse(store.below.get(rival)?.value ?? "") as AgentStatus;
         assert.deepEqual(status.instance, { id: "00000000000000a1", host: "web-1", pid: 77 });
         assert.deepEqual(status.flags, ["identity-conflict"]);
