@@ -12,7 +12,7 @@ import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import type { MountTable } from "../disk/mount-table.ts";
 import { statOf } from "../disk/stat-of.ts";
-import { lastAtPathMs } from "../lanes/gap.ts";
+import { lastAtPathMs, wasAtPath } from "../lanes/gap.ts";
 import type { NamedFile } from "../lanes/sighting.ts";
 
 /** A copy is made right before its file is truncated. A large one takes this long at most. */
@@ -25,31 +25,25 @@ const FOLDER_BYTES_MAX = 8n * 1024n;
 export function mayHaveCopy(record: CheckpointRecord, { deps }: SourceContext): boolean {
   // `rotatelogs -n` has come round to its first name. The files beside it are separate logs.
   if (hasEndedInPlace(record) && isKnownLog(`${record.path}.1`, deps.checkpoints)) return false;
+  const recordsOf = ({ stats }: NamedFile) => deps.checkpoints.find(stats).filter(isDistinct);
   const isCandidate = (file: NamedFile) =>
-    mayBeCopyByTime(file.stats, record) && isUnexplained(file, record, deps.checkpoints);
+    mayBeCopyByTime(file.stats, record) &&
+    (isCompressedName(file.path) ||
+      recordsOf(file).every((known) => known !== record && isWrittenAgain(known, file.stats)));
   return hasNamesake(record, isCandidate, deps.scans.mounts) !== false;
 }
 
-/** Was a file with the name of a generation made since this time? Undefined: only a search can tell. */
+/** Was a file with the name of a generation made since this time? A renamed log does not count. Undefined: only a search can tell. */
 export function isCopiedSince(
   record: CheckpointRecord,
   sinceMs: number,
   { deps }: SourceContext,
 ): boolean | undefined {
-  const isFresh = (file: NamedFile) =>
-    Math.ceil(copiedAtMs(file.stats)) >= sinceMs && isUnexplained(file, record, deps.checkpoints);
+  const isFresh = ({ stats }: NamedFile) =>
+    Math.ceil(copiedAtMs(stats)) >= sinceMs &&
+    stats.ino !== record.ino &&
+    !deps.checkpoints.find(stats).some(wasAtPath);
   return hasNamesake(record, isFresh, deps.scans.mounts);
-}
-
-/** False: a record says whose bytes the file has. */
-function isUnexplained(
-  { path, stats }: NamedFile,
-  record: CheckpointRecord,
-  checkpoints: CheckpointStore,
-): boolean {
-  if (isCompressedName(path)) return true;
-  const known = checkpoints.find(stats).filter(isDistinct);
-  return known.every((other) => other !== record && isWrittenAgain(other, stats));
 }
 
 /** Tests the files that are named like generations of the record's path. Undefined: a folder is too large, or its names change. */

@@ -1,10 +1,11 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the variables of a collect config
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { judgePut } from "../../../ctl/guards/judge-put.ts";
 import { VALUE_BYTES_MAX } from "../../../ctl/plan/check-changes.ts";
 import { chooseQuestions, DEFAULT_SAMPLE } from "../../../ctl/plan/choose-questions.ts";
 import { planText } from "../../../ctl/plan/plan-text.ts";
-import { alive, applied, entry, type Keys, old, planOf, writesOf } from "./planned-fleet.ts";
+import { alive, applied, entry, fleetOf, type Keys, old, planOf, writesOf } from "./planned-fleet.ts";
 
 const plan = (file: object, keys: Keys = {}, prune = false) => planOf(JSON.stringify(file), keys, prune);
 const ips = (count: number) => Array.from({ length: count }, (_, index) => `h${index}`);
@@ -262,5 +263,32 @@ suite("chooseQuestions()", () => {
       [50, 50, 20],
     );
     assert.equal(chooseQuestions(affected, { hostsPerEntry: 1, hostsMax: 2 }).byHost.size, 2);
+  });
+});
+
+suite("makePlan(): an entry that ships exactly once", () => {
+  const once = entry("web", { delivery: "exactly-once" });
+  const keys = { "groups/web/collect_config": [once, entry("db")], "a/groups": ["web"], ...alive("a") };
+  const warningsOf = (collect: readonly object[], hosts = {}) =>
+    plan({ groups: { web: { members: ["a"], collect } }, hosts }, keys).warnings;
+
+  test("gets a warning when it loses that, also to an entry of the host's own list", () => {
+    const warning =
+      '1 host (a) would no longer ship "/var/log/web.log" exactly once, so its lines may come twice. To prevent that, keep "delivery: exactly-once"';
+    assert.deepEqual(warningsOf([entry("web")]), [warning]);
+    assert.deepEqual(warningsOf([entry("web", { delivery: "at-least-once" })]), [warning]);
+    assert.deepEqual(warningsOf([once], { a: { collect: [entry("web")] } }), [warning]);
+  });
+
+  test("gets one from a put too", () => {
+    const value = Buffer.from(JSON.stringify([entry("web")]));
+    const { warnings } = judgePut({ setting: { kind: "group list", group: "web" }, value }, fleetOf(keys));
+    assert.match(warnings.join(), /"\/var\/log\/web.log" is no longer shipped exactly once/);
+  });
+
+  test("gets none when it changes otherwise, moves to another list, or goes", () => {
+    assert.deepEqual(warningsOf([{ ...once, topic: "other" }]), []);
+    assert.deepEqual(warningsOf([entry("db")], { a: { collect: [once] } }), []);
+    assert.deepEqual(warningsOf([entry("db")]), []);
   });
 });
