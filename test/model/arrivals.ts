@@ -1,6 +1,7 @@
 import type { CheckpointRecord } from "../../logagent/checkpoint/record.ts";
 import { hold } from "../support/violation.ts";
 import type { Content } from "./content.ts";
+import { isStrangerInItsPlace } from "./exceptions.ts";
 import type { Facts } from "./facts.ts";
 import type { Parcel, SinkWatcher } from "./model-sink.ts";
 
@@ -51,7 +52,10 @@ export class Arrivals implements SinkWatcher {
     hold("nothing durable is sent again", from >= durable, () => `${where}, but ${durable} is durable`);
     const isClockSteady = !plan.ops.some(({ kind }) => kind === "jump clock");
     const holders = ids.sent(file.id, from, bytes, { contents: world.contents, isClockSteady });
-    const isOwed = (one: Content) => one.isLog || (one.isSibling && this.#facts.matches(one.lane));
+    const isOwed = (one: Content) =>
+      one.isLog ||
+      (one.isSibling && this.#facts.matches(one.lane)) ||
+      isStrangerInItsPlace(one, file.id, this.#facts);
     hold(
       "only the entry's logs are sent",
       holders.some(isOwed),

@@ -37,6 +37,16 @@ export function mayBeStranger(content: Content, { plan, ids }: Facts): boolean {
   return !plan.hasBirthTimes && content.missed && content.hasMoved && !ids.hasOwnId(content);
 }
 
+/** Without births, a stranger's file may get the number of a log and begin with all that was seen of it. */
+export function isStrangerInItsPlace(content: Content, id: string, { plan, ids }: Facts): boolean {
+  return !plan.hasBirthTimes && content.isSibling && ids.isMintedBefore(id, content);
+}
+
+/** A file that has another identity, and also a name that is not its log's, is known by nothing. */
+export function isRenumberedAndMoved({ isOdd, inode }: Content): boolean {
+  return isOdd && inode.formerIno !== undefined;
+}
+
 /** A compressed copy is read under the id of the file or of its plain copy. The other one is reported as gone. */
 export function isAboutPackedCopy(id: string, { ids, world }: Facts): boolean {
   return ids.ownersOf(id, world.contents).some(({ isCopy, packedAt }) => isCopy && packedAt !== undefined);

@@ -2,6 +2,7 @@ import { dirname } from "node:path";
 import type { CheckpointRecord } from "../../logagent/checkpoint/record.ts";
 import { KNOWN_BYTES_MIN } from "../../logagent/source/copies/made-of.ts";
 import type { Content } from "./content.ts";
+import { isRenumberedAndMoved } from "./exceptions.ts";
 import type { Facts } from "./facts.ts";
 
 /**
@@ -22,8 +23,7 @@ function isFindable(content: Content, facts: Facts, records: readonly Checkpoint
   if (content.packedAt !== undefined) return isFindablePacked(content, content.packedAt, facts, records);
   const paths = [...content.inode.paths];
   if (facts.hasMatch(content)) return true;
-  // It has another identity, and a name that is not its log's.
-  if (content.inode.formerIno !== undefined && content.isOdd) return false;
+  if (isRenumberedAndMoved(content)) return false;
   if (paths.some((path) => isUnseenRotated(content, path, facts, records))) return true;
   const about = records.filter((record) => facts.isAbout(record, content));
   return paths.map(dirname).some((folder) =>

@@ -1,6 +1,6 @@
 import { hold } from "../support/violation.ts";
 import type { Content } from "./content.ts";
-import { looksCopiedOver } from "./exceptions.ts";
+import { isRenumberedAndMoved, looksCopiedOver } from "./exceptions.ts";
 import type { Inode } from "./inode.ts";
 
 interface Sent {
@@ -63,11 +63,10 @@ export class IdBook {
     const mayComeAgain =
       content?.packedAt !== undefined &&
       (!isClockSteady || content.isCopy || (content.isLate && hasPackedTwin));
-    // A file that has another identity, and also a name that is not its log's, is known by nothing.
     // Without births, a file that was reported as gone and comes back looks like a new file with the same bytes.
     const isUnknowable =
-      content?.isOdd === true &&
-      (content.inode.formerIno !== undefined || (content.inode.birthNs === 0n && content.missed));
+      content !== undefined &&
+      (isRenumberedAndMoved(content) || (content.isOdd && content.inode.birthNs === 0n && content.missed));
     if (
       content !== undefined &&
       facts.contents.length === 1 &&
@@ -108,6 +107,12 @@ export class IdBook {
       if (facts?.inode === content.inode && facts.mintedFor.number <= content.number) return true;
     }
     return false;
+  }
+
+  /** Was the id minted for an earlier file with the number and the birth of this content's file? */
+  isMintedBefore(id: string, { inode }: Content): boolean {
+    const minted = this.#ids.get(id)?.inode;
+    return minted !== undefined && minted !== inode && isSameFile(minted, inode);
   }
 
   /** The id under which this content was sent, if that is clear. */

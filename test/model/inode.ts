@@ -9,6 +9,8 @@ export interface Inode {
   formerIno?: bigint;
   /** It has left a path of the entry, and was renamed to one again. */
   wasMovedBack?: boolean;
+  /** It has had two names. */
+  wasLinked?: boolean;
   mtimeNs: bigint;
   ctimeNs: bigint;
   content: Content;

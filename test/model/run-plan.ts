@@ -1,6 +1,6 @@
+import { inOwnFolder } from "./own-folder.ts";
 import type { Plan } from "./plan.ts";
 import { Sequence } from "./sequence.ts";
-import { inOwnFolder } from "./own-folder.ts";
 
 /** What a sequence came to. */
 export interface Outcome {

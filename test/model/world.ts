@@ -190,6 +190,7 @@ export class World {
     this.#namesChanged(to);
     inode.paths.add(to);
     inode.ctimeNs = this.#nowNs();
+    inode.wasLinked = true;
     inode.content.isOdd = true;
   }
 

@@ -63,7 +63,10 @@ export function matchesRecord({ stats, digest }: Copy, record: CheckpointRecord)
   const isCut = record.cutBy !== undefined;
   const isInTime = isCut
     ? mayBeCopyByTime(stats, record)
-    : timesFitRecord(stats, record, { hasMore: (digest?.size ?? 0) > record.seen, mayBeCopy: !wasAtPath(record) });
+    : timesFitRecord(stats, record, {
+        hasMore: (digest?.size ?? 0) > record.seen,
+        mayBeCopy: !wasAtPath(record),
+      });
   // Little can be compared of a short content, or of a shorter copy. Then the copy has to be younger than the record.
   const mayBeShorter = isCut && copiedAtMs(stats) >= (record.foundAtMs ?? 0) - KERNEL_TICK_MS;
   if (isCut && !mayBeShorter && record.fingerprint.length < KNOWN_BYTES_MIN) return false;

@@ -1,7 +1,14 @@
 import { dirname, join } from "node:path";
 import { isCompressedName, namesBefore, uncompressedPath } from "../../../base/generation-name.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
-import { hasEndedInPlace, isDone, isParted, isUnjudged, lastingKeyOf } from "../../checkpoint/record.ts";
+import {
+  hasEndedInPlace,
+  isDistinct,
+  isDone,
+  isParted,
+  isUnjudged,
+  lastingKeyOf,
+} from "../../checkpoint/record.ts";
 import { hasTimeOf } from "../compressed/packed-times.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Whereabouts } from "../copies/made-of.ts";
@@ -197,7 +204,10 @@ export class Relatives {
       isCompressedName(file.path) &&
       this.origins
         .orphansAt(lane)
-        .some((record) => record.seen === 0 && (isBornSince(file, lastAtPathMs(record)) || hasTimeOf(file.stats, record)))
+        .some(
+          (record) =>
+            record.seen === 0 && (isBornSince(file, lastAtPathMs(record)) || hasTimeOf(file.stats, record)),
+        )
     );
   }
 
@@ -239,14 +249,14 @@ export class Relatives {
     return live === undefined && next?.records.filter(wasAtPath).some(isLater) === true;
   }
 
-  /** `cp app.log app.log.1` writes into the file of the last copy. */
+  /** `cp app.log app.log.1` writes into the file of the last copy. Without births a copy may also get the number of an empty file. */
   #isCopiedOver(sighting: Sighting | undefined): boolean {
     const { record, place } = sighting ?? {};
     return (
       record !== undefined &&
       place?.kind === "moved" &&
       this.parts.places.get(record)?.kind === "moved" &&
-      isWrittenAgain(record, place.stats)
+      (isWrittenAgain(record, place.stats) || !isDistinct(record))
     );
   }
 

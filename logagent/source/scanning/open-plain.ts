@@ -130,7 +130,11 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
  * So this returns whether a copy was made since. Undefined: nothing tells.
  */
 function noteFirstBytes(
-  { glance, record, checkedMtimeMs }: Pick<Recognized, "glance" | "record"> & { readonly checkedMtimeMs: number },
+  {
+    glance,
+    record,
+    checkedMtimeMs,
+  }: Pick<Recognized, "glance" | "record"> & { readonly checkedMtimeMs: number },
   context: SourceContext,
 ): boolean | undefined {
   if (record.fingerprint.length === 0)
@@ -161,7 +165,10 @@ function holdOrWait(
   if (hasTurn && !hasLaneChanged && !held.isInFlight(record)) {
     const isStill =
       trustsStamp && isCompared && record.fingerprint.length > 0 && sameStamp(stats, file.stats);
-    held.hold(generation, record, { glance, isStill }).doubtedSize = isCompared ? 0 : sizeSeen;
+    const tailed = held.hold(generation, record, { glance, isStill });
+    // The record knows better if the file was truncated between its stat and the read of its head.
+    if (isCompared) tailed.size = Math.min(tailed.size, record.seen);
+    else tailed.doubtedSize = sizeSeen;
     return "open";
   }
   if (isCompared) noteWaiting(glance, record, checkpoints);

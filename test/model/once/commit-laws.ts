@@ -1,8 +1,16 @@
 import type { CheckpointRecord } from "../../../logagent/checkpoint/record.ts";
 import { hold } from "../../support/violation.ts";
 import type { Arrivals } from "../arrivals.ts";
+import { isRenumberedAndMoved } from "../exceptions.ts";
 import type { Facts } from "../facts.ts";
-import { isCopyInDisguise, isCopyOfVanished, isCopyUnread, timesWritten } from "./exceptions.ts";
+import {
+  isCopyInDisguise,
+  isCopyOfOtherName,
+  isCopyOfVanished,
+  isCopyUnread,
+  isPackedAcrossJump,
+  timesWritten,
+} from "./exceptions.ts";
 import type { LogJudge } from "./model-log.ts";
 import type { Lines, Transaction } from "./model-producer.ts";
 
@@ -10,6 +18,7 @@ type Positions = ReadonlyMap<string, Buffer>;
 
 interface Commit {
   readonly id: string;
+  readonly path: string;
   readonly from: number;
   readonly to: number;
   readonly bytes: Buffer;
@@ -52,7 +61,7 @@ export class CommitLaws implements LogJudge {
   #checkCommit(parcels: readonly Lines[], positions: Positions): void {
     const { ids, world } = this.#facts;
     for (const { file, from, to, bytes } of parcels)
-      this.#enter({ id: file.id, from, to, bytes, isUnproven: false });
+      this.#enter({ id: file.id, path: file.path, from, to, bytes, isUnproven: false });
     const offsets = this.#offsets(positions);
     for (const [id, to] of new Map(parcels.map(({ file, to }) => [file.id, to])))
       hold(
@@ -119,6 +128,12 @@ export class CommitLaws implements LogJudge {
       const isExcused =
         isCopyUnread(holders) ||
         isCopyInDisguise(holders) ||
+        isPackedAcrossJump(holders, this.#facts) ||
+        isCopyOfOtherName(
+          holders,
+          [commit, ...before].map(({ path }) => path),
+        ) ||
+        holders.some(isRenumberedAndMoved) ||
         (isCutUnknown && isCopyOfVanished(holders, this.#facts));
       hold("a reader sees each line once", before.length < timesWritten(holders, end) || isExcused, told);
     }

@@ -31,3 +31,17 @@ export function isCopyInDisguise(holders: readonly Content[]): boolean {
     holders.some(({ isCopy, inode }) => !isCopy && inode.birthNs > copy.inode.birthNs);
   return holders.some((one) => one.isCopy && (one.inode.wasMovedBack === true || isOlder(one)));
 }
+
+/** Only times tell a compressed file from one with the same beginning. They say nothing if the clock went back. */
+export function isPackedAcrossJump(holders: readonly Content[], { plan }: Facts): boolean {
+  return (
+    holders.some(({ packedAt }) => packedAt !== undefined) &&
+    plan.ops.some(({ kind }) => kind === "jump clock")
+  );
+}
+
+/** A file with two names is shipped under one of them. A copy that is named after the other looks like a generation of that log. */
+export function isCopyOfOtherName(holders: readonly Content[], paths: readonly string[]): boolean {
+  const isLinked = ({ isCopy, inode }: Content) => !isCopy && inode.wasLinked === true;
+  return holders.some(({ isCopy }) => isCopy) && holders.some(isLinked) && new Set(paths).size > 1;
+}

@@ -95,7 +95,8 @@ export class Agents {
     const records = [...(this.life?.checkpoints.records() ?? [])];
     const told = new Map(records.map((record) => [record.id, textOf(record)]));
     for (const id of new Set([...this.#told.keys(), ...told.keys()]))
-      if (told.get(id) !== this.#told.get(id)) this.#options.history.push(`    ${id} ${told.get(id) ?? "is gone"}`);
+      if (told.get(id) !== this.#told.get(id))
+        this.#options.history.push(`    ${id} ${told.get(id) ?? "is gone"}`);
     this.#told = told;
   }
 

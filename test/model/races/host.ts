@@ -118,7 +118,9 @@ export class Host {
     yield this.#call(`create ${path}`, () => world.create(path));
     for (const part of [bytes.subarray(0, half), bytes.subarray(half)])
       if (part.byteLength > 0)
-        yield this.#call(`write ${part.byteLength} bytes to it`, () => world.append(this.#fileAt(path), part));
+        yield this.#call(`write ${part.byteLength} bytes to it`, () =>
+          world.append(this.#fileAt(path), part),
+        );
     world.closeWriter(this.#fileAt(path));
   }
 

@@ -54,7 +54,13 @@ export class Race {
     const log = new ModelLog(this.reader, random);
     const rotations = 1 + Math.floor(random.next() * ROTATIONS_MAX);
     const onLine = (line: string) => this.reader.wrote(line);
-    const ofHost = { path: world.path(LOG), rotation, rotations, onLine, random: seededRandom(Number(random.uint64() >> 32n)) };
+    const ofHost = {
+      path: world.path(LOG),
+      rotation,
+      rotations,
+      onLine,
+      random: seededRandom(Number(random.uint64() >> 32n)),
+    };
     this.#host = new Host({ world, ...ofHost }).calls();
     this.#agents = new Agents({ world, log, glob, isWide, clock, random, history, calls: () => this.#calls });
     this.#world = world;
@@ -128,7 +134,17 @@ export class Race {
   /** The host goes on. In the agent's next turn, a commit, a look or a kill may come. */
   #holdUp(): void {
     this.#agents.tellRecords();
-    this.history.push(`  held up${process.env.WHERE ? new Error().stack?.split("\n").slice(6, 13).map((l) => l.trim().split(" ")[1]).join(" < ") : ""}`);
+    this.history.push(
+      `  held up${
+        process.env.WHERE
+          ? new Error().stack
+              ?.split("\n")
+              .slice(6, 13)
+              .map((l) => l.trim().split(" ")[1])
+              .join(" < ")
+          : ""
+      }`,
+    );
     for (let left = 1 + Math.floor(this.#random.next() * HOST_CALLS_MAX); left > 0; left -= 1)
       this.#callHost();
     const [commits, looks, dies] = [this.#chance(0.5), this.#chance(0.5), this.#chance(this.#faultChance)];
