@@ -10,6 +10,8 @@ export type LifeEvent =
   | { readonly kind: "in use" }
   /** Its file is deleted, and nothing is left to ship. */
   | { readonly kind: "deleted" }
+  /** No search finds its file, and its rest is written off. */
+  | { readonly kind: "missed" }
   /** Its file has another content. This one may live on in a copy. */
   | { readonly kind: "cut"; readonly reason: LossReason }
   /** A plain file has it: the old one, or a copy. */
@@ -27,7 +29,15 @@ export type LifeEvent =
 type Life = {
   -readonly [Field in keyof Pick<
     CheckpointRecord,
-    "isResting" | "mayComeRound" | "isGone" | "cutBy" | "packedAs" | "leftAtMs" | "seenAtMs" | "writtenAtMs"
+    | "isResting"
+    | "mayComeRound"
+    | "isGone"
+    | "isMissing"
+    | "cutBy"
+    | "packedAs"
+    | "leftAtMs"
+    | "seenAtMs"
+    | "writtenAtMs"
   >]: CheckpointRecord[Field];
 };
 
@@ -42,10 +52,16 @@ export function applyEvent(life: Life, event: LifeEvent): boolean {
       return [set(life, "isResting", undefined), set(life, "mayComeRound", undefined)].includes(true);
     case "deleted":
       return [set(life, "isResting", true), set(life, "isGone", true)].includes(true);
+    case "missed":
+      return [applyEvent(life, { kind: "deleted" }), set(life, "isMissing", true)].includes(true);
     case "cut":
       return set(life, "cutBy", event.reason);
     case "found":
-      return [set(life, "cutBy", undefined), set(life, "isGone", undefined)].includes(true);
+      return [
+        set(life, "cutBy", undefined),
+        set(life, "isGone", undefined),
+        set(life, "isMissing", undefined),
+      ].includes(true);
     case "compressed":
       return set(life, "packedAs", event.into);
     case "gap opened":

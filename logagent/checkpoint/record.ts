@@ -68,6 +68,8 @@ export interface CheckpointRecord extends FileIdentity {
   readonly isResting?: boolean;
   /** An agent has seen the file deleted. A similar file at its path is another file. */
   readonly isGone?: boolean;
+  /** It counts as deleted only because no search found it. It may have been moved far away, and may come back. */
+  readonly isMissing?: boolean;
   /** An agent crashed while it held the file, and none has held it since. More bytes may have been sent than the record says. */
   isUnsure?: boolean;
   /** The file was already compressed when it was first seen. Offsets and sizes refer to the unpacked content. */

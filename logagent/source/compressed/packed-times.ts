@@ -29,7 +29,7 @@ export function mayBeGrowing(packed: PackedTimes, wallMs: number): boolean {
 }
 
 /** Did the compressor preserve the modification time of the original? If not, it is the time of the compression. */
-function keepsMtime({ birthtimeNs, mtimeNs }: PackedTimes): boolean {
+export function keepsMtime({ birthtimeNs, mtimeNs }: PackedTimes): boolean {
   return mtimeNs < birthtimeNs;
 }
 

@@ -14,6 +14,8 @@ export const SEARCH_MS = 10_000;
 export class ScanTiming {
   nextMs = 0;
   nextSearchMs = 0;
+  /** How many have begun. */
+  scans = 0;
   #endedAtMs = 0;
   #restMs = 0;
   #leftOutMs = 0;

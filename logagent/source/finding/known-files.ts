@@ -22,7 +22,7 @@ export function sightMatch(key: string, { paths, stats }: Present, { lanes, cont
   const place: Place = paths.includes(lane)
     ? { kind: "live", path: lane, stats }
     : { kind: "moved", path: first, stats };
-  return { key, lane, record, place, isMatched: true, isBlank: record?.fingerprint.length === 0 };
+  return { key, lane, record, place, isMatched: true };
 }
 
 /** Finds where the content of each record is, and adds a sighting for those that are neither open nor matched. */

@@ -30,7 +30,7 @@ import type { Findings, IsInGap, PathFacts, Relative } from "./findings.ts";
 import type { FolderView, Namesake } from "./folder-view.ts";
 import { mayReuseInode } from "./known-files.ts";
 import type { Found, Named } from "./suspects.ts";
-import { isDoubtful, judgeFound } from "./suspects.ts";
+import { beginsLike, isDoubtful, judgeFound } from "./suspects.ts";
 
 const NO_BIRTH: Verdict = {
   kind: "unclear",
@@ -249,15 +249,14 @@ export class Relatives {
     return live === undefined && next?.records.filter(wasAtPath).some(isLater) === true;
   }
 
-  /** `cp app.log app.log.1` writes into the file of the last copy. Without births a copy may also get the number of an empty file. */
+  /** `cp app.log app.log.1` writes into the file of the last copy. Without births a copy may also get the number of a file that is gone. */
   #isCopiedOver(sighting: Sighting | undefined): boolean {
     const { record, place } = sighting ?? {};
-    return (
-      record !== undefined &&
-      place?.kind === "moved" &&
-      this.parts.places.get(record)?.kind === "moved" &&
-      (isWrittenAgain(record, place.stats) || !isDistinct(record))
-    );
+    if (record === undefined || place?.kind !== "moved") return false;
+    if (this.parts.places.get(record)?.kind !== "moved") return false;
+    if (isWrittenAgain(record, place.stats)) return true;
+    if (record.birthtimeNs !== 0n) return false;
+    return !isDistinct(record) || beginsLike(place, record, this.parts.context.openLimits) === false;
   }
 
   isKnown({ path, identity }: Omit<Namesake, "name">): boolean {

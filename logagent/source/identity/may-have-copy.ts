@@ -5,7 +5,7 @@ import { isCompressedName, isNamedAfter } from "../../../base/generation-name.ts
 import type { CheckpointStore } from "../../checkpoint/checkpoint-store.ts";
 import { foldersOf } from "../../checkpoint/gone-records.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
-import { hasEndedInPlace, isDistinct, isDone, isWrittenUnseen } from "../../checkpoint/record.ts";
+import { hasEndedInPlace, isDone, isWrittenUnseen } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
@@ -25,7 +25,8 @@ const FOLDER_BYTES_MAX = 8n * 1024n;
 export function mayHaveCopy(record: CheckpointRecord, { deps }: SourceContext): boolean {
   // `rotatelogs -n` has come round to its first name. The files beside it are separate logs.
   if (hasEndedInPlace(record) && isKnownLog(`${record.path}.1`, deps.checkpoints)) return false;
-  const recordsOf = ({ stats }: NamedFile) => deps.checkpoints.find(stats).filter(isDistinct);
+  // Without births a copy may have the number of any file that is gone.
+  const recordsOf = ({ stats }: NamedFile) => (stats.birthtimeNs === 0n ? [] : deps.checkpoints.find(stats));
   const isCandidate = (file: NamedFile) =>
     mayBeCopyByTime(file.stats, record) &&
     (isCompressedName(file.path) ||
@@ -33,7 +34,7 @@ export function mayHaveCopy(record: CheckpointRecord, { deps }: SourceContext): 
   return hasNamesake(record, isCandidate, deps.scans.mounts) !== false;
 }
 
-/** Was a file with the name of a generation made since this time? A renamed log does not count. Undefined: only a search can tell. */
+/** Was a file with the name of a generation made since this time? A renamed log does not count. Undefined: its folder is too large to tell. */
 export function isCopiedSince(
   record: CheckpointRecord,
   sinceMs: number,
@@ -46,7 +47,7 @@ export function isCopiedSince(
   return hasNamesake(record, isFresh, deps.scans.mounts);
 }
 
-/** Tests the files that are named like generations of the record's path. Undefined: a folder is too large, or its names change. */
+/** Tests the files that are named like generations of the record's path. Undefined: a folder is too large to be read here. */
 function hasNamesake(
   record: CheckpointRecord,
   test: (file: NamedFile) => boolean,
@@ -57,9 +58,8 @@ function hasNamesake(
   const passes = (path: string) => {
     if (!logs.some((log) => isNamedAfter(path, { log }))) return false;
     const stats = statOf(path);
-    // Rotation has just renamed or compressed it.
-    isComplete &&= stats !== undefined;
-    return stats !== undefined && test({ path, stats });
+    // A name that has just gone is rotated or compressed right now.
+    return stats === undefined || test({ path, stats });
   };
   const isIn = (folder: string, depth: number): boolean => {
     if (mounts.refusalBehind(folder) !== undefined) return false;

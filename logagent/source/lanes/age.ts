@@ -1,5 +1,5 @@
 import { compareMarks, isCompressedName, isDate, namesBefore } from "../../../base/generation-name.ts";
-import { endedNs } from "../compressed/packed-times.ts";
+import { endedNs, keepsMtime } from "../compressed/packed-times.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { mayBePort } from "./evidence.ts";
 import { wasAtPath } from "./gap.ts";
@@ -18,6 +18,10 @@ export interface Age {
   /** The last write. */
   readonly writtenMs: number;
   readonly rank: number;
+  /** A time at which an open file was at its path. It is set when the pattern no longer finds that file. */
+  readonly atPathMs?: number | undefined;
+  /** It is compressed, and `writtenMs` is a time from its life. */
+  readonly isTimeKept?: boolean;
   /** Where the file is, for the mark that rotation put into its name. */
   readonly path: string;
   /** That mark, once it was needed. A sort asks for it many times. */
@@ -33,10 +37,16 @@ export function compareAges(a: Age, b: Age): number {
   // The kubelet compresses a file one rotation later, and does not keep its time. The date in its name is still right.
   const byDate = marks.every(isDate) ? compareMarks(withoutCounter(marks[0]), withoutCounter(marks[1])) : 0;
   if (byDate !== 0) return byDate;
+  if (isWrittenAfter(a, b) || isWrittenAfter(b, a)) return isWrittenAfter(a, b) ? 1 : -1;
   if (Math.abs(a.writtenMs - b.writtenMs) > ROUNDING_MS) return a.writtenMs - b.writtenMs;
   // Both ended in one tick of the clock. Numbers may count either way, so they come first only if a birth agrees.
   const byMark = compareMarks(...marks);
   return byMark !== 0 && isBornEarlier(byMark < 0 ? a : b) ? byMark : a.rank - b.rank || byMark;
+}
+
+/** logrotate hands on the time from before the rotation. A late write to the file before it may be younger than that. */
+function isWrittenAfter(packed: Age, { atPathMs }: Age): boolean {
+  return packed.isTimeKept === true && atPathMs !== undefined && packed.writtenMs > atPathMs;
 }
 
 /** A file of a log whose live name changes. `date` is the date in that name. */
@@ -70,7 +80,7 @@ export function ageOf({ place, record }: Pick<Sighting, "place" | "record">): Ag
   const isSeen = kind === "live" || (record !== undefined && wasAtPath(record));
   if (kind === "compressed") {
     const rank = isSeen ? RANK.seen : RANK["unseen, compressed"];
-    return { bornMs, writtenMs: msOf(endedNs(stats)), rank, path };
+    return { bornMs, writtenMs: msOf(endedNs(stats)), rank, path, isTimeKept: keepsMtime(stats) };
   }
   const rank = isSeen ? RANK.seen : RANK.unseen;
   return { bornMs: msOf(stats.birthtimeNs), writtenMs: msOf(stats.mtimeNs), rank, path };

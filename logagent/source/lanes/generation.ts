@@ -35,6 +35,14 @@ export interface LastClose {
   readonly flushAtMs: number;
 }
 
+/** A look has found that an open, empty file was written. No hash shows whether it has had other contents meanwhile. */
+export interface FirstWrite {
+  /** The number of the last scan that began before the look. */
+  readonly scan: number;
+  /** If a copy was made meanwhile, the file waits for a search until this time at most. In monotonic milliseconds. */
+  readonly waitsUntilMs: number;
+}
+
 /** One of the files that were at a path one after another. Times are monotonic milliseconds. */
 export class Generation {
   /** See `Sighting`. Only `Lanes` changes these five. */
@@ -52,6 +60,8 @@ export class Generation {
   /** The config has given its path to another entry. It is closed as soon as its lines are acknowledged. */
   isLeaving = false;
   lastClose: LastClose | undefined;
+  /** It was empty, and no search has looked for earlier contents since it was written. */
+  firstWrite: FirstWrite | undefined;
 
   #state: State = "found";
   #sinceMs: number;

@@ -1,5 +1,6 @@
 import { invariant } from "../../../base/invariant.ts";
 import { ageOf } from "./age.ts";
+import { wasAtPath } from "./gap.ts";
 import { Generation } from "./generation.ts";
 import { Lane } from "./lane.ts";
 import type { Sighting } from "./sighting.ts";
@@ -56,7 +57,9 @@ export class Lanes {
   ): void {
     generation.movedAtMs ??= nowMs;
     generation.isMatched = false;
-    generation.age = { ...generation.age, writtenMs };
+    const { record } = generation;
+    const atPathMs = record !== undefined && wasAtPath(record) ? record.foundAtMs : undefined;
+    generation.age = { ...generation.age, writtenMs, atPathMs };
   }
 
   /** The kernel has given an open file another identity. */

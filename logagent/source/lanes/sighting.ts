@@ -33,8 +33,6 @@ export interface Sighting {
   readonly place: Place;
   /** Undefined: the file has to be opened to know whose content it has. */
   readonly record: CheckpointRecord | undefined;
-  /** That record knew no byte. */
-  readonly isBlank?: boolean;
   /** The entry's pattern found it, and not a search. */
   readonly isMatched: boolean;
 }

@@ -3,6 +3,7 @@ import { isWrittenUnseen, NO_BYTES } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { Glance } from "../disk/glance.ts";
 import type { HeldFiles } from "../held/held-files.ts";
+import { ROTATE_WAIT_MAX_MS } from "../held/rotation-times.ts";
 import type { FileLook } from "../held/seen-file.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 import { cut } from "../identity/cut.ts";
@@ -30,18 +31,20 @@ export function followContent(file: TailedFile, look: FileLook, context: SourceC
   const change = contentChange(file, look, context);
   if (change === undefined) file.usage = usageOf(file, look.atMs);
   else replaceContent(file, change, context);
-  if (wasEmpty && change === undefined) followFirstBytes(file, context);
+  if (wasEmpty && change === undefined) followFirstWrite(file, look.atMs, context);
   checkpoints.note(file.recordOnDisk, { kind: "written", mtimeMs: file.mtimeMs });
 }
 
-/** No hash shows whether a file that was empty has had other contents since. If a copy was made, a search has to come first. */
-function followFirstBytes(file: TailedFile, context: SourceContext): void {
-  const { recordOnDisk: record } = file;
+/** If an empty file was copied before this look, the copy may have older lines. The file then waits for a search. */
+function followFirstWrite(file: TailedFile, nowMs: number, context: SourceContext): void {
+  const { recordOnDisk: record, generation } = file;
+  const { timing } = context;
   file.size = record.seen;
-  const sinceMs = record.writtenAtMs ?? record.seenAtMs;
-  if (!file.generation.isLive || isCopiedSince(record, sinceMs, context) !== true) return;
-  file.isBehindCopies = true;
-  context.timing.searchSoon();
+  if (!generation.isLive) return;
+  const isCopied = isCopiedSince(record, record.writtenAtMs ?? record.seenAtMs, context) === true;
+  const waitsUntilMs = isCopied ? nowMs + ROTATE_WAIT_MAX_MS : (generation.firstWrite?.waitsUntilMs ?? 0);
+  generation.firstWrite = { scan: timing.scans, waitsUntilMs };
+  if (waitsUntilMs > 0) timing.searchSoon();
 }
 
 /**

@@ -3,6 +3,7 @@ import { isDone, isWrittenUnseen } from "../../checkpoint/record.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { ROTATE_QUIET_MS } from "../held/rotation-times.ts";
+import type { Generation } from "../lanes/generation.ts";
 import type { NamedFile } from "../lanes/sighting.ts";
 import type { ScanPlan } from "./survey.ts";
 
@@ -10,21 +11,32 @@ import type { ScanPlan } from "./survey.ts";
 export const FINISHED_KEPT_MAX = 1_000;
 
 /** Updates the records with the places that a search found. This ends the gap of each lane that the search was sure of. */
-export function noteSightings({ findings, atMs }: ScanPlan, { lanes, context }: HeldFiles): void {
-  const { checkpoints } = context.deps;
-  for (const { key, lane, record, isHeld } of lanes.generations) {
+export function noteSightings({ findings, atMs }: ScanPlan, held: HeldFiles): void {
+  const { checkpoints } = held.context.deps;
+  for (const generation of held.lanes.generations) {
+    const { key, lane, record, isHeld, firstWrite } = generation;
     if (record === undefined || findings.unsureLanes.has(lane)) continue;
-    const { place, isMatched = false, record: sighted, isBlank } = findings.sightings.get(key) ?? {};
+    // It was first written during this scan, which may have missed its copies.
+    if (firstWrite?.scan === held.context.timing.scans) continue;
+    if (firstWrite !== undefined) endWaitForSearch(generation, held);
+    const { place, isMatched = false, record: sighted } = findings.sightings.get(key) ?? {};
     // The file was truncated during the scan, which opens another gap.
     if (sighted !== undefined && sighted !== record) continue;
-    // It has got its first bytes during the scan. Other contents may have come before them.
-    if (isBlank === true && record.fingerprint.length > 0) continue;
     if (place?.kind === "moved" && isAtRest(record, place, atMs)) checkpoints.note(record, { kind: "ended" });
     if (!isHeld && !isMatched && (isDone(record) || place?.kind !== "compressed")) continue;
     const isAtPath = place?.kind === "live" && lane === record.path;
     checkpoints.note(record, { kind: isAtPath ? "gap closed" : "gap opened" });
     checkpoints.note(record, { kind: "seen", atMs: isAtPath ? comparedAtMs(record, place, atMs) : atMs });
   }
+}
+
+/** An open file never waits for a closed one. So it steps aside if the copies that the search found are not open yet. */
+function endWaitForSearch(generation: Generation, { files, lanes }: HeldFiles): void {
+  const file = generation.firstWrite?.waitsUntilMs === 0 ? undefined : files.get(generation);
+  generation.firstWrite = undefined;
+  if (file === undefined) return;
+  file.isBehindCopies ||= !lanes.of(generation).mayOpen(generation);
+  file.lookAt(0);
 }
 
 /** A scan sees only the file. If that was written since its content was compared, it may have had other contents since then. */
@@ -47,8 +59,9 @@ export function forgetFinished({ findings, steps }: ScanPlan, held: HeldFiles): 
   for (const [newer, record] of finished.entries()) {
     const generations = held.lanes.at(record.path)?.generations ?? [];
     const marksGap = generations.length > 1 && generations.at(-1)?.isLive !== true;
-    // A file that no look saw being deleted may have been moved far away, and may come back.
-    const wasDeleted = record.isGone === true && record.account.lossesUnknown === 0;
+    // A file that no look saw being deleted may have been moved far away, and may come back. Older agents left only its loss.
+    const wasDeleted =
+      record.isGone === true && record.isMissing !== true && record.account.lossesUnknown === 0;
     const isNeeded =
       record.cutBy === undefined && (!wasDeleted || marksGap || findings.packedLanes.has(record.path));
     if (newer >= FINISHED_KEPT_MAX || (!isNeeded && record.packedAs === undefined))

@@ -1,6 +1,6 @@
 import { isCompressedName } from "../../../base/generation-name.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
-import { lastingKeyOf, NO_BYTES } from "../../checkpoint/record.ts";
+import { isDone, lastingKeyOf, NO_BYTES } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Origin } from "../copies/origins.ts";
 import { msOf } from "../disk/kernel-tick.ts";
@@ -91,7 +91,8 @@ function enterCopy(
   const { checkpoints } = context.deps;
   const { path, stats } = copy;
   for (const earlier of checkpoints.find(stats))
-    if (earlier.isPacked === true || !isCompressedName(path)) drop(earlier, findings, context);
+    if (earlier.isPacked === true) drop(earlier, findings, context);
+    else if (!isCompressedName(path)) dropOverwritten(earlier, findings, held);
   if (record.cutBy !== undefined && record.isResting !== true)
     noteTruncation(record, { copy: path, bytes: digest?.size }, context);
   // The program went on writing after the copy was made. Then it has most likely written more than the agent saw.
@@ -150,6 +151,14 @@ function sightPlain(
 
 function sightContent(record: CheckpointRecord, place: Place, { sightings }: Findings): void {
   sightings.set(record.id, { key: record.id, lane: record.path, record, place, isMatched: false });
+}
+
+/** A copy has taken the place of this record's file. */
+function dropOverwritten(record: CheckpointRecord, { sightings }: Findings, held: HeldFiles): void {
+  const { context } = held;
+  if (!isDone(record)) context.lostRest(record, held.sentTo(record), "gone while nobody held it");
+  context.settling.retire(record);
+  sightings.delete(record.id);
 }
 
 /** Removes a record that has nothing to ship. Another one stands for its file now. */

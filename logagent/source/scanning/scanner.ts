@@ -77,6 +77,7 @@ export class Scanner {
   /** Rejects with the signal's reason. */
   async scan(options: Abortable): Promise<void> {
     const { entry, deps, timing, settling } = this.#context;
+    timing.scans += 1;
     this.#turnedAway.clear();
     settling.dropSettled();
     for (const left of deps.leftFiles?.takeFor(entry.path) ?? []) openLeft(left, this.#held);
@@ -183,7 +184,7 @@ export class Scanner {
         // A compressed file that is still being written may have its rest.
         if (options.isUnsure) return "found";
         writeOff(record, record.cutBy ?? "gone while nobody held it", context);
-        context.deps.checkpoints.note(record, { kind: "deleted" });
+        context.deps.checkpoints.note(record, { kind: "missed" });
         return "written off";
       case "open": {
         invariant("stats" in place, "a generation that is opened has a file");

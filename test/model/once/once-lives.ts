@@ -146,6 +146,8 @@ export class OnceLives extends Lives {
       const records = [...life.checkpoints.records()];
       // An id that no reader has seen may be replaced.
       facts.ids.endOthers(log.judge.ids);
+      // What was sent and not committed binds nobody.
+      for (const { id, offset } of records) facts.ids.forget(id, offset);
       this.#isInformed = log.hasSession;
       this.remembers(records);
       this.sourceBegins(life);
