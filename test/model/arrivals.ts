@@ -62,7 +62,7 @@ export class Arrivals implements SinkWatcher {
       () => `${where} is of ${holders.join(", ")}`,
     );
     for (const content of world.contents) content.noteSent(from, from + content.sharedBytes(bytes, from));
-    if (!plan.hasBirthTimes) this.#noteTakenFor(parcel.file.id, holders);
+    this.#noteTakenFor(parcel.file.id, holders);
     const byEnd = this.#holdersOf.get(file) ?? new Map<number, readonly Content[]>();
     this.#holdersOf.set(file, byEnd.set(to, holders));
     const [content] = holders;
@@ -96,13 +96,14 @@ export class Arrivals implements SinkWatcher {
   }
 
   /**
-   * Without births a file that has the number of another, and begins with all that was sent of that one, is taken for it:
-   * what became of those bytes has become of these.
+   * A content that begins with all that was sent of another one is taken for it, if it is in the same file. Without births the same
+   * number is enough. What became of those bytes has become of these.
    */
   #noteTakenFor(id: string, holders: readonly Content[]): void {
     const before = this.#facts.ids.contentsOf(id, this.#facts.world.contents);
     for (const content of holders) {
       for (const other of before) {
+        if (other === content || (this.#facts.plan.hasBirthTimes && other.inode !== content.inode)) continue;
         const shared = content.sharedBytes(other.bytes, 0);
         for (const { from, to } of other.sent.ranges) content.noteSent(from, Math.min(to, shared));
         for (const { from, to } of other.settled.ranges) content.noteSettled(from, Math.min(to, shared));

@@ -1,5 +1,6 @@
 // Pairs of histories that leave the same traces on disk. The laws of the end excuse them. Each one that can cost a line has a row in
 // docs/operations/losses.md, under "Lost, and nobody knows".
+import type { LossRecord } from "../../logagent/checkpoint/loss.ts";
 import type { Content } from "./content.ts";
 import type { Facts } from "./facts.ts";
 
@@ -45,6 +46,15 @@ export function isStrangerInItsPlace(content: Content, id: string, { plan, ids }
 /** A file that has another identity, and also a name that is not its log's, is known by nothing. */
 export function isRenumberedAndMoved({ isOdd, inode }: Content): boolean {
   return isOdd && inode.formerIno !== undefined;
+}
+
+/** A fenced agent holds a deleted file of which the topic knows nothing. Its successor may have shipped and forgotten that file. */
+export function isLeftByZombie(content: Content, facts: Facts): boolean {
+  const isSaid = ({ file, reason }: LossRecord) =>
+    reason === "deleted, and left by its entry" && facts.mayName(file, content);
+  return (
+    facts.plan.delivery !== undefined && content.inode.paths.size === 0 && facts.lossRecords.some(isSaid)
+  );
 }
 
 /** A compressed copy is read under the id of the file or of its plain copy. The other one is reported as gone. */

@@ -6,6 +6,7 @@ import type { Content } from "./content.ts";
 import {
   isAboutPackedCopy,
   isCopied,
+  isLeftByZombie,
   isOverwrittenLate,
   isSizeOfNext,
   isSizeOfTwin,
@@ -32,7 +33,7 @@ function checkContent(content: Content, facts: Facts): void {
     const isExcused =
       isOverwrittenLate(content) || isCopied(content, facts) || content.isUnnoticed(facts.world.contents);
     hold("what nobody saw go may be lost", isSaid || isExcused, () => `${content}`);
-  } else if (!content.missed) {
+  } else if (!content.missed && !isLeftByZombie(content, facts)) {
     const gap = unsettled(content);
     hold("what is there is settled", gap === undefined, () => say(content, gap));
   }

@@ -6,8 +6,8 @@ export const real = { ...fs };
 
 /** Sees the calls that the agent makes about files, as far as it wants to, and may change the world before each of them. */
 export interface FsWatcher {
-  /** Before a call. */
-  beforeCall?(): void;
+  /** Before a call. `path` is given for a stat. */
+  beforeCall?(path?: string): void;
   /** May change the numbers that the kernel gave. `path` is what was asked for; undefined for an open file. */
   looked?(stats: BigIntStats | Stats, path: string | undefined): void;
   opened?(fd: number): void;
@@ -37,7 +37,7 @@ type ReadCallback = (error: Error | null, bytes: number, buffer: Buffer) => void
 
 Object.assign(fs, {
   statSync: (path: string, options?: object) => {
-    watcher?.beforeCall?.();
+    watcher?.beforeCall?.(path);
     const stats = real.statSync(path, options) as BigIntStats | Stats | undefined;
     if (stats !== undefined) watcher?.looked?.(stats, path);
     return stats;

@@ -46,7 +46,7 @@ export function matchesContent(
     }
   };
   if (place.kind === "open") return compare(place) ?? matchesRecord(copy, record);
-  return ("path" in place ? peek(place.path, limits, compare) : undefined) ?? matchesRecord(copy, record);
+  return ("path" in place ? peek(place, limits, compare) : undefined) ?? matchesRecord(copy, record);
 }
 
 /** Was a compressed file made of this open one? A program may have gone on writing after the file was deleted. */

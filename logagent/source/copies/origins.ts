@@ -14,7 +14,7 @@ import { statOf } from "../disk/stat-of.ts";
 import type { Digest } from "../identity/digest.ts";
 import { beginsWith, digestOfFile, digestOfPacked, packedHead } from "../identity/digest.ts";
 import { FINGERPRINT_BYTES, hashOf, holdsFurthest } from "../identity/file-hash.ts";
-import type { NamedFile } from "../lanes/sighting.ts";
+import { fileKeyOf, type NamedFile } from "../lanes/sighting.ts";
 import { Candidates, rank } from "./candidates.ts";
 import type { Copy, Whereabouts } from "./made-of.ts";
 import {
@@ -216,8 +216,10 @@ export class Origins {
     for (const record of records) {
       const place = this.#places.get(record);
       if (place === undefined || place.kind === "taken" || place.kind === "unknown") return CHANGING;
-      if (isOtherGeneration(place, copy.path) || !matchesContent(copy, { record, place }, openLimits))
-        continue;
+      const isMadeOf =
+        !isOtherGeneration(place, copy.path) && matchesContent(copy, { record, place }, openLimits);
+      if (!isMadeOf && place.kind === "moved" && !isStillThere(place)) return CHANGING;
+      if (!isMadeOf) continue;
       if (copy.isDoubtful && place.kind === "gone" && mayShareOnlyHeader(copy, record)) continue;
       // The open file was rewritten before it was compressed. Its next look gives that content a record.
       if (place.kind === "open" && !holdsFurthest(place.fd, record) && matchesOpenFile(copy, place.fd))
@@ -254,6 +256,11 @@ export class Origins {
       ) === true
     );
   }
+}
+
+function isStillThere({ path, stats }: NamedFile): boolean {
+  const now = statOf(path);
+  return now !== undefined && fileKeyOf(now) === fileKeyOf(stats);
 }
 
 /** `app.log.1.gz` is not made of a file that is still there as `app.log.2`. */

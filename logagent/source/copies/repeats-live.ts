@@ -10,6 +10,6 @@ export const COPY_WAIT_MS = 60_000;
 /** Is a file a copy of the live file's beginning? It may be a backup, or `copytruncate` is between its two steps. */
 export function repeatsLiveFile(file: NamedFile, live: NamedFile, { openLimits }: SourceContext): boolean {
   const repeats = ({ fd, stats }: OpenedFile) =>
-    peek(live.path, openLimits, (other) => beginsWith(other.fd, digestOfFile(fd, Number(stats.size))));
-  return file.stats.birthtimeNs > live.stats.birthtimeNs && peek(file.path, openLimits, repeats) === true;
+    peek(live, openLimits, (other) => beginsWith(other.fd, digestOfFile(fd, Number(stats.size))));
+  return file.stats.birthtimeNs > live.stats.birthtimeNs && peek(file, openLimits, repeats) === true;
 }

@@ -51,9 +51,22 @@ export function openLogFile(path: string, limits: OpenLimits): OpenResult {
   return result;
 }
 
-/** Calls `read` on the file at a path, and returns its result. Undefined: the file can't be opened or read. */
-export function peek<T>(path: string, limits: OpenLimits, read: (file: OpenedFile) => T): T | undefined {
-  const opened = openLogFile(path, limits);
+/** A file that a look has found under this name. */
+interface FoundFile {
+  readonly path: string;
+  readonly stats: FileIdentity;
+}
+
+/**
+ * Calls `read` on the file at a path, and returns its result. Undefined: the file can't be opened or read, or another one has the name
+ * of a found file by now.
+ */
+export function peek<T>(
+  file: string | FoundFile,
+  limits: OpenLimits,
+  read: (file: OpenedFile) => T,
+): T | undefined {
+  const opened = typeof file === "string" ? openLogFile(file, limits) : openAgain(file, limits);
   if (opened.kind !== "open") return undefined;
   try {
     return read(opened);
@@ -66,10 +79,7 @@ export function peek<T>(path: string, limits: OpenLimits, read: (file: OpenedFil
 }
 
 /** As {@link openLogFile}, for a file that a look has found. It counts as gone if another file has its name by now. */
-export function openAgain(
-  found: { readonly path: string; readonly stats: FileIdentity },
-  limits: OpenLimits,
-): OpenResult {
+export function openAgain(found: FoundFile, limits: OpenLimits): OpenResult {
   const opened = openLogFile(found.path, limits);
   if (opened.kind !== "open" || lastingKeyOf(opened.stats) === lastingKeyOf(found.stats)) return opened;
   closeSync(opened.fd);

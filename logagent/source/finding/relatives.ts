@@ -94,8 +94,9 @@ export class Relatives {
         ? CHANGING
         : await this.#originOf(file, facts, { mayBeNew, hasRival, older: found, known });
       if (origin.kind === "copy") known.push(file);
-      if (mayBeNew && (origin.kind === "new" || origin.kind === "unreadable"))
-        found.push({ ...file, origin });
+      // A file that can't be read may be the copy of a truncated one. It gets no record before the two can be compared.
+      const isUnread = origin.kind === "unreadable" && (isCompressedName(file.path) || !this.#wasCut(lane));
+      if (mayBeNew && (origin.kind === "new" || isUnread)) found.push({ ...file, origin });
       else this.add({ ...file, lane, origin, verdict: undefined });
     }
     const verdicts = judgeFound(found, { ...facts, known, beside, countsOn }, this.parts);
@@ -127,7 +128,7 @@ export class Relatives {
   async #namesakesOf(facts: PathFacts): Promise<Namesakes> {
     const { findings, view } = this.parts;
     const { path, records } = facts;
-    const wasCut = this.origins.orphansAt(path).some(({ cutBy }) => cutBy !== undefined);
+    const wasCut = this.#wasCut(path);
     const own = new Set(
       records.flatMap((record) => [isParted(record) ? undefined : lastingKeyOf(record), record.packedAs]),
     );
@@ -188,6 +189,11 @@ export class Relatives {
     return mayWait && repeatsLiveFile(file, live.place, context) ? BEING_MADE : origin;
   }
 
+  /** Does a content of this path still miss its copy? */
+  #wasCut(path: string): boolean {
+    return this.origins.orphansAt(path).some(({ cutBy }) => cutBy !== undefined);
+  }
+
   #mayBeNew(file: NamedFile, lane: string, isInGap: IsInGap): boolean {
     const { context } = this.parts;
     if (context.isForeign(file.path)) return false;
@@ -221,7 +227,7 @@ export class Relatives {
   #isTruncatedUnnoticed({ live }: PathFacts): boolean {
     const { record, place } = live ?? {};
     if (record === undefined || place === undefined) return false;
-    return peek(place.path, this.parts.context.openLimits, ({ fd }) => holdsKnown(fd, record)) === false;
+    return peek(place, this.parts.context.openLimits, ({ fd }) => holdsKnown(fd, record)) === false;
   }
 
   /** Has another file come to the path since the pattern was matched? */

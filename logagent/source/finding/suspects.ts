@@ -65,11 +65,11 @@ function isNoCopyOfLive(file: NamedFile, record: CheckpointRecord, { openLimits 
 
 /** Does a plain file have the first bytes of a record? Undefined: it can't be read. */
 export function beginsLike(
-  { path }: NamedFile,
+  file: NamedFile,
   { fingerprint }: CheckpointRecord,
   limits: OpenLimits,
 ): boolean | undefined {
-  return peek(path, limits, ({ fd }) => holdsBefore(fd, fingerprint, fingerprint.length));
+  return peek(file, limits, ({ fd }) => holdsBefore(fd, fingerprint, fingerprint.length));
 }
 
 /** A name that no rule foresees, but that a known generation of the log at `lane` has taught. */

@@ -18,8 +18,8 @@ export interface Age {
   /** The last write. */
   readonly writtenMs: number;
   readonly rank: number;
-  /** A time at which an open file was at its path. It is set when the pattern no longer finds that file. */
-  readonly atPathMs?: number | undefined;
+  /** When the agent found it. It is set only for an open file that the pattern no longer finds. */
+  readonly foundMs?: number | undefined;
   /** It is compressed, and `writtenMs` is a time from its life. */
   readonly isTimeKept?: boolean;
   /** Where the file is, for the mark that rotation put into its name. */
@@ -45,8 +45,8 @@ export function compareAges(a: Age, b: Age): number {
 }
 
 /** logrotate hands on the time from before the rotation. A late write to the file before it may be younger than that. */
-function isWrittenAfter(packed: Age, { atPathMs }: Age): boolean {
-  return packed.isTimeKept === true && atPathMs !== undefined && packed.writtenMs > atPathMs;
+function isWrittenAfter(packed: Age, { foundMs }: Age): boolean {
+  return packed.isTimeKept === true && foundMs !== undefined && packed.writtenMs > foundMs;
 }
 
 /** A file of a log whose live name changes. `date` is the date in that name. */

@@ -1,6 +1,5 @@
 import { invariant } from "../../../base/invariant.ts";
 import { ageOf } from "./age.ts";
-import { wasAtPath } from "./gap.ts";
 import { Generation } from "./generation.ts";
 import { Lane } from "./lane.ts";
 import type { Sighting } from "./sighting.ts";
@@ -57,9 +56,7 @@ export class Lanes {
   ): void {
     generation.movedAtMs ??= nowMs;
     generation.isMatched = false;
-    const { record } = generation;
-    const atPathMs = record !== undefined && wasAtPath(record) ? record.foundAtMs : undefined;
-    generation.age = { ...generation.age, writtenMs, atPathMs };
+    generation.age = { ...generation.age, writtenMs, foundMs: generation.record?.foundAtMs };
   }
 
   /** The kernel has given an open file another identity. */

@@ -36,9 +36,9 @@ export function noteSeen(
   return true;
 }
 
-/** Records the size and the hashes of a file that is closed to wait for its turn. A later look then notices a replacement. */
+/** Records the hashes of a file that is closed to wait for its turn, up to its seen size. A later look then notices a replacement. */
 export function noteWaiting(glance: Glance, record: CheckpointRecord, checkpoints: CheckpointStore): void {
-  const file = { bytes: glance, size: writtenSize(glance, glance.size) };
+  const file = { bytes: glance, size: Math.min(writtenSize(glance, glance.size), record.seen) };
   try {
     if (noteSeen(file, record, checkpoints)) noteEnd(file, record, checkpoints);
   } catch (error) {

@@ -119,9 +119,13 @@ export class LeftFiles {
   #followMerge(waiting: Waiting): boolean {
     const { checkpoints } = this.#options;
     const { record, identity } = waiting.file;
-    const current = checkpoints.find(identity).at(-1) ?? checkpoints.get(record.id);
+    const own = checkpoints.get(record.id);
+    // Of the records of one file, the youngest is about the content that it has now.
+    const [current] = [own ?? [], checkpoints.find(identity)]
+      .flat()
+      .sort((a, b) => (b.foundAtMs ?? 0) - (a.foundAtMs ?? 0));
     if (current === undefined) this.#dropForgotten(waiting);
-    else if (record.mirrored !== undefined || checkpoints.get(record.id) === undefined)
+    else if (own === undefined || own.mirrored !== undefined)
       waiting.file = { ...waiting.file, record: current };
     return current !== undefined;
   }

@@ -178,7 +178,9 @@ export class Race {
     const world = this.#world;
     const open = new Map<number, Inode>();
     return {
-      beforeCall: () => {
+      beforeCall: (path) => {
+        // Whether the agent asks for that depends on the races before this one.
+        if (path?.startsWith("/proc/") === true) return;
         this.#calls += 1;
         if (this.#agents.life !== undefined && this.#chance(this.#holdUpChance)) this.#holdUp();
       },
