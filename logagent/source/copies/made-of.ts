@@ -67,9 +67,11 @@ export function matchesRecord({ stats, digest }: Copy, record: CheckpointRecord)
         hasMore: (digest?.size ?? 0) > record.seen,
         mayBeCopy: !wasAtPath(record),
       });
-  // Little can be compared of a short content, or of a shorter copy. Then the copy has to be younger than the record.
+  // Little can be compared of a short content, or of a shorter copy. Then the copy has to be younger than the record, or than its last write.
   const mayBeShorter = isCut && copiedAtMs(stats) >= (record.foundAtMs ?? 0) - KERNEL_TICK_MS;
-  if (isCut && !mayBeShorter && record.fingerprint.length < KNOWN_BYTES_MIN) return false;
+  const isAfterLastWrite = copiedAtMs(stats) > (record.writtenAtMs ?? Number.POSITIVE_INFINITY);
+  if (isCut && !mayBeShorter && !isAfterLastWrite && record.fingerprint.length < KNOWN_BYTES_MIN)
+    return false;
   return isInTime && (digest === undefined || holdsRecord(digest, record, { mayBeShorter }));
 }
 

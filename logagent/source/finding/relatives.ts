@@ -81,8 +81,7 @@ export class Relatives {
   async judgeUnknown(facts: PathFacts, isInGap: IsInGap, namesakes: Namesakes): Promise<void> {
     const { path: lane, live } = facts;
     const { known, unknown } = namesakes;
-    const countsOn = this.#countsOn(facts);
-    const hasComeRound = countsOn && live?.record !== undefined && hasEndedInPlace(live.record);
+    const hasComeRound = live?.record !== undefined && hasEndedInPlace(live.record) && this.#countsOn(facts);
     // Its copies can be told apart only when its record has been cut.
     const isTruncated = unknown.length > 0 && !hasComeRound && this.#isTruncatedUnnoticed(facts);
     const found: (Found & { readonly origin: Origin })[] = [];
@@ -99,6 +98,7 @@ export class Relatives {
       if (mayBeNew && (origin.kind === "new" || isUnread)) found.push({ ...file, origin });
       else this.add({ ...file, lane, origin, verdict: undefined });
     }
+    const countsOn = found.length > 0 && this.#countsOn(facts);
     const verdicts = judgeFound(found, { ...facts, known, beside, countsOn }, this.parts);
     for (const [at, file] of found.entries()) this.add({ ...file, lane, verdict: verdicts[at] });
     if (known.length === 0 && found.length === unknown.length) this.#noteOverrun(facts, verdicts);
@@ -180,7 +180,9 @@ export class Relatives {
           bornAfterNs: older.findLast((other) => wasRotatedBefore(other, file))?.stats.birthtimeNs ?? 0n,
         })
       : NEW;
-    if (origin.kind !== "new" || isPacked || live?.record === undefined) return origin;
+    if (origin.kind !== "new" || live?.record === undefined) return origin;
+    // It may be made of the file that was live when the scan began.
+    if (isPacked) return mustRead && this.#wasRotatedMeanwhile({ path: lane, live }) ? CHANGING : origin;
     const { findings, context } = this.parts;
     const isFresh =
       context.deps.clock.wallMs() - msOf(file.name.isAppended ? file.stats.ctimeNs : bornNs(file.stats)) <
@@ -221,7 +223,10 @@ export class Relatives {
   #countsOn({ path, live }: PathFacts): boolean {
     const first = this.parts.paths.get(`${path}.1`)?.live;
     if (first === undefined || live === undefined) return false;
-    return first.record !== undefined || first.place.stats.mtimeNs > live.place.stats.mtimeNs;
+    // The truncation may have come during the scan.
+    return (
+      first.record !== undefined || first.place.stats.mtimeNs > (statOf(path) ?? live.place.stats).mtimeNs
+    );
   }
 
   #isTruncatedUnnoticed({ live }: PathFacts): boolean {
@@ -231,7 +236,7 @@ export class Relatives {
   }
 
   /** Has another file come to the path since the pattern was matched? */
-  #wasRotatedMeanwhile({ path, live }: PathFacts): boolean {
+  #wasRotatedMeanwhile({ path, live }: Omit<PathFacts, "records">): boolean {
     const now = statOf(path);
     if (now?.isFile() !== true) return live !== undefined;
     return live === undefined

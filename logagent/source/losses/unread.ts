@@ -31,6 +31,9 @@ export function noteSeen(
     const head = longerHead(bytes, record.fingerprint, headBytes);
     if (head === undefined) return false;
     checkpoints.setFingerprint(record, head);
+    // The file was truncated since its stat.
+    if (isFirst && head.length < headBytes)
+      return noteSeen({ bytes, size: head.length }, record, checkpoints);
   }
   checkpoints.saw(record, isFirst ? firstSize(bytes, record.fingerprint, size) : size);
   return true;

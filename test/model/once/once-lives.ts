@@ -3,6 +3,7 @@ import { ProcessClock } from "../../fleet/rollouts/world-clock.ts";
 import type { MemoryDisk } from "../../support/memory-disk.ts";
 import { hold } from "../../support/violation.ts";
 import type { AgentLife, ModelEntry } from "../agent-life.ts";
+import type { Content } from "../content.ts";
 import { copyOfFolder, quickDisk } from "../data-folder.ts";
 import { noteMissed } from "../findable.ts";
 import { Lives, type LivesOptions } from "../lives.ts";
@@ -22,6 +23,8 @@ interface Zombie {
   readonly once: OnceLife;
   readonly disk: MemoryDisk;
   readonly maySkip: boolean;
+  /** What it had seen of each content. */
+  readonly seen: ReadonlyMap<Content, number>;
   readonly takeFilesBack: () => void;
 }
 
@@ -179,12 +182,13 @@ export class OnceLives extends Lives {
 
   /** The agent freezes with its files open and its transaction where it is. */
   async #getSuccessor({ hasFolder }: { readonly hasFolder: boolean }): Promise<void> {
-    const { looks, sink: log } = this.#options;
+    const { looks, facts, sink: log } = this.#options;
     const once = this.#once;
     if (once === undefined || this.#zombie !== undefined || !log.hasSession) return;
     once.parts.clock.freeze();
     log.left(once.parts.producer);
-    this.#zombie = { once, disk: this.disk, maySkip: this.maySkip, takeFilesBack: looks.setAside() };
+    const seen = new Map(facts.world.contents.map((content) => [content, content.seen]));
+    this.#zombie = { once, disk: this.disk, maySkip: this.maySkip, seen, takeFilesBack: looks.setAside() };
     this.disk = hasFolder ? await copyOfFolder(this.disk, this.dataFolder) : quickDisk();
     this.#forgetAgent();
     this.current = undefined;
@@ -205,6 +209,8 @@ export class OnceLives extends Lives {
     this.disk = zombie.disk;
     this.maySkip = zombie.maySkip;
     zombie.takeFilesBack();
+    for (const content of this.#options.facts.world.contents)
+      content.seen = Math.min(content.seen, zombie.seen.get(content) ?? 0);
     this.#options.facts.knownIds = new Set([...life.checkpoints.records()].map(({ id }) => id));
     clock.thaw();
     await life.rest();

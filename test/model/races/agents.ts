@@ -113,7 +113,7 @@ export class Agents {
 }
 
 function textOf(record: CheckpointRecord): string {
-  const { ino, offset, seen, fingerprint, leftAtMs, cutBy, packedAs, isResting, isGone } = record;
+  const { path, ino, offset, seen, fingerprint, leftAtMs, cutBy, packedAs, isResting, isGone } = record;
   const life = JSON.stringify({ leftAtMs, cutBy, packedAs, isResting, isGone });
-  return `inode ${ino}, ${offset} of ${seen}, head ${fingerprint.length} ${fingerprint.hash.slice(0, 4)} ${life}`;
+  return `${path}, inode ${ino}, ${offset} of ${seen}, head ${fingerprint.length} ${fingerprint.hash.slice(0, 4)} ${life}`;
 }
