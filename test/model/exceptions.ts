@@ -43,6 +43,21 @@ export function isStrangerInItsPlace(content: Content, id: string, { plan, ids }
   return !plan.hasBirthTimes && content.isSibling && ids.isMintedBefore(id, content);
 }
 
+/** Without births, a file that gets the number of one that is gone may be taken for that one. */
+export function hasReusedNumber({ inode }: Content, contents: readonly Content[]): boolean {
+  return (
+    inode.birthNs === 0n && contents.some((other) => other.inode !== inode && other.inode.ino === inode.ino)
+  );
+}
+
+/** The later contents that have the number of its file and all that was seen of it. Without births they are taken for it. */
+export function heirsOfNumber(content: Content, contents: readonly Content[]): readonly Content[] {
+  const { inode, number, seen } = content;
+  const isHeir = (other: Content) =>
+    other.number > number && other.inode.ino === inode.ino && other.sharedBytes(content.bytes, 0) >= seen;
+  return inode.birthNs === 0n ? contents.filter(isHeir) : [];
+}
+
 /** A file that has another identity, and also a name that is not its log's, is known by nothing. */
 export function isRenumberedAndMoved({ isOdd, inode }: Content): boolean {
   return isOdd && inode.formerIno !== undefined;

@@ -1,6 +1,6 @@
 import { hold } from "../support/violation.ts";
 import type { Content } from "./content.ts";
-import { isRenumberedAndMoved, looksCopiedOver } from "./exceptions.ts";
+import { hasReusedNumber, isRenumberedAndMoved, looksCopiedOver } from "./exceptions.ts";
 import type { Inode } from "./inode.ts";
 
 interface Sent {
@@ -66,7 +66,10 @@ export class IdBook {
     // Without births, a file that was reported as gone and comes back looks like a new file with the same bytes.
     const isUnknowable =
       content !== undefined &&
-      (isRenumberedAndMoved(content) || (content.isOdd && content.inode.birthNs === 0n && content.missed));
+      (isRenumberedAndMoved(content) ||
+        (content.firstTwin !== undefined &&
+          contents.some((twin) => twin.firstTwin === content.firstTwin && hasReusedNumber(twin, contents))) ||
+        (content.isOdd && content.inode.birthNs === 0n && content.missed));
     if (
       content !== undefined &&
       facts.contents.length === 1 &&

@@ -4,10 +4,12 @@ import type { Arrival } from "./arrivals.ts";
 import { ByteSet } from "./byte-set.ts";
 import type { Content } from "./content.ts";
 import {
+  heirsOfNumber,
   isAboutPackedCopy,
   isCopied,
   isLeftByZombie,
   isOverwrittenLate,
+  isRenumberedAndMoved,
   isSizeOfNext,
   isSizeOfTwin,
   mayBeStranger,
@@ -43,7 +45,11 @@ function checkContent(content: Content, facts: Facts): void {
 function accountedFor(content: Content, facts: Facts): ByteSet {
   const { contents } = facts.world;
   const bytes = lostOf(content, facts);
-  for (const { settled, held } of [content, ...content.unnoticedSuccessors(contents)]) {
+  for (const { settled, held } of [
+    content,
+    ...content.unnoticedSuccessors(contents),
+    ...heirsOfNumber(content, contents),
+  ]) {
     bytes.addAll(settled);
     bytes.addAll(held);
   }
@@ -131,6 +137,7 @@ export function checkOrderOfLanes({ plan }: Facts, arrivals: readonly Arrival[])
 /** Only what was at a path of the entry once is the agent's. */
 function isPromised(content: Content, facts: Facts): boolean {
   if (content.isPacked || content.isNoise || mayBeStranger(content, facts)) return false;
+  if (content.missed && isRenumberedAndMoved(content)) return false;
   return facts.matches(content.lane) || (content.seen > 0 && !content.isSibling);
 }
 

@@ -223,10 +223,10 @@ export class Relatives {
   #countsOn({ path, live }: PathFacts): boolean {
     const first = this.parts.paths.get(`${path}.1`)?.live;
     if (first === undefined || live === undefined) return false;
-    // The truncation may have come during the scan.
-    return (
-      first.record !== undefined || first.place.stats.mtimeNs > (statOf(path) ?? live.place.stats).mtimeNs
-    );
+    if (first.record !== undefined) return true;
+    // The truncation may be still to come, or may have come during the scan.
+    if (repeatsLiveFile(first.place, live.place, this.parts.context)) return false;
+    return first.place.stats.mtimeNs > (statOf(path) ?? live.place.stats).mtimeNs;
   }
 
   #isTruncatedUnnoticed({ live }: PathFacts): boolean {

@@ -8,6 +8,8 @@ import { withoutZeros } from "./written-end.ts";
 export const FINGERPRINT_BYTES = 1024;
 /** This many bytes before the offset must match to resume there. A glance keeps as many. */
 export const TAIL_BYTES = 4096;
+/** A read of a file that changes meanwhile begins anew this often. */
+const RESTARTS_MAX = 2;
 /** Takes the first 64 bits of a hash. */
 const hashBytes = Buffer.alloc(8);
 
@@ -88,9 +90,11 @@ function holds(file: FileBytes, expected: BytesHash, position: number): boolean 
  * the file or an unreadable page. Only the next read tells which. Throws what `read` throws.
  */
 function readScratch(file: FileBytes, position: number, length: number): Buffer {
-  for (let end = 0; ; ) {
+  for (let end = 0, restarts = 0; ; ) {
     const got = readBytes(file, scratch, { offset: end, length: length - end, position: position + end });
-    end += got;
+    // The file has grown behind its end, or has another content by now. The two parts may not belong together.
+    if (end > 0 && got > 0 && restarts < RESTARTS_MAX) [end, restarts] = [0, restarts + 1];
+    else end += got;
     if (got === 0 || end === length) return scratch.subarray(0, end);
   }
 }

@@ -35,11 +35,11 @@ export interface LastClose {
   readonly flushAtMs: number;
 }
 
-/** A look has found that an open, empty file was written. No hash shows whether it has had other contents meanwhile. */
-export interface FirstWrite {
-  /** The number of the last scan that began before the look. */
+/** An open file may have older generations that only a search finds. It was empty and is written now, or another task has left it. */
+export interface AwaitedSearch {
+  /** The number of the last scan that began too early to tell. */
   readonly scan: number;
-  /** If a copy was made meanwhile, the file waits for a search until this time at most. In monotonic milliseconds. */
+  /** The file waits for that search until this time at most, in monotonic milliseconds. 0: it does not wait. */
   readonly waitsUntilMs: number;
 }
 
@@ -60,8 +60,7 @@ export class Generation {
   /** The config has given its path to another entry. It is closed as soon as its lines are acknowledged. */
   isLeaving = false;
   lastClose: LastClose | undefined;
-  /** It was empty, and no search has looked for earlier contents since it was written. */
-  firstWrite: FirstWrite | undefined;
+  awaitedSearch: AwaitedSearch | undefined;
 
   #state: State = "found";
   #sinceMs: number;

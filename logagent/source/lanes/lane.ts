@@ -45,7 +45,7 @@ export class Lane {
 
   mayShip(generation: Generation, nowMs: number): boolean {
     if (this.handoverSinceMs !== undefined && nowMs - this.handoverSinceMs < HANDOVER_WAIT_MS) return false;
-    if (nowMs < (generation.firstWrite?.waitsUntilMs ?? 0)) return false;
+    if (nowMs < (generation.awaitedSearch?.waitsUntilMs ?? 0)) return false;
     return !this.hasOlder(generation, "open");
   }
 

@@ -49,6 +49,9 @@ export function planLane(
   });
 }
 
+/** A program opens its next log within this time of the rename. */
+const REOPEN_TAKES_MS = 2_000;
+
 const SHIPPED: Decision = { action: "rest", why: "nothing is left to ship" };
 const UNSHIPPED: Decision = { action: "open", why: "it has bytes that are not shipped yet" };
 
@@ -97,6 +100,8 @@ function decideOnFile(
   }
   if (record !== undefined) {
     if (Number(stats.size) !== record.offset) return UNSHIPPED;
+    if (!isMatched && !isDone(record) && Math.abs(wallMs - msOf(stats.ctimeNs)) < REOPEN_TAKES_MS)
+      return { action: "open", why: "it was just rotated, and its writer may not have left it yet" };
     return isMatched ? { action: "open", why: "it is shipped to its end, and is watched for more" } : SHIPPED;
   }
   // It needs its record now, or the next lines would be skipped too.

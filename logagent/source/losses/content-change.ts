@@ -42,8 +42,8 @@ function followFirstWrite(file: TailedFile, nowMs: number, context: SourceContex
   file.size = record.seen;
   if (!generation.isLive) return;
   const isCopied = isCopiedSince(record, record.writtenAtMs ?? record.seenAtMs, context) === true;
-  const waitsUntilMs = isCopied ? nowMs + ROTATE_WAIT_MAX_MS : (generation.firstWrite?.waitsUntilMs ?? 0);
-  generation.firstWrite = { scan: timing.scans, waitsUntilMs };
+  const waitsUntilMs = isCopied ? nowMs + ROTATE_WAIT_MAX_MS : (generation.awaitedSearch?.waitsUntilMs ?? 0);
+  generation.awaitedSearch = { scan: timing.scans, waitsUntilMs };
   if (waitsUntilMs > 0) timing.searchSoon();
 }
 

@@ -14,11 +14,11 @@ export const FINISHED_KEPT_MAX = 1_000;
 export function noteSightings({ findings, atMs }: ScanPlan, held: HeldFiles): void {
   const { checkpoints } = held.context.deps;
   for (const generation of held.lanes.generations) {
-    const { key, lane, record, isHeld, firstWrite } = generation;
+    const { key, lane, record, isHeld, awaitedSearch } = generation;
     if (record === undefined || findings.unsureLanes.has(lane)) continue;
     // It was first written during this scan, which may have missed its copies.
-    if (firstWrite?.scan === held.context.timing.scans) continue;
-    if (firstWrite !== undefined) endWaitForSearch(generation, held);
+    if (awaitedSearch?.scan === held.context.timing.scans) continue;
+    if (awaitedSearch !== undefined) endWaitForSearch(generation, held);
     const { place, isMatched = false, record: sighted } = findings.sightings.get(key) ?? {};
     // The file was truncated during the scan, which opens another gap.
     if (sighted !== undefined && sighted !== record) continue;
@@ -32,8 +32,8 @@ export function noteSightings({ findings, atMs }: ScanPlan, held: HeldFiles): vo
 
 /** An open file never waits for a closed one. So it steps aside if the copies that the search found are not open yet. */
 function endWaitForSearch(generation: Generation, { files, lanes }: HeldFiles): void {
-  const file = generation.firstWrite?.waitsUntilMs === 0 ? undefined : files.get(generation);
-  generation.firstWrite = undefined;
+  const file = generation.awaitedSearch?.waitsUntilMs === 0 ? undefined : files.get(generation);
+  generation.awaitedSearch = undefined;
   if (file === undefined) return;
   file.isBehindCopies ||= !lanes.of(generation).mayOpen(generation);
   file.lookAt(0);

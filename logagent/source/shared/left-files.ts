@@ -120,10 +120,10 @@ export class LeftFiles {
     const { checkpoints } = this.#options;
     const { record, identity } = waiting.file;
     const own = checkpoints.get(record.id);
+    // A run that saw the file gone may have shipped a later content from a copy.
+    const others = checkpoints.find(identity).filter(({ isGone }) => isGone !== true);
     // Of the records of one file, the youngest is about the content that it has now.
-    const [current] = [own ?? [], checkpoints.find(identity)]
-      .flat()
-      .sort((a, b) => (b.foundAtMs ?? 0) - (a.foundAtMs ?? 0));
+    const [current] = [own ?? [], others].flat().sort((a, b) => (b.foundAtMs ?? 0) - (a.foundAtMs ?? 0));
     if (current === undefined) this.#dropForgotten(waiting);
     else if (own === undefined || own.mirrored !== undefined)
       waiting.file = { ...waiting.file, record: current };

@@ -1,7 +1,7 @@
 import type { CheckpointRecord } from "../../../logagent/checkpoint/record.ts";
 import { hold } from "../../support/violation.ts";
 import type { Arrivals } from "../arrivals.ts";
-import { isRenumberedAndMoved } from "../exceptions.ts";
+import { hasReusedNumber, isRenumberedAndMoved } from "../exceptions.ts";
 import type { Facts } from "../facts.ts";
 import {
   isCopyInDisguise,
@@ -134,6 +134,7 @@ export class CommitLaws implements LogJudge {
           [commit, ...before].map(({ path }) => path),
         ) ||
         holders.some(isRenumberedAndMoved) ||
+        holders.some((one) => one.isCopy && hasReusedNumber(one, this.#facts.world.contents)) ||
         (isCutUnknown && isCopyOfVanished(holders, this.#facts));
       hold("a reader sees each line once", before.length < timesWritten(holders, end) || isExcused, told);
     }
