@@ -20,7 +20,9 @@ suite("the times of a compressed file", () => {
   for (const [what, packed, file, isMade] of [
     ["written last at the same time", BY_GZIP, { mtimeNs: ONE }, true],
     ["a second apart, as of programs that keep no more", BY_GZIP, { mtimeNs: ONE + SECOND_NS }, true],
-    ["written later", BY_GZIP, { mtimeNs: TWO }, false],
+    ["written between logrotate's stat and the compression", BY_GZIP, { mtimeNs: TWO }, true],
+    ["written then, but deleted before the compression", BY_GZIP, { mtimeNs: TWO, nlink: 0n }, false],
+    ["written after the compression", BY_GZIP, { mtimeNs: THREE + SECOND_NS }, false],
     ["written later, and longer by that", BY_GZIP, { mtimeNs: TWO, hasGrown: true }, true],
     ["written earlier", BY_GZIP, { mtimeNs: ONE - HOUR_NS, hasGrown: true }, false],
     ["that has its name, when nothing is handed on", BY_LIBRARY, { mtimeNs: ONE }, true],
@@ -45,7 +47,12 @@ suite("the times of a compressed file", () => {
     });
   }
 
-  test("timesFitRecord() never a file that was born later", () => {
+  test("timesFitRecord() a copy that was made long after the last write to its log", () => {
+    const record = { birthtimeNs: TWO, seenAtMs: Number(TWO / 1_000_000n) };
+    assert.equal(timesFitRecord(BY_GZIP, record, { hasMore: false, mayBeCopy: true }), true);
+  });
+
+  test("timesFitRecord() never a log that was born later", () => {
     const record = { birthtimeNs: TWO, seenAtMs: Number(THREE / 1_000_000n) };
     assert.equal(timesFitRecord(BY_GZIP, record, { hasMore: true }), false);
   });

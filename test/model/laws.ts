@@ -9,9 +9,9 @@ import {
   isCopied,
   isLeftByZombie,
   isOverwrittenLate,
-  isRenumberedAndMoved,
   isSizeOfNext,
   isSizeOfTwin,
+  looksRedacted,
   mayBeStranger,
   mistakenCopiesOf,
 } from "./exceptions.ts";
@@ -137,7 +137,7 @@ export function checkOrderOfLanes({ plan }: Facts, arrivals: readonly Arrival[])
 /** Only what was at a path of the entry once is the agent's. */
 function isPromised(content: Content, facts: Facts): boolean {
   if (content.isPacked || content.isNoise || mayBeStranger(content, facts)) return false;
-  if (content.missed && isRenumberedAndMoved(content)) return false;
+  if (content.missed && looksRedacted(content)) return false;
   return facts.matches(content.lane) || (content.seen > 0 && !content.isSibling);
 }
 

@@ -113,7 +113,10 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
   }
   checkpoints.foundIn(record, dirname(realPath));
   const isCopied =
-    generation.isLive && isBlank && isCompared && noteFirstBytes({ glance, record, checkedMtimeMs }, context);
+    generation.isLive &&
+    isBlank &&
+    isCompared &&
+    noteFirstBytes({ glance, record, isKnown, checkedMtimeMs }, context);
   const mayBeCopied = isCopied !== false;
   if (mayBeCopied || (last === undefined && (isUnsure || !generation.isLive)))
     checkpoints.note(record, { kind: "gap opened", sinceMs: lastSeenMs ?? neverAtPathMs(record) });
@@ -133,14 +136,11 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
  * So this returns whether a copy was made since. Undefined: nothing tells.
  */
 function noteFirstBytes(
-  {
-    glance,
-    record,
-    checkedMtimeMs,
-  }: Pick<Recognized, "glance" | "record"> & { readonly checkedMtimeMs: number },
+  file: Pick<Recognized, "glance" | "record" | "isKnown"> & { readonly checkedMtimeMs: number },
   context: SourceContext,
 ): boolean | undefined {
-  if (record.fingerprint.length === 0)
+  const { glance, record, isKnown, checkedMtimeMs } = file;
+  if (isKnown)
     noteSeen({ bytes: glance, size: writtenSize(glance, glance.size) }, record, context.deps.checkpoints);
   const isWritten = Math.ceil(msOf(statOpenFile(glance.fd).mtimeNs)) !== checkedMtimeMs;
   return isWritten && isCopiedSince(record, checkedMtimeMs, context);

@@ -1,3 +1,4 @@
+import { getCallSites } from "node:util";
 import { type Random, seededRandom } from "../../../base/random.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import type { Inode } from "../inode.ts";
@@ -24,6 +25,7 @@ const DOWN_MS = [0, 300, 2_000, 8_000];
 const FOLDERS: readonly Folder[] = ["kept", "kept", "lost", "stale"];
 /** The chance of each fault in a step. */
 const FAULT_CHANCES = [0, 0.02, 0.06];
+const CALL_SITES = 10;
 const END_STEPS_MAX = 90;
 /** A search follows within this many steps after the last line. It must find nothing more. */
 const QUIET_STEPS = 12;
@@ -134,17 +136,7 @@ export class Race {
   /** The host goes on. In the agent's next turn, a commit, a look or a kill may come. */
   #holdUp(): void {
     this.#agents.tellRecords();
-    this.history.push(
-      `  held up${
-        process.env.WHERE
-          ? new Error().stack
-              ?.split("\n")
-              .slice(6, 13)
-              .map((l) => l.trim().split(" ")[1])
-              .join(" < ")
-          : ""
-      }`,
-    );
+    this.history.push(`  held up in ${callers()}`);
     for (let left = 1 + Math.floor(this.#random.next() * HOST_CALLS_MAX); left > 0; left -= 1)
       this.#callHost();
     const [commits, looks, dies] = [this.#chance(0.5), this.#chance(0.5), this.#chance(this.#faultChance)];
@@ -213,4 +205,10 @@ export class Race {
   #pick<T>(items: readonly T[]): T {
     return pick(items, this.#random.next());
   }
+}
+
+/** The functions of the agent that are about to make a call, the innermost first. */
+function callers(): string {
+  const sites = getCallSites(CALL_SITES).filter(({ scriptName }) => scriptName.includes("/logagent/source/"));
+  return sites.map(({ functionName }) => functionName).join(" < ");
 }
