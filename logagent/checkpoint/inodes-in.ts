@@ -28,6 +28,8 @@ export interface FolderInodes {
   readonly folders: readonly string[];
   /** False: the folder or a name in it could not be looked at, or has too many, so that a file that is not in `files` may be there. */
   readonly isComplete: boolean;
+  /** The paths that were listed, and had gone when they were looked at. */
+  readonly vanished?: readonly string[];
 }
 
 /** Where files are looked for, as far as that may be touched: FolderIndex, which asks the mounts. */
@@ -59,10 +61,10 @@ async function readOnce(
 ): Promise<FolderInodes & { readonly hasChanged: boolean }> {
   const files = new Map<bigint, FoundInode>();
   const folders: string[] = [];
-  let hasChanged = false;
+  const vanished: string[] = [];
   const changedNs = namesChangedAt(folder);
   const names = await namesIn(folder, namesMax);
-  if (names === undefined) return { files, folders, isComplete: false, hasChanged };
+  if (names === undefined) return { files, folders, isComplete: false, hasChanged: false };
   let isComplete = names.length <= namesMax;
   for (const [index, entry] of names.slice(0, namesMax).entries()) {
     if (index % NAMES_PER_TURN === NAMES_PER_TURN - 1) await nextTurn();
@@ -75,15 +77,15 @@ async function readOnce(
       const stats = statFile(path);
       if (stats?.isFile()) files.set(stats.ino, foundAgain(files.get(stats.ino), path, stats));
       else if (stats?.isDirectory()) folders.push(path);
-      hasChanged ||= stats === undefined;
+      else if (stats === undefined && !entry.isSymbolicLink()) vanished.push(path);
     } catch (error) {
       // A link into a folder that may not be entered, or a loop of links: the others are looked at all the same.
       if (errorCode(error) === undefined) throw error;
       isComplete = false;
     }
   }
-  hasChanged ||= namesChangedAt(folder) !== changedNs;
-  return { files, folders, isComplete, hasChanged };
+  const hasChanged = vanished.length > 0 || namesChangedAt(folder) !== changedNs;
+  return { files, folders, isComplete, vanished, hasChanged };
 }
 
 function foundAgain(

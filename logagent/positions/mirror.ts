@@ -130,8 +130,8 @@ export class Mirror implements StagedChanges {
     this.#attempts = [];
   }
 
+  /** It stages nothing more. It still stamps the records that the session's tasks make, until the caller removes `onChange`. */
   close(): void {
-    if (!this.#isClosed) this.#options.checkpoints.onChange = undefined;
     this.#isClosed = true;
   }
 
@@ -140,7 +140,7 @@ export class Mirror implements StagedChanges {
     const atMs = checkpoints.appliedAtMs(path);
     if (atMs === this.#marks.get(path) || (atMs !== undefined && isExactlyOnce(path) !== true)) return;
     this.#changedEntries.add(path);
-    stage(this);
+    if (!this.#isClosed) stage(this);
   }
 
   /** A record without a position is stamped before it can reach the disk. A merge then knows whether a head came before or after it. */

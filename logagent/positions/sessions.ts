@@ -214,5 +214,6 @@ export class Sessions {
 
   async #leaveAll(): Promise<void> {
     await Promise.all(this.#tasks.values().map((task) => task.leave()));
+    this.#deps.checkpoints.onChange = undefined;
   }
 }

@@ -4,6 +4,7 @@ import {
   changingPartOf,
   isCompressedName,
   isDate,
+  isNamedAfter,
   keysOfLog,
   namesBefore,
   unmarkedNamesBefore,
@@ -103,6 +104,15 @@ export class FolderView {
     return [...Map.groupBy(found, ({ identity }) => fileKeyOf(identity)).values()].flatMap((same) =>
       same.slice(0, 1),
     );
+  }
+
+  /** Did a name of one of its generations go while its folder was listed? That file may be under a name that the listing lacks. */
+  async mayMissNamesake({ path, records }: PathFacts): Promise<boolean> {
+    for (const folder of await this.foldersFor(path, records)) {
+      const { vanished = [] } = await this.list(folder);
+      if (vanished.some((name) => isNamedAfter(name, { log: path }))) return true;
+    }
+    return false;
   }
 
   async names(folder: string): Promise<Names> {

@@ -103,7 +103,7 @@ export class Relatives {
     for (const [at, file] of found.entries()) this.add({ ...file, lane, verdict: verdicts[at] });
     if (known.length === 0 && found.length === unknown.length) this.#noteOverrun(facts, verdicts);
     // `copytruncate` may have taken its second step since the check above.
-    if (found.length > 0 && !hasComeRound && this.#isTruncatedUnnoticed(facts))
+    if (unknown.length > 0 && !hasComeRound && this.#isTruncatedUnnoticed(facts))
       this.parts.findings.unsureLanes.add(lane);
     this.#noteUnsure(facts, unknown);
   }
@@ -135,6 +135,7 @@ export class Relatives {
     const hasMovedOn = this.#hasMovedOn(path);
     const known: Named[] = [];
     const unknown: Found[] = [];
+    if (await view.mayMissNamesake(facts)) findings.unsureLanes.add(path);
     for (const namesake of await view.namesakes(facts)) {
       const { identity, name } = namesake;
       const match = findings.sightings.get(fileKeyOf(identity));

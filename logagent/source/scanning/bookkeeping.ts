@@ -69,8 +69,8 @@ export function forgetFinished({ findings, steps }: ScanPlan, held: HeldFiles): 
   }
 }
 
-/** Is a rotated file shipped to its end, and quiet? Then nothing is lost when it is deleted. */
+/** Is a rotated file shipped to its end, and quiet since its rename? Then nothing is lost when it is deleted. */
 function isAtRest(record: CheckpointRecord, { path, stats }: NamedFile, nowMs: number): boolean {
   const isShipped = Number(stats.size) === record.offset && record.seen <= record.offset;
-  return path !== record.path && isShipped && nowMs - msOf(stats.mtimeNs) >= ROTATE_QUIET_MS;
+  return path !== record.path && isShipped && nowMs - msOf(stats.ctimeNs) >= ROTATE_QUIET_MS;
 }

@@ -209,6 +209,8 @@ export class Race {
 
 /** The functions of the agent that are about to make a call, the innermost first. */
 function callers(): string {
-  const sites = getCallSites(CALL_SITES).filter(({ scriptName }) => scriptName.includes("/logagent/source/"));
+  const sites = getCallSites(CALL_SITES).filter(
+    ({ scriptName }) => scriptName.includes("/logagent/") && !scriptName.includes("/test/"),
+  );
   return sites.map(({ functionName }) => functionName).join(" < ");
 }
