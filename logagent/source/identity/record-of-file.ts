@@ -7,7 +7,7 @@ import { topicOfFile } from "../../rules/file-texts.ts";
 import { isText } from "../compressed/packing.ts";
 import { isCompressed } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
-import type { FileBytes, Glance } from "../disk/glance.ts";
+import { type FileBytes, Glance } from "../disk/glance.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { makesUpNumbers } from "../disk/renumbering.ts";
 import { cut } from "./cut.ts";
@@ -83,7 +83,8 @@ function byContent(
     (mayBeLines ? isDistinct(one) : one.fingerprint.length > 0) &&
     mayGoOn(one, glance, glance.size) &&
     !isRecreated(one, stats);
-  const found = plain.find(fits);
+  // A record that knows little fits many contents.
+  const found = plain.toSorted((a, b) => b.offset - a.offset).find(fits);
   // All reads come first: one that fails must leave the other records as they are.
   const record = found ?? (mayBeLines ? mintFor(file, plain[0], context) : undefined);
   for (const other of plain)
@@ -155,7 +156,8 @@ function mintFor(
 ): CheckpointRecord | undefined {
   if (lane === undefined) return undefined;
   if (before !== undefined && stats.birthtimeNs !== 0n)
-    return mintSuccessor(before, { glance, identity: stats }, context);
+    // The file may have been truncated during the comparison, and the glance has kept its old head.
+    return mintSuccessor(before, { glance: new Glance(glance.fd), identity: stats }, context);
   const offset = startsAtEnd ? lastLineStart(glance, writtenSize(glance, glance.size)) : 0;
   return mintRecord({ path: lane, glance, identity: stats }, { offset }, context);
 }
