@@ -32,6 +32,21 @@ suite("an exactly-once entry against the model of the tail path", () => {
     await lawful(2149);
   });
 
+  test("takes no record from a stale data folder that a later head lacks", async () => {
+    for (const seed of [2220, 4796, 6017, 6787, 7647, 20277, 52752]) await lawful(seed);
+  });
+
+  test("lets a zombie go on with a deleted file only under the youngest record of it", async () => {
+    for (const seed of [13120, 13399, 20806, 35222, 45813]) await lawful(seed);
+  });
+
+  test("keeps its laws in sequences that once showed a fault, or the need for an exception", async () => {
+    for (const seed of [
+      5819, 6866, 10223, 12704, 14401, 16357, 18627, 21298, 22557, 23525, 31405, 33296, 45970, 53204,
+    ])
+      await lawful(seed);
+  });
+
   test("lives the same sequence again from the same seed", async () => {
     assert.deepEqual(await lawful(7), await lawful(7));
   });

@@ -10,9 +10,10 @@ export function timesWritten(holders: readonly Content[], to: number): number {
   return Math.max(1, holders.filter(({ isCopy, inheritedTo }) => !isCopy || to > inheritedTo).length);
 }
 
-/** A copy can't be compared with its file while one of them can't be read. It may as well be a generation that nobody has seen. */
+/** A file that can't be read does not show its truncation. Its copy may as well be a generation that nobody has seen. */
 export function isCopyUnread(holders: readonly Content[]): boolean {
-  const isUnread = ({ wasUnreadable, inode }: Content) => wasUnreadable || inode.content.wasUnreadable;
+  const isUnread = ({ isCopy, wasUnreadable, inode }: Content) =>
+    !isCopy && (wasUnreadable || inode.content.wasUnreadable);
   return holders.some(({ isCopy }) => isCopy) && holders.some(isUnread);
 }
 

@@ -1,0 +1,120 @@
+import assert from "node:assert/strict";
+import { appendFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { suite, test } from "node:test";
+import { REST_MAX_MS, ScanTiming, SEARCH_MS } from "../../../logagent/source/context/scan-timing.ts";
+import type { Running, SourceBed } from "../../support/source-bed.ts";
+import {
+  compress,
+  copyTruncate,
+  kernelTick,
+  losses,
+  numbered,
+  openCase,
+  SETTLED_MS,
+  text,
+  whileDown,
+} from "./tail-case.ts";
+
+const HOUR_MS = 3_600_000;
+
+/** A log whose last line is an hour old. Returns that time. */
+function writeIdleLog(bed: SourceBed): Date {
+  const writtenAt = new Date(Date.now() - HOUR_MS);
+  writeFileSync(bed.path("app.log"), text(numbered("app", 0, 10)));
+  utimesSync(bed.path("app.log"), writtenAt, writtenAt);
+  return statSync(bed.path("app.log")).mtime;
+}
+
+/** logrotate gives the compressed file the time that the log had when the rotation began. */
+async function compressAsLogrotate(bed: SourceBed, writtenAt: Date): Promise<void> {
+  await kernelTick();
+  compress(bed.path("app.log.1"), "gz");
+  utimesSync(bed.path("app.log.1.gz"), writtenAt, writtenAt);
+}
+
+suite("a compressed file with the time that its log had before the rotation", () => {
+  for (const isDown of [false, true]) {
+    const when = isDown ? "while the agent is down" : "while the agent runs";
+
+    test(`has a line that was written at the reopening, ${when}: each line once`, async () => {
+      await using bed = await openCase();
+      const writtenAt = writeIdleLog(bed);
+      let running = bed.start({ path: bed.path("app.log") });
+      await bed.run(running, 1_000);
+      const rotate = async () => {
+        renameSync(bed.path("app.log"), bed.path("app.log.1"));
+        writeFileSync(bed.path("app.log"), text(numbered("app", 11, 2)));
+        appendFileSync(bed.path("app.log.1"), text(numbered("app", 10, 1)));
+        await compressAsLogrotate(bed, writtenAt);
+      };
+      if (isDown) running = await whileDown(bed, running, rotate);
+      else await rotate();
+      await bed.run(running, SEARCH_MS + SETTLED_MS);
+      assert.deepEqual(bed.sink.lines(), numbered("app", 0, 13));
+      assert.deepEqual(losses(bed), []);
+      await bed.stop(running);
+    });
+
+    test(`is made of a copy that is not shipped yet, ${when}: each line once`, async () => {
+      await using bed = await openCase();
+      const writtenAt = writeIdleLog(bed);
+      bed.sink.closeTopic("t");
+      let running = bed.start({ path: bed.path("app.log") });
+      const poll = async () => {
+        for (let polls = 0; polls < 8; polls += 1) {
+          bed.clock.advance(250);
+          await running.source.poll();
+        }
+      };
+      await poll();
+      running = await whileDown(bed, running, () => copyTruncate(bed.path("app.log"), bed.path("app.log.1")));
+      await poll();
+      if (isDown) running = await whileDown(bed, running, () => compressAsLogrotate(bed, writtenAt));
+      else await compressAsLogrotate(bed, writtenAt);
+      appendFileSync(bed.path("app.log"), text(numbered("app", 10, 3)));
+      bed.sink.openTopic("t");
+      await bed.run(running, SEARCH_MS + SETTLED_MS);
+      assert.deepEqual(bed.sink.lines(), numbered("app", 0, 13));
+      assert.deepEqual(losses(bed), []);
+      await bed.stop(running);
+    });
+  }
+});
+
+suite("an empty log that is written, copied and truncated between two looks", () => {
+  async function lookAfterRotation(bed: SourceBed): Promise<Running> {
+    writeFileSync(bed.path("app.log"), "");
+    const running = bed.start({ path: bed.path("app.log") });
+    await bed.run(running, 1_000);
+    await kernelTick();
+    appendFileSync(bed.path("app.log"), text(numbered("app", 0, 10)));
+    copyTruncate(bed.path("app.log"), bed.path("app.log.1"));
+    await kernelTick();
+    appendFileSync(bed.path("app.log"), text(numbered("app", 10, 10)));
+    await bed.step(running);
+    return running;
+  }
+
+  test("ships its copy first", async () => {
+    await using bed = await openCase();
+    const running = await lookAfterRotation(bed);
+    await bed.run(running, SEARCH_MS + SETTLED_MS);
+    assert.deepEqual(bed.sink.lines(), numbered("app", 0, 20));
+    await bed.stop(running);
+  });
+
+  test("loses no line if it is deleted while it waits for the search", async () => {
+    await using bed = await openCase();
+    const running = await lookAfterRotation(bed);
+    rmSync(bed.path("app.log"));
+    await bed.run(running, SEARCH_MS + SETTLED_MS);
+    assert.deepEqual(bed.sink.lines().toSorted(), numbered("app", 0, 20).toSorted());
+    await bed.stop(running);
+  });
+});
+
+test("ScanTiming.scanned() limits the pause after a scan in which the agent was stopped for an hour", () => {
+  const timing = new ScanTiming();
+  timing.scanned({ beganAtMs: 0, endedAtMs: HOUR_MS, isStale: false });
+  assert.equal(timing.nextMs, HOUR_MS + REST_MAX_MS);
+});
