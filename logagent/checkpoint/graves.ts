@@ -25,7 +25,7 @@ export class Graves {
     return this.#byId.get(id);
   }
 
-  /** A record of which no position was made needs none. */
+  /** A record that no session has known needs none. */
   add({ id, mirrored, account }: CheckpointRecord): void {
     if (mirrored !== undefined) this.#byId.set(id, { id, mirrored, account: { ...account } });
   }

@@ -11,7 +11,7 @@ export type LifeEvent =
   /** Its file is deleted, and nothing is left to ship. */
   | { readonly kind: "deleted" }
   /** No search finds its file, and its rest is written off. */
-  | { readonly kind: "missed" }
+  | { readonly kind: "missing" }
   /** Its file has another content. This one may live on in a copy. */
   | { readonly kind: "cut"; readonly reason: LossReason }
   /** A plain file has it: the old one, or a copy. */
@@ -52,7 +52,7 @@ export function applyEvent(life: Life, event: LifeEvent): boolean {
       return [set(life, "isResting", undefined), set(life, "mayComeRound", undefined)].includes(true);
     case "deleted":
       return [set(life, "isResting", true), set(life, "isGone", true)].includes(true);
-    case "missed":
+    case "missing":
       return [applyEvent(life, { kind: "deleted" }), set(life, "isMissing", true)].includes(true);
     case "cut":
       return set(life, "cutBy", event.reason);

@@ -1,4 +1,5 @@
 import { type CheckpointRecord, isParted } from "../checkpoint/record.ts";
+import { keyPrefixOf } from "../sink/transactional-port.ts";
 import type { Stamp } from "./format.ts";
 
 /** What is known about a record whose position is not in the topic. */
@@ -10,7 +11,7 @@ export interface Circumstances {
   readonly topicSerial: number;
   /** Undefined: the topic has none. */
   readonly head: Stamp | undefined;
-  /** A session of which the checkpoints know nothing has written the newest value. */
+  /** A session of which the checkpoints know nothing has written the newest position. */
   readonly isCacheStale: boolean;
   /** The topic has a key of this record with a value that cannot be read. */
   readonly isUnreadable: boolean;
@@ -28,7 +29,7 @@ export function fateOf(record: CheckpointRecord, known: Circumstances): Fate {
   // Nobody has deleted the position.
   if (known.isUnreadable) return "vanished";
   // Nothing of it is known to be committed. A later head has either shipped and removed it, or has another id for its content.
-  if (record.committed?.identity !== identity) return isOvertaken(record, known.head) ? "forgotten" : "kept";
+  if (record.committed?.identity !== identity) return isBehindHead(record, known) ? "forgotten" : "kept";
   // Nothing was written after it.
   if (record.committed.serial >= topicSerial) return "vanished";
   // A later writer has deleted the position, or the last one did so when the file went.
@@ -37,7 +38,8 @@ export function fateOf(record: CheckpointRecord, known: Circumstances): Fate {
   return "vanished";
 }
 
-/** Was a head committed that the record did not know of when it was saved? The topic has no say about a record that no session knew. */
-function isOvertaken({ mirrored }: CheckpointRecord, head: Stamp | undefined): boolean {
-  return mirrored !== undefined && head !== undefined && (mirrored[head.writer] ?? -1) < head.serial;
+/** Was a head committed after the record was saved? The topic has no say about a record that no session of its identity knew. */
+function isBehindHead({ mirrored = {} }: CheckpointRecord, { identity, head }: Circumstances): boolean {
+  const wasKnown = Object.keys(mirrored).some((writer) => writer.startsWith(keyPrefixOf(identity)));
+  return wasKnown && head !== undefined && (mirrored[head.writer] ?? -1) < head.serial;
 }

@@ -12,7 +12,7 @@ export type SharedRecord = Omit<CheckpointRecord, "account" | "isUnsure" | "mirr
 
 /** Names one value in the topic. */
 export interface Stamp {
-  /** The session that wrote it. */
+  /** The session that wrote it. Its name begins as the keys of its identity do. */
   readonly writer: string;
   /** Goes up with each value of an identity, over all sessions. */
   readonly serial: number;

@@ -19,8 +19,6 @@ export interface Merged {
   readonly files: ReadonlyMap<string, FilePosition>;
   /** The highest serial that the topic or the checkpoints know. */
   readonly serial: number;
-  /** The serial of the topic's head, by its writer. Empty: it has none. */
-  readonly base: Readonly<Record<string, number>>;
   /** The number of files whose committed position is no longer in the topic. */
   readonly vanished: number;
 }
@@ -28,7 +26,7 @@ export interface Merged {
 /** The two sides as they were before the merge. */
 interface Sides {
   readonly files: Merged["files"];
-  /** The records of which no position was made. */
+  /** The records that no session has known. */
   readonly plain: ReadonlySet<CheckpointRecord>;
 }
 
@@ -40,7 +38,7 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
   const { checkpoints, ownerOf, isExactlyOnce } = options;
   const files = newestById(positions);
   const plain = new Set([...checkpoints.records()].filter(({ mirrored }) => mirrored === undefined));
-  const { serial, base, vanished } = settleMissing(positions, files, options);
+  const { serial, vanished } = settleMissing(positions, files, options);
   for (const { id } of checkpoints.graves.all()) if (!files.has(id)) checkpoints.graves.delete(id);
   // Of two contents of one file, the later one stands later in the checkpoints.
   const oldestFirst = [...files.values()].sort(
@@ -54,7 +52,7 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
       checkpoints.markApplied(mark.path, mark.appliedAtMs);
   }
   // The position of a rival may have replaced a record meanwhile.
-  return { files, serial, base, vanished: vanished.filter((id) => checkpoints.get(id) !== undefined).length };
+  return { files, serial, vanished: vanished.filter((id) => checkpoints.get(id) !== undefined).length };
 }
 
 /** Gives each record without a position its fate. Returns the highest serial, and the ids whose positions have vanished. */
@@ -63,7 +61,6 @@ function settleMissing(positions: readonly Decoded[], files: Merged["files"], op
   const cached = [...checkpoints.records()];
   const topicSerial = positions.reduce((most, one) => Math.max(most, "serial" in one ? one.serial : 0), 0);
   const head = positions.find((one) => one.kind === "head");
-  const base = head === undefined ? {} : { [head.writer]: head.serial };
   const isCacheStale = hasMissedWriter([...cached, ...checkpoints.graves.all()], files);
   const unreadable = new Set(
     positions.filter(({ kind }) => kind === "unreadable").map(({ key }) => idOfKey(key)),
@@ -81,14 +78,13 @@ function settleMissing(positions: readonly Decoded[], files: Merged["files"], op
       isAtItsPath: () => isAtItsPath(record),
     });
     if (record.committed?.identity === identity) serial = Math.max(serial, record.committed.serial);
-    // It is newer than the topic. So it stays until another head is committed without it.
-    if (fate !== "forgotten" && record.mirrored !== undefined) record.mirrored = base;
-    else delete record.mirrored;
+    // The mirror stamps a record that stays. One that goes needs no grave.
+    if (fate === "forgotten") delete record.mirrored;
     delete record.committed;
     if (fate === "forgotten") forget(record, checkpoints);
     if (fate === "vanished") vanished.push(record.id);
   }
-  return { serial, base, vanished };
+  return { serial, vanished };
 }
 
 function newestById(positions: readonly Decoded[]): ReadonlyMap<string, FilePosition> {

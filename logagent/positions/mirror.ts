@@ -57,14 +57,15 @@ export class Mirror implements StagedChanges {
   readonly #unchecked = new Set<string>();
   #attempts: readonly Attempt[] = [];
   /** The head that the merge found, as a record's `mirrored` names it. */
-  readonly #base: Merged["base"];
+  readonly #base: Readonly<Record<string, number>>;
   #serial: number;
   #isClosed = false;
 
   /** Stages all in which the merged checkpoints differ from the topic. */
   constructor(options: MirrorOptions, positions: readonly Decoded[], merged: Merged) {
     this.#options = options;
-    this.#base = merged.base;
+    const head = positions.find(({ kind }) => kind === "head");
+    this.#base = head?.kind === "head" ? { [head.writer]: head.serial } : {};
     this.#serial = merged.serial;
     for (const position of positions) {
       if (position.kind === "entry") this.#marks.set(position.path, position.appliedAtMs);
@@ -147,9 +148,9 @@ export class Mirror implements StagedChanges {
   #recordChanged(record: CheckpointRecord): void {
     const { isExactlyOnce, writer } = this.#options;
     if (!this.#held.has(record.id)) {
-      if (isExactlyOnce(record.entry) ?? record.mirrored !== undefined)
-        record.mirrored ??= { ...this.#base, [writer]: this.#serial };
-      else delete record.mirrored;
+      if (!(isExactlyOnce(record.entry) ?? record.mirrored !== undefined)) delete record.mirrored;
+      else if (record.mirrored?.[writer] === undefined)
+        record.mirrored = { ...this.#base, [writer]: this.#serial };
     }
     if (record.mirrored !== undefined || this.#held.has(record.id)) this.#checkSoon(record.id);
   }

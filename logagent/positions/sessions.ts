@@ -6,7 +6,12 @@ import type { Random } from "../../base/random.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
 import type { FileEntry } from "../../conf/collect-config.ts";
 import type { CheckpointStore } from "../checkpoint/checkpoint-store.ts";
-import type { Position, SessionLoss, TransactionalSink } from "../sink/transactional-port.ts";
+import {
+  keyPrefixOf,
+  type Position,
+  type SessionLoss,
+  type TransactionalSink,
+} from "../sink/transactional-port.ts";
 import { isAtItsPath } from "../source/disk/stat-of.ts";
 import type { FileClaims } from "../source/shared/file-claims.ts";
 import type { Condition } from "../status/agent-view.ts";
@@ -181,7 +186,7 @@ export class Sessions {
         "committed positions have vanished; the checkpoints count, and lines may come twice",
       );
     logger.info({ files: merged.files.size }, "committed positions are read");
-    const writer = random.uint64().toString(36);
+    const writer = `${keyPrefixOf(identity)}${random.uint64().toString(36)}`;
     return new Mirror(
       { identity, writer, checkpoints, isExactlyOnce, stage: (changes) => sink.stage(changes) },
       positions,

@@ -32,6 +32,8 @@ export class Content {
   isPacked = false;
   /** Path at which there is a packed copy; it itself is gone. */
   packedAt: string | undefined;
+  /** The clock had gone back when it was packed. */
+  isPackedAfterJumpBack = false;
   /** Anything but written, rotated and deleted: its place among others is nobody's promise. */
   isOdd = false;
   /** One at its path could not be read for so long that those behind it did not wait. */

@@ -40,13 +40,15 @@ export function mayBeStranger(content: Content, { plan, ids }: Facts): boolean {
 
 /** Without births, a stranger's file may get the number of a log and begin with all that was seen of it. */
 export function isStrangerInItsPlace(content: Content, id: string, { plan, ids }: Facts): boolean {
-  return !plan.hasBirthTimes && content.isSibling && ids.isMintedBefore(id, content);
+  const log = plan.hasBirthTimes ? undefined : ids.mintedBefore(id, content);
+  return content.isSibling && log !== undefined && content.sharedBytes(log.bytes, 0) >= log.seen;
 }
 
 /** Without births, a file that gets the number of one that is gone may be taken for that one. */
-export function hasReusedNumber({ inode }: Content, contents: readonly Content[]): boolean {
+export function hasReusedNumber({ inode, number }: Content, contents: readonly Content[]): boolean {
   return (
-    inode.birthNs === 0n && contents.some((other) => other.inode !== inode && other.inode.ino === inode.ino)
+    inode.birthNs === 0n &&
+    contents.some((other) => other.number < number && other.inode !== inode && other.inode.ino === inode.ino)
   );
 }
 
@@ -68,7 +70,9 @@ export function isLeftByZombie(content: Content, facts: Facts): boolean {
   const isSaid = ({ file, reason }: LossRecord) =>
     reason === "deleted, and left by its entry" && facts.mayName(file, content);
   return (
-    facts.plan.delivery !== undefined && content.inode.paths.size === 0 && facts.lossRecords.some(isSaid)
+    facts.plan.ops.some(({ kind }) => kind === "wake zombie") &&
+    content.inode.paths.size === 0 &&
+    facts.lossRecords.some(isSaid)
   );
 }
 

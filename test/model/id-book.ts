@@ -112,10 +112,12 @@ export class IdBook {
     return false;
   }
 
-  /** Was the id minted for an earlier file with the number and the birth of this content's file? */
-  isMintedBefore(id: string, { inode }: Content): boolean {
-    const minted = this.#ids.get(id)?.inode;
-    return minted !== undefined && minted !== inode && isSameFile(minted, inode);
+  /** The content that the id was minted for, if that was in an earlier file with the number and the birth of this one's. */
+  mintedBefore(id: string, { inode }: Content): Content | undefined {
+    const facts = this.#ids.get(id);
+    return facts !== undefined && facts.inode !== inode && isSameFile(facts.inode, inode)
+      ? facts.mintedFor
+      : undefined;
   }
 
   /** The id under which this content was sent, if that is clear. */

@@ -137,7 +137,10 @@ export function checkOrderOfLanes({ plan }: Facts, arrivals: readonly Arrival[])
 /** Only what was at a path of the entry once is the agent's. */
 function isPromised(content: Content, facts: Facts): boolean {
   if (content.isPacked || content.isNoise || mayBeStranger(content, facts)) return false;
-  if (content.missed && looksRedacted(content)) return false;
+  const isRewritten = facts.world.contents.some(
+    ({ inode, number }) => inode === content.inode && number < content.number,
+  );
+  if (content.missed && isRewritten && looksRedacted(content)) return false;
   return facts.matches(content.lane) || (content.seen > 0 && !content.isSibling);
 }
 

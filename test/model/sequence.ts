@@ -143,6 +143,7 @@ export class Sequence {
         return lives.fillDisk(op.kind === "fill disk");
       case "jump clock":
         this.#clock.wallOffsetMs += Math.floor((op.a - 0.5) * JUMP_MS);
+        this.facts.world.hasClockGoneBack ||= op.a < 0.5;
         return;
       case "ack one":
         return sink.settle(index, {

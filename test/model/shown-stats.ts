@@ -1,5 +1,5 @@
 import type { BigIntStats, Stats } from "node:fs";
-import { NS_PER_MS } from "../../logagent/source/disk/kernel-tick.ts";
+import { msOf, NS_PER_MS } from "../../logagent/source/disk/kernel-tick.ts";
 import { IMAGE_BORN_NS } from "./file-operations.ts";
 import type { Inode } from "./inode.ts";
 import type { World } from "./world.ts";
@@ -29,8 +29,8 @@ function show(stats: BigIntStats | Stats, inode: Inode): void {
   } else {
     Object.assign(stats, {
       ino: Number(ino),
-      mtimeMs: Number(mtimeNs) / 1e6,
-      ctimeMs: Number(ctimeNs) / 1e6,
+      mtimeMs: msOf(mtimeNs),
+      ctimeMs: msOf(ctimeNs),
     });
   }
 }

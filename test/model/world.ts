@@ -32,6 +32,7 @@ export class World {
   readonly lanes: readonly string[];
   /** Symbolic links, and what they lead to. */
   readonly links = new Map<string, string>();
+  hasClockGoneBack = false;
   readonly #options: WorldOptions;
   #inodes: Inode[] = [];
   #changes = 0n;
@@ -60,6 +61,7 @@ export class World {
     packed.mtimeNs = inode.mtimeNs;
     this.closeWriter(packed);
     content.packedAt = to;
+    content.isPackedAfterJumpBack = this.hasClockGoneBack;
     this.closeWriter(inode);
     this.unlink(path);
   }

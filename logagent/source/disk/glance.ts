@@ -1,6 +1,6 @@
 import { type BigIntStats, fstatSync, readSync } from "node:fs";
 import { errorCode } from "../../../base/errors.ts";
-import { statMsOf } from "./kernel-tick.ts";
+import { msOf } from "./kernel-tick.ts";
 
 /** A glance keeps this much of the start of a file, and this much of its end. */
 export const GLANCE_BYTES = 4096;
@@ -59,8 +59,8 @@ export class Glance {
     this.fd = fd;
     this.size = Number(stats.size);
     this.blocks = Number(stats.blocks);
-    this.mtimeMs = statMsOf(stats.mtimeNs);
-    this.ctimeMs = statMsOf(stats.ctimeNs);
+    this.mtimeMs = msOf(stats.mtimeNs);
+    this.ctimeMs = msOf(stats.ctimeNs);
   }
 
   /** A range that lies in neither end is read from the file. So is one in an end that has a bad page, or another length by now. */

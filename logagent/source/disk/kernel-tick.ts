@@ -8,12 +8,7 @@ export const KERNEL_TICK_MS = 20;
 export const NS_PER_MS = 1_000_000n;
 const NS_PER_SECOND = 1_000_000_000n;
 
-/** A time of the kernel in milliseconds, with a fraction. */
+/** A time of the kernel in milliseconds, rounded as in a stat without `bigint`. Another rounding would look like a change of the file. */
 export function msOf(ns: bigint): number {
-  return Number(ns) / Number(NS_PER_MS);
-}
-
-/** The same, rounded as in a stat without `bigint`. Beside such a stat, another rounding would look like a change of the file. */
-export function statMsOf(ns: bigint): number {
   return Number(ns / NS_PER_SECOND) * 1000 + Number(ns % NS_PER_SECOND) / Number(NS_PER_MS);
 }

@@ -4,7 +4,6 @@ import {
   changingPartOf,
   isCompressedName,
   isDate,
-  isNamedAfter,
   keysOfLog,
   namesBefore,
   unmarkedNamesBefore,
@@ -34,6 +33,8 @@ interface Names {
   /** By the name of the log that they may belong to, or by the gap in that name. */
   readonly byLog: ReadonlyMap<string, readonly Namesake[]>;
   readonly compressed: readonly Omit<Namesake, "name">[];
+  /** The keys that `byLog` would have for the names that went during the listing. */
+  readonly logsOfVanished: ReadonlySet<string>;
 }
 
 /** All tasks share the listing of a folder, and so this index of it. Entries and files then cost their sum, not their product. */
@@ -109,8 +110,8 @@ export class FolderView {
   /** Did a name of one of its generations go while its folder was listed? That file may be under a name that the listing lacks. */
   async mayMissNamesake({ path, records }: PathFacts): Promise<boolean> {
     for (const folder of await this.foldersFor(path, records)) {
-      const { vanished = [] } = await this.list(folder);
-      if (vanished.some((name) => isNamedAfter(name, { log: path }))) return true;
+      const { logsOfVanished } = await this.names(folder);
+      if (logsOfVanished.size > 0 && keysOfLog(path).some((key) => logsOfVanished.has(key))) return true;
     }
     return false;
   }
@@ -174,7 +175,7 @@ function isOfSibling(
   );
 }
 
-async function indexNames({ files }: FolderInodes, slice: Slice): Promise<Names> {
+async function indexNames({ files, vanished = [] }: FolderInodes, slice: Slice): Promise<Names> {
   const all = new Set<string>();
   const byLog = new Map<string, Namesake[]>();
   const compressed: Omit<Namesake, "name">[] = [];
@@ -194,5 +195,8 @@ async function indexNames({ files }: FolderInodes, slice: Slice): Promise<Names>
       }
     }
   }
-  return { all, byLog, compressed };
+  const logsOfVanished = new Set(
+    vanished.flatMap((path) => namesBefore(path)).flatMap(({ before, gap }) => [before, gap]),
+  );
+  return { all, byLog, compressed, logsOfVanished };
 }

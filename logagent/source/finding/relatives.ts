@@ -94,8 +94,9 @@ export class Relatives {
         : await this.#originOf(file, facts, { mayBeNew, hasRival, older: found, known });
       if (origin.kind === "copy") known.push(file);
       // A file that can't be read may be the copy of a truncated one. It gets no record before the two can be compared.
-      const isUnread = origin.kind === "unreadable" && (isCompressedName(file.path) || !this.#wasCut(lane));
-      if (mayBeNew && (origin.kind === "new" || isUnread)) found.push({ ...file, origin });
+      const isNewUnread =
+        origin.kind === "unreadable" && (isCompressedName(file.path) || !this.#wasCut(lane));
+      if (mayBeNew && (origin.kind === "new" || isNewUnread)) found.push({ ...file, origin });
       else this.add({ ...file, lane, origin, verdict: undefined });
     }
     const countsOn = found.length > 0 && this.#countsOn(facts);

@@ -1,6 +1,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { unlessSystemError } from "../../../base/errors.ts";
+import { statFile } from "../../../base/file-stats.ts";
 import { isCompressedName, isNamedAfter } from "../../../base/generation-name.ts";
 import type { CheckpointStore } from "../../checkpoint/checkpoint-store.ts";
 import { foldersOf } from "../../checkpoint/gone-records.ts";
@@ -57,9 +58,9 @@ function hasNamesake(
   let isComplete = true;
   const passes = (path: string) => {
     if (!logs.some((log) => isNamedAfter(path, { log }))) return false;
-    const stats = statOf(path);
+    const found = unlessSystemError(() => ({ stats: statFile(path) }));
     // A name that has just gone is rotated or compressed right now.
-    return stats === undefined || test({ path, stats });
+    return found !== undefined && (found.stats === undefined || test({ path, stats: found.stats }));
   };
   const isIn = (folder: string, depth: number): boolean => {
     if (mounts.refusalBehind(folder) !== undefined) return false;

@@ -35,12 +35,12 @@ export interface LastClose {
   readonly flushAtMs: number;
 }
 
-/** An open file may have older generations that only a search finds. It was empty and is written now, or another task has left it. */
-export interface AwaitedSearch {
-  /** The number of the last scan that began too early to tell. */
-  readonly scan: number;
-  /** The file waits for that search until this time at most, in monotonic milliseconds. 0: it does not wait. */
-  readonly waitsUntilMs: number;
+/** An open file may have older generations that only a search finds. See held/awaited-search.ts. */
+interface AwaitedSearch {
+  /** The number of the first scan whose search counts. */
+  readonly fromScan: number;
+  /** It does not ship before that search or this time, in monotonic milliseconds. Undefined: it ships meanwhile. */
+  readonly waitsUntilMs: number | undefined;
 }
 
 /** One of the files that were at a path one after another. Times are monotonic milliseconds. */

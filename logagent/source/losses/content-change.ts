@@ -2,14 +2,15 @@ import type { CheckpointRecord, LossReason } from "../../checkpoint/record.ts";
 import { isWrittenUnseen, NO_BYTES } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { Glance } from "../disk/glance.ts";
+import { awaitSearchForCopies } from "../held/awaited-search.ts";
 import type { HeldFiles } from "../held/held-files.ts";
-import { ROTATE_WAIT_MAX_MS } from "../held/rotation-times.ts";
 import type { FileLook } from "../held/seen-file.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 import { cut } from "../identity/cut.ts";
 import { hashBefore, holdsFurthest, holdsShipped } from "../identity/file-hash.ts";
 import { isCopiedSince, mayHaveCopy } from "../identity/may-have-copy.ts";
 import { mintSuccessor } from "../identity/mint-record.ts";
+import { lastAtPathMs } from "../lanes/gap.ts";
 import { isOverwritten, isRotated, isShredded, usageOf, wasAtRest } from "./overwritten.ts";
 import { noteSeen } from "./unread.ts";
 
@@ -31,20 +32,19 @@ export function followContent(file: TailedFile, look: FileLook, context: SourceC
   const change = contentChange(file, look, context);
   if (change === undefined) file.usage = usageOf(file, look.atMs);
   else replaceContent(file, change, context);
-  if (wasEmpty && change === undefined) followFirstWrite(file, look.atMs, context);
+  if (wasEmpty && change === undefined) followFirstWrite(file, context);
   checkpoints.note(file.recordOnDisk, { kind: "written", mtimeMs: file.mtimeMs });
 }
 
 /** If an empty file was copied before this look, the copy may have older lines. The file then waits for a search. */
-function followFirstWrite(file: TailedFile, nowMs: number, context: SourceContext): void {
+function followFirstWrite(file: TailedFile, context: SourceContext): void {
   const { recordOnDisk: record, generation } = file;
-  const { timing } = context;
   file.size = record.seen;
   if (!generation.isLive) return;
-  const isCopied = isCopiedSince(record, record.writtenAtMs ?? record.seenAtMs, context) === true;
-  const waitsUntilMs = isCopied ? nowMs + ROTATE_WAIT_MAX_MS : (generation.awaitedSearch?.waitsUntilMs ?? 0);
-  generation.awaitedSearch = { scan: timing.scans, waitsUntilMs };
-  if (waitsUntilMs > 0) timing.searchSoon();
+  // The last search has explained all older files.
+  const sinceMs = Math.max(record.writtenAtMs ?? 0, lastAtPathMs(record));
+  // A large folder does not tell. To wait there would cost a search for each new log.
+  awaitSearchForCopies(generation, isCopiedSince(record, sinceMs, context) ?? false, context);
 }
 
 /**

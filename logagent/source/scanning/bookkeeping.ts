@@ -1,9 +1,9 @@
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { isDone, isWrittenUnseen } from "../../checkpoint/record.ts";
 import { msOf } from "../disk/kernel-tick.ts";
+import { endAwaitedSearch } from "../held/awaited-search.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { ROTATE_QUIET_MS } from "../held/rotation-times.ts";
-import type { Generation } from "../lanes/generation.ts";
 import type { NamedFile } from "../lanes/sighting.ts";
 import type { ScanPlan } from "./survey.ts";
 
@@ -14,11 +14,9 @@ export const FINISHED_KEPT_MAX = 1_000;
 export function noteSightings({ findings, atMs }: ScanPlan, held: HeldFiles): void {
   const { checkpoints } = held.context.deps;
   for (const generation of held.lanes.generations) {
-    const { key, lane, record, isHeld, awaitedSearch } = generation;
+    const { key, lane, record, isHeld } = generation;
     if (record === undefined || findings.unsureLanes.has(lane)) continue;
-    // It was first written during this scan, which may have missed its copies.
-    if (awaitedSearch?.scan === held.context.timing.scans) continue;
-    if (awaitedSearch !== undefined) endWaitForSearch(generation, held);
+    if (!endAwaitedSearch(generation, held)) continue;
     const { place, isMatched = false, record: sighted } = findings.sightings.get(key) ?? {};
     // The file was truncated during the scan, which opens another gap.
     if (sighted !== undefined && sighted !== record) continue;
@@ -28,15 +26,6 @@ export function noteSightings({ findings, atMs }: ScanPlan, held: HeldFiles): vo
     checkpoints.note(record, { kind: isAtPath ? "gap closed" : "gap opened" });
     checkpoints.note(record, { kind: "seen", atMs: isAtPath ? comparedAtMs(record, place, atMs) : atMs });
   }
-}
-
-/** An open file never waits for a closed one. So it steps aside if the copies that the search found are not open yet. */
-function endWaitForSearch(generation: Generation, { files, lanes }: HeldFiles): void {
-  const file = generation.awaitedSearch?.waitsUntilMs === 0 ? undefined : files.get(generation);
-  generation.awaitedSearch = undefined;
-  if (file === undefined) return;
-  file.isBehindCopies ||= !lanes.of(generation).mayOpen(generation);
-  file.lookAt(0);
 }
 
 /** A scan sees only the file. If that was written since its content was compared, it may have had other contents since then. */

@@ -10,8 +10,8 @@ import { sameStamp } from "../disk/file-stamp.ts";
 import { Glance } from "../disk/glance.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import type { OpenedFile } from "../disk/open-file.ts";
+import { awaitFirstSearch } from "../held/awaited-search.ts";
 import type { HeldFiles } from "../held/held-files.ts";
-import { ROTATE_WAIT_MAX_MS } from "../held/rotation-times.ts";
 import { isCopiedSince } from "../identity/may-have-copy.ts";
 import { type Recognition, recognize, resume } from "../identity/record-of-file.ts";
 import { writtenSize } from "../identity/written-end.ts";
@@ -71,9 +71,8 @@ export function openLeft({ fd, record, lanePath: lane }: LeftFile, held: HeldFil
     isMatched: false,
   };
   resume(record, context);
-  const nowMs = context.deps.clock.monotonicMs();
-  const generation = held.lanes.enter(sighting, nowMs);
-  generation.awaitedSearch = { scan: context.timing.scans - 1, waitsUntilMs: nowMs + ROTATE_WAIT_MAX_MS };
+  const generation = held.lanes.enter(sighting, context.deps.clock.monotonicMs());
+  awaitFirstSearch(generation, context);
   held.hold(generation, record, { glance: new Glance(fd, stats) }).isDeleted = true;
 }
 

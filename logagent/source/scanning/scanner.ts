@@ -184,7 +184,7 @@ export class Scanner {
         // A compressed file that is still being written may have its rest.
         if (options.isUnsure) return "found";
         writeOff(record, record.cutBy ?? "gone while nobody held it", context);
-        context.deps.checkpoints.note(record, { kind: "missed" });
+        context.deps.checkpoints.note(record, { kind: "missing" });
         return "written off";
       case "open": {
         invariant("stats" in place, "a generation that is opened has a file");

@@ -61,7 +61,7 @@ export class LeftFiles {
 
   /** Returns the files that an entry takes over, oldest first. The caller now owns their descriptors, and must claim the files. */
   takeFor(entryPath: string): readonly LeftFile[] {
-    for (const waiting of [...this.#waiting.values()]) this.#followMerge(waiting);
+    for (const waiting of [...this.#waiting.values()]) this.#renewOrDrop(waiting);
     const mine = [...this.#waiting.values()].filter(({ file }) => this.#ownerOf(file) === entryPath);
     for (const waiting of mine) this.#release(waiting);
     return mine.map(({ file }) => ({ ...file, lanePath: this.#laneOf(file) }));
@@ -116,7 +116,7 @@ export class LeftFiles {
    * Exactly once: a merge may have replaced the file's record by that of another run, which then counts. If that run has left none, the
    * file is dropped, because to ship it might repeat lines. Returns false in that case.
    */
-  #followMerge(waiting: Waiting): boolean {
+  #renewOrDrop(waiting: Waiting): boolean {
     const { checkpoints } = this.#options;
     const { record, identity } = waiting.file;
     const own = checkpoints.get(record.id);
@@ -148,7 +148,7 @@ export class LeftFiles {
   }
 
   #giveUp(waiting: Waiting): void {
-    if (!this.#followMerge(waiting)) return;
+    if (!this.#renewOrDrop(waiting)) return;
     const { checkpoints, logger } = this.#options;
     const { record } = waiting.file;
     for (const loss of lossesOfRest(record, record.offset, "deleted, and left by its entry"))

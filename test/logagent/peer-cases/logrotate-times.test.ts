@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { appendFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { appendFileSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { REST_MAX_MS, ScanTiming, SEARCH_MS } from "../../../logagent/source/context/scan-timing.ts";
 import type { Running, SourceBed } from "../../support/source-bed.ts";
@@ -19,10 +19,11 @@ const HOUR_MS = 3_600_000;
 
 /** A log whose last line is an hour old. Returns that time. */
 function writeIdleLog(bed: SourceBed): Date {
-  const writtenAt = new Date(Date.now() - HOUR_MS);
+  // Only a whole second passes through `utimes` unchanged.
+  const writtenAt = new Date(Math.floor(Date.now() / 1000) * 1000 - HOUR_MS);
   writeFileSync(bed.path("app.log"), text(numbered("app", 0, 10)));
   utimesSync(bed.path("app.log"), writtenAt, writtenAt);
-  return statSync(bed.path("app.log")).mtime;
+  return writtenAt;
 }
 
 /** logrotate gives the compressed file the time that the log had when the rotation began. */

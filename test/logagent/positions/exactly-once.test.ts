@@ -308,6 +308,21 @@ suite("An exactly-once entry, while its agent runs", { concurrency: true }, () =
     await finish(bed, agent);
   });
 
+  test("repeats nothing when it comes back to its first identity after a rotation", async () => {
+    await using bed = new ExactlyOnceBed();
+    const agent = await shipSome(bed);
+    agent.world.sender = { ip: "10.0.0.2", partitionBy: IDENTITY };
+    agent.apply({});
+    await eventually(() => assert.ok(fileKeys(bed).some((key) => key.startsWith("10.0.0.2/"))));
+    ROTATIONS.rename?.(bed, "app.log.1");
+    bed.write();
+    await bed.arrived();
+    agent.world.sender = { ip: IDENTITY, partitionBy: IDENTITY };
+    agent.apply({});
+    await eventually(() => assert.equal(fileKeys(bed).filter((key) => key.startsWith(IDENTITY)).length, 2));
+    await finish(bed, agent);
+  });
+
   test("stands back for a successor, and goes on where that one has ended", async () => {
     await using bed = new ExactlyOnceBed();
     const first = await shipSome(bed);

@@ -128,12 +128,12 @@ export class CommitLaws implements LogJudge {
       const isExcused =
         isCopyUnread(holders) ||
         isCopyInDisguise(holders) ||
-        isPackedAcrossJump(holders, this.#facts) ||
+        isPackedAcrossJump(holders) ||
         isCopyOfOtherName(
           holders,
           [commit, ...before].map(({ path }) => path),
         ) ||
-        holders.some(isRenumberedAndMoved) ||
+        holders.some((one) => one.hasMoved && isRenumberedAndMoved(one)) ||
         holders.some((one) => one.isCopy && hasReusedNumber(one, this.#facts.world.contents)) ||
         (isCutUnknown && isCopyOfVanished(holders, this.#facts));
       hold("a reader sees each line once", before.length < timesWritten(holders, end) || isExcused, told);

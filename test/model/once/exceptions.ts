@@ -34,11 +34,8 @@ export function isCopyInDisguise(holders: readonly Content[]): boolean {
 }
 
 /** Only times tell a compressed file from one with the same beginning. They say nothing if the clock went back. */
-export function isPackedAcrossJump(holders: readonly Content[], { plan }: Facts): boolean {
-  return (
-    holders.some(({ packedAt }) => packedAt !== undefined) &&
-    plan.ops.some(({ kind }) => kind === "jump clock")
-  );
+export function isPackedAcrossJump(holders: readonly Content[]): boolean {
+  return holders.some(({ isPackedAfterJumpBack }) => isPackedAfterJumpBack);
 }
 
 /** A file with two names is shipped under one of them. A copy that is named after the other looks like a generation of that log. */
