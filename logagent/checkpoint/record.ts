@@ -146,3 +146,11 @@ export function isParted({
 export function isWrittenUnseen({ writtenAtMs, seenAtMs }: CheckpointRecord, mtimeMs: number): boolean {
   return mtimeMs > (writtenAtMs ?? seenAtMs);
 }
+
+/** Two logs may begin with the same header or banner of up to this size. */
+const HEADER_BYTES_MAX = 4096;
+
+/** Has the record seen so much that only a copy can have the same bytes? */
+export function knowsMoreThanHeader({ seen }: CheckpointRecord): boolean {
+  return seen > HEADER_BYTES_MAX;
+}

@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import { isCompressedName } from "../../base/generation-name.ts";
+import { clearPathsBefore, isCompressedName } from "../../base/generation-name.ts";
 import { Slice } from "../../base/slice.ts";
 import type { FileEntry } from "../../conf/collect-config.ts";
 import { topicOfFile } from "../rules/file-texts.ts";
@@ -57,13 +57,15 @@ export class Beginning implements EntryBeginning {
     return new Beginning(stored);
   }
 
-  /** Call this after the merge, if the entry is still new. It makes the records that the first scan could no longer make. */
+  /** Call this after the merge, if the entry is still new. The first scan may find other contents than these, or other files. */
   enter(entry: FileEntry, { checkpoints, claims }: Pick<TailDeps, "checkpoints" | "claims">): void {
     const knownPaths = new Set([...checkpoints.recordsOf(entry.path)].map(({ path }) => path));
     for (const { folder, ...fields } of this.stored.files) {
       const { path } = fields;
       if (checkpoints.find(fields).length > 0 || claims.ownerOf(path) !== entry.path) continue;
-      if (entry.from === "beginning" && (knownPaths.has(path) || isAtItsPath(fields))) continue;
+      // The first scan tells whether a file with a rotated name is a log by itself.
+      const isLeftToScan = clearPathsBefore(path).length > 0 && isAtItsPath(fields);
+      if (entry.from === "beginning" && (knownPaths.has(path) || isLeftToScan)) continue;
       const topic = topicOfFile(entry, path);
       const record = checkpoints.mint({ ...fields, foundAtMs: fields.seenAtMs, entry: entry.path, topic });
       checkpoints.foundIn(record, folder);
@@ -86,5 +88,5 @@ function noteFile(
   if (isCompressed(glance) || (isTooOld && entry.from === "beginning")) return undefined;
   const offset = entry.from === "end" ? lastLineStart(glance, writtenSize(glance, glance.size)) : 0;
   const look = firstLook({ path, glance, identity: stats }, { offset, nowMs });
-  return { ...look, writtenAtMs: glance.mtimeMs, folder: dirname(realPath) };
+  return { ...look, writtenAtMs: Math.ceil(glance.mtimeMs), folder: dirname(realPath) };
 }

@@ -103,7 +103,7 @@ export class Arrivals implements SinkWatcher {
     const before = this.#facts.ids.contentsOf(id, this.#facts.world.contents);
     for (const content of holders) {
       for (const other of before) {
-        if (other === content || (this.#facts.plan.hasBirthTimes && other.inode !== content.inode)) continue;
+        if (other === content || other.inode.birthNs !== content.inode.birthNs) continue;
         const shared = content.sharedBytes(other.bytes, 0);
         for (const { from, to } of other.sent.ranges) content.noteSent(from, Math.min(to, shared));
         for (const { from, to } of other.settled.ranges) content.noteSettled(from, Math.min(to, shared));

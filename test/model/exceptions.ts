@@ -44,12 +44,11 @@ export function isStrangerInItsPlace(content: Content, id: string, { plan, ids }
   return content.isSibling && log !== undefined && content.sharedBytes(log.bytes, 0) >= log.seen;
 }
 
-/** Without births, a file that gets the number of one that is gone may be taken for that one. */
+/** A file that gets the number of one that is gone may be taken for that one, without births or within one tick of the clock. */
 export function hasReusedNumber({ inode, number }: Content, contents: readonly Content[]): boolean {
-  return (
-    inode.birthNs === 0n &&
-    contents.some((other) => other.number < number && other.inode !== inode && other.inode.ino === inode.ino)
-  );
+  const isEarlier = ({ inode: other, number: otherNumber }: Content) =>
+    otherNumber < number && other !== inode && other.ino === inode.ino && other.birthNs === inode.birthNs;
+  return contents.some(isEarlier);
 }
 
 /** The later contents that have the number of its file and all that was seen of it. Without births they are taken for it. */

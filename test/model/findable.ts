@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import type { CheckpointRecord } from "../../logagent/checkpoint/record.ts";
+import { type CheckpointRecord, isDistinct } from "../../logagent/checkpoint/record.ts";
 import { KNOWN_BYTES_MIN } from "../../logagent/source/copies/made-of.ts";
 import type { Content } from "./content.ts";
 import { isRenumberedAndMoved } from "./exceptions.ts";
@@ -25,7 +25,9 @@ function isFindable(content: Content, facts: Facts, records: readonly Checkpoint
   if (facts.hasMatch(content)) return true;
   if (isRenumberedAndMoved(content)) return false;
   if (paths.some((path) => isUnseenRotated(content, path, facts, records))) return true;
-  const about = records.filter((record) => facts.isAbout(record, content));
+  const about = records.filter(
+    (record) => facts.isAbout(record, content) && (isDistinct(record) || content.size === 0),
+  );
   return paths.map(dirname).some((folder) =>
     about.some((record) => {
       const own = dirname(record.path);

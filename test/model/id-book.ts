@@ -74,6 +74,7 @@ export class IdBook {
       content !== undefined &&
       facts.contents.length === 1 &&
       !mayComeAgain &&
+      !(content.isCopy && content.wasUnreadable) &&
       !isUnknowable &&
       !looksCopiedOver(content, contents)
     )
@@ -132,6 +133,11 @@ export class IdBook {
   remembered(known: ReadonlySet<string>): void {
     for (const [id, { contents }] of this.#ids)
       if (!known.has(id) && contents === undefined) this.#traceless.add(id);
+  }
+
+  /** Exactly once: an id that is neither known nor committed has left no trace, whatever was sent under it. */
+  keepOnly(ids: readonly string[]): void {
+    for (const id of this.#ids.keys()) if (!ids.includes(id)) this.#traceless.add(id);
   }
 
   hasOwnId(content: Content): boolean {

@@ -112,7 +112,8 @@ export abstract class Lives {
   }
 
   checkWritten(): Promise<void> {
-    return checkWritten(this.disk.forProcess(), this.dataFolder);
+    const mayRepeatLoss = this.#facts.history.includes("lose positions");
+    return checkWritten(this.disk.forProcess(), this.dataFolder, { mayRepeatLoss });
   }
 
   protected get dataFolder(): string {

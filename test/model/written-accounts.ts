@@ -8,8 +8,12 @@ import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../../logagent/checkpoint/los
 import { CURRENT_FILE, PREVIOUS_FILE } from "../../logagent/checkpoint/read-newest.ts";
 import { hold } from "../support/violation.ts";
 
-/** What is on the agent's disk adds up, wherever it ended. */
-export async function checkWritten(disk: Disk, folder: string): Promise<void> {
+/** What is on the agent's disk adds up, wherever it ended. `mayRepeatLoss`: positions have vanished, so a removed record may come back. */
+export async function checkWritten(
+  disk: Disk,
+  folder: string,
+  { mayRepeatLoss = false } = {},
+): Promise<void> {
   const read = (name: string) => readIfThere(disk, `${folder}/${name}`);
   const newest = (await read(CURRENT_FILE)) ?? (await read(PREVIOUS_FILE));
   if (newest === undefined) return;
@@ -29,7 +33,7 @@ export async function checkWritten(disk: Disk, folder: string): Promise<void> {
   );
   hold(
     "what is written adds up",
-    problems.length === 0,
+    problems.every((problem) => mayRepeatLoss && problem.includes("loss record")),
     () => `${problems.join("\n")}; journal: ${JSON.stringify(losses)}`,
   );
 }

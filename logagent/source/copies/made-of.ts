@@ -1,6 +1,6 @@
 import { fstatSync } from "node:fs";
 import { errorCode } from "../../../base/errors.ts";
-import type { CheckpointRecord } from "../../checkpoint/record.ts";
+import { type CheckpointRecord, knowsMoreThanHeader } from "../../checkpoint/record.ts";
 import { hasTimeOf, timesFitFile, timesFitRecord } from "../compressed/packed-times.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
@@ -16,8 +16,6 @@ import type { Place } from "../lanes/sighting.ts";
 
 /** Logs of one program begin alike. A record that knows fewer bytes counts only for files that are named after its path. */
 export const KNOWN_BYTES_MIN = 64;
-/** Two logs may begin with the same header or banner of up to this size. */
-const HEADER_BYTES_MAX = 4096;
 
 /** A compressed file, or a plain copy. `digest` is undefined if it can not be unpacked. */
 export interface Copy {
@@ -73,11 +71,6 @@ export function matchesRecord({ stats, digest }: Copy, record: CheckpointRecord)
   if (isCut && !mayBeShorter && !isAfterLastWrite && record.fingerprint.length < KNOWN_BYTES_MIN)
     return false;
   return isInTime && (digest === undefined || holdsRecord(digest, record, { mayBeShorter }));
-}
-
-/** Has the record seen so much that only a copy can have the same bytes? */
-export function knowsMoreThanHeader({ seen }: CheckpointRecord): boolean {
-  return seen > HEADER_BYTES_MAX;
 }
 
 /** Would a compressed file add lines to a content on the evidence of a header alone? */

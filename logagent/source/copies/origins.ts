@@ -2,7 +2,7 @@ import { closeSync, fstatSync } from "node:fs";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { isCompressedName, namesBefore, uncompressedPath } from "../../../base/generation-name.ts";
 import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
-import { NO_BYTES } from "../../checkpoint/record.ts";
+import { knowsMoreThanHeader, NO_BYTES } from "../../checkpoint/record.ts";
 import { endedNs, mayBeGrowing, timesFitRecord } from "../compressed/packed-times.ts";
 import { whyUnreadable } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
@@ -17,13 +17,7 @@ import { FINGERPRINT_BYTES, hashOf, holdsFurthest } from "../identity/file-hash.
 import { fileKeyOf, type NamedFile } from "../lanes/sighting.ts";
 import { Candidates, rank } from "./candidates.ts";
 import type { Copy, Whereabouts } from "./made-of.ts";
-import {
-  knowsMoreThanHeader,
-  matchesContent,
-  matchesOpenFile,
-  matchesRecord,
-  mayShareOnlyHeader,
-} from "./made-of.ts";
+import { matchesContent, matchesOpenFile, matchesRecord, mayShareOnlyHeader } from "./made-of.ts";
 
 /** The origin of an unknown file. */
 export type Origin =

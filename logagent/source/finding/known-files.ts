@@ -22,7 +22,7 @@ export function sightMatch(key: string, { paths, stats }: Present, { lanes, cont
   const place: Place = paths.includes(lane)
     ? { kind: "live", path: lane, stats }
     : { kind: "moved", path: first, stats };
-  return { key, lane, record, place, isMatched: true };
+  return { key, lane, record, place, isMatched: true, formerHead: generation?.awaitedSearch?.formerHead };
 }
 
 /** Finds where the content of each record is, and adds a sighting for those that are neither open nor matched. */

@@ -93,10 +93,8 @@ export class Relatives {
         ? CHANGING
         : await this.#originOf(file, facts, { mayBeNew, hasRival, older: found, known });
       if (origin.kind === "copy") known.push(file);
-      // A file that can't be read may be the copy of a truncated one. It gets no record before the two can be compared.
-      const isNewUnread =
-        origin.kind === "unreadable" && (isCompressedName(file.path) || !this.#wasCut(lane));
-      if (mayBeNew && (origin.kind === "new" || isNewUnread)) found.push({ ...file, origin });
+      if (mayBeNew && (origin.kind === "new" || origin.kind === "unreadable"))
+        found.push({ ...file, origin });
       else this.add({ ...file, lane, origin, verdict: undefined });
     }
     const countsOn = found.length > 0 && this.#countsOn(facts);
@@ -129,7 +127,7 @@ export class Relatives {
   async #namesakesOf(facts: PathFacts): Promise<Namesakes> {
     const { findings, view } = this.parts;
     const { path, records } = facts;
-    const wasCut = this.#wasCut(path);
+    const wasCut = this.origins.orphansAt(path).some(({ cutBy }) => cutBy !== undefined);
     const own = new Set(
       records.flatMap((record) => [isParted(record) ? undefined : lastingKeyOf(record), record.packedAs]),
     );
@@ -191,11 +189,6 @@ export class Relatives {
       COPY_WAIT_MS;
     const mayWait = findings.sightings.has(fileKeyOf(file.stats)) ? isFresh : mayBeNew;
     return mayWait && repeatsLiveFile(file, live.place, context) ? BEING_MADE : origin;
-  }
-
-  /** Does a content of this path still miss its copy? */
-  #wasCut(path: string): boolean {
-    return this.origins.orphansAt(path).some(({ cutBy }) => cutBy !== undefined);
   }
 
   #mayBeNew(file: NamedFile, lane: string, isInGap: IsInGap): boolean {

@@ -37,7 +37,13 @@ export function judgeFound(
     isMatched: sightings.get(fileKeyOf(file.stats))?.isMatched === true,
     isCompressed: isCompressedName(file.path),
     beginsAlike: file.origin.kind === "new" && file.origin.beginsAlike === true,
-    isNoCopyOfLive: live?.record !== undefined && isNoCopyOfLive(file, live.record, context),
+    isNoCopyOfLive:
+      live?.record !== undefined &&
+      isNoCopyOfLive(
+        file,
+        { ...live.record, fingerprint: live.formerHead ?? live.record.fingerprint },
+        context,
+      ),
   }));
   return judgeSuspects(suspects, {
     knownNames: known.map((file) => placedName(file, lane)),

@@ -1,3 +1,4 @@
+import type { BytesHash } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Generation } from "../lanes/generation.ts";
 import type { HeldFiles } from "./held-files.ts";
@@ -5,17 +6,24 @@ import type { HeldFiles } from "./held-files.ts";
 /** An open file waits no longer than this for the search for its older generations. */
 export const SEARCH_WAIT_MAX_MS = 60_000;
 
-/** A look has found that an empty file was written. Its gap stays open until a later scan has searched. If it was copied, it waits for that. */
+/**
+ * A look has found that a file was written which was empty, or had only a header. Its gap stays open until a later scan has searched.
+ * If a copy was made meanwhile, the file waits for that search.
+ */
 export function awaitSearchForCopies(
   generation: Generation,
-  isCopied: boolean,
+  { isCopied, formerHead }: { readonly isCopied: boolean; readonly formerHead: BytesHash },
   context: SourceContext,
 ): void {
   const { timing, deps } = context;
   const waitsUntilMs = isCopied
     ? deps.clock.monotonicMs() + SEARCH_WAIT_MAX_MS
     : generation.awaitedSearch?.waitsUntilMs;
-  generation.awaitedSearch = { fromScan: timing.scans + 1, waitsUntilMs };
+  generation.awaitedSearch = {
+    fromScan: timing.scans + 1,
+    waitsUntilMs,
+    formerHead: generation.awaitedSearch?.formerHead ?? formerHead,
+  };
   if (waitsUntilMs !== undefined) timing.searchSoon();
 }
 
@@ -23,6 +31,7 @@ export function awaitSearchForCopies(
 export function awaitFirstSearch(generation: Generation, { timing, deps }: SourceContext): void {
   generation.awaitedSearch = {
     fromScan: timing.scans,
+    formerHead: undefined,
     waitsUntilMs: deps.clock.monotonicMs() + SEARCH_WAIT_MAX_MS,
   };
 }

@@ -9,8 +9,8 @@ export interface Digest {
   readonly size: number;
   /** The hash of its last bytes. */
   readonly tail: BytesHash;
-  /** Are the hashed bytes right before `to`? */
-  readonly holds: (expected: BytesHash, to: number) => boolean;
+  /** Are the hashed bytes right before `to`? Undefined: the digest has not kept these bytes. */
+  readonly holds: (expected: BytesHash, to: number) => boolean | undefined;
 }
 
 /** Returns the digest of a plain file. It is valid while the file is open. Throws what `read` throws. */
@@ -63,7 +63,10 @@ export async function digestOfPacked(
   const textTo = Math.min(endOfUnits(text.last, text.to) ?? text.to, size);
   const last = Buffer.concat([text.last, Buffer.alloc(textTo - text.to)]);
   const holds = (expected: BytesHash, to: number) =>
-    isSameBytes(expected, kept.get(to)?.subarray(-expected.length) ?? Buffer.alloc(0));
+    // An acknowledgement may have moved a record's offset while the file was read.
+    to <= size && !kept.has(to)
+      ? undefined
+      : isSameBytes(expected, kept.get(to)?.subarray(-expected.length) ?? Buffer.alloc(0));
   return { size: textTo, tail: hashOf(last.subarray(-TAIL_BYTES)), holds };
 }
 
@@ -74,7 +77,8 @@ export function holdsRecord(
   { mayBeShorter }: { readonly mayBeShorter: boolean },
 ): boolean {
   const hashes = hashesOf(record).filter(({ to }) => !mayBeShorter || to <= digest.size);
-  return hashes.length > 0 && hashes.every(({ tail, to }) => digest.holds(tail, to));
+  const results = hashes.map(({ tail, to }) => digest.holds(tail, to));
+  return results.includes(true) && !results.includes(false);
 }
 
 /** Does an open file begin with this content? Throws what `read` throws. */

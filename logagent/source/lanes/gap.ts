@@ -15,7 +15,7 @@ export function gapSinceMs(path: {
   readonly records: readonly CheckpointRecord[];
   /** The record of the file that is there now, if it has one. */
   readonly live: CheckpointRecord | undefined;
-  /** That file was written while it was closed. */
+  /** That file was written while it was closed, or while it had no more than a header. */
   readonly isWrittenUnwatched: boolean;
   /** Since when an entry has covered the path. */
   readonly coveredSinceMs: () => number | undefined;
@@ -28,7 +28,10 @@ export function gapSinceMs(path: {
     return undefined;
   if (seen.length > 0) return seen.reduce((latestMs, record) => Math.max(latestMs, lastAtPathMs(record)), 0);
   const coveredMs = path.coveredSinceMs();
-  return coveredMs === undefined ? undefined : Math.floor(coveredMs) - KERNEL_TICK_MS;
+  if (coveredMs !== undefined) return Math.floor(coveredMs) - KERNEL_TICK_MS;
+  // Exactly once: a lost data folder may leave only the position of a rotated file, and no mark of the entry.
+  const rotated = records.filter(({ committed, isPacked }) => committed !== undefined && isPacked !== true);
+  return rotated.length === 0 ? undefined : Math.max(...rotated.map(neverAtPathMs));
 }
 
 /** Did a look see the file at its path, and not only where it went? */

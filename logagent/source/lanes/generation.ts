@@ -1,5 +1,5 @@
 import { invariant } from "../../../base/invariant.ts";
-import type { CheckpointRecord } from "../../checkpoint/record.ts";
+import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
 import { isDone } from "../../checkpoint/record.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import type { Age } from "./age.ts";
@@ -39,6 +39,8 @@ export interface LastClose {
 interface AwaitedSearch {
   /** The number of the first scan whose search counts. */
   readonly fromScan: number;
+  /** The head that was known before. An earlier content begins like that. */
+  readonly formerHead: BytesHash | undefined;
   /** It does not ship before that search or this time, in monotonic milliseconds. Undefined: it ships meanwhile. */
   readonly waitsUntilMs: number | undefined;
 }

@@ -1,4 +1,4 @@
-import type { CheckpointRecord, FileIdentity } from "../../checkpoint/record.ts";
+import type { BytesHash, CheckpointRecord, FileIdentity } from "../../checkpoint/record.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 
 /** A file under one of its names. */
@@ -33,6 +33,8 @@ export interface Sighting {
   readonly place: Place;
   /** Undefined: the file has to be opened to know whose content it has. */
   readonly record: CheckpointRecord | undefined;
+  /** The head of its record before the writes that no search has covered. */
+  readonly formerHead?: BytesHash | undefined;
   /** The entry's pattern found it, and not a search. */
   readonly isMatched: boolean;
 }

@@ -1,5 +1,5 @@
 import type { CheckpointRecord, LossReason } from "../../checkpoint/record.ts";
-import { isWrittenUnseen, NO_BYTES } from "../../checkpoint/record.ts";
+import { isWrittenUnseen, knowsMoreThanHeader, NO_BYTES } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { Glance } from "../disk/glance.ts";
 import { awaitSearchForCopies } from "../held/awaited-search.ts";
@@ -29,10 +29,15 @@ export function followContent(file: TailedFile, look: FileLook, context: SourceC
   const wasEmpty = record.seen === 0 && (file.size > 0 || isWrittenUnseen(record, file.mtimeMs));
   // An empty file may have been filled, copied and truncated since the last look. This opens a gap for the next search.
   if (wasEmpty) checkpoints.note(record, { kind: "gap opened" });
+  const hadOnlyHeader = !knowsMoreThanHeader(record) && isWrittenUnseen(record, file.mtimeMs);
+  const formerHead = record.fingerprint;
   const change = contentChange(file, look, context);
   if (change === undefined) file.usage = usageOf(file, look.atMs);
   else replaceContent(file, change, context);
   if (wasEmpty && change === undefined) followFirstWrite(file, context);
+  // A file with a header may have been copied and truncated, and have that header again.
+  else if (hadOnlyHeader && change === undefined && file.generation.isLive)
+    awaitSearchForCopies(file.generation, { isCopied: false, formerHead }, context);
   checkpoints.note(file.recordOnDisk, { kind: "written", mtimeMs: file.mtimeMs });
 }
 
@@ -44,7 +49,8 @@ function followFirstWrite(file: TailedFile, context: SourceContext): void {
   // The last search has explained all older files.
   const sinceMs = Math.max(record.writtenAtMs ?? 0, lastAtPathMs(record));
   // A large folder does not tell. To wait there would cost a search for each new log.
-  awaitSearchForCopies(generation, isCopiedSince(record, sinceMs, context) ?? false, context);
+  const isCopied = isCopiedSince(record, sinceMs, context) ?? false;
+  awaitSearchForCopies(generation, { isCopied, formerHead: NO_BYTES }, context);
 }
 
 /**

@@ -179,10 +179,12 @@ export class Survey {
   }
 
   #gapOf({ path, records, live }: PathFacts): ReturnType<GapRule> {
+    const generation = live && this.#held.lanes.get(live.key);
     const isWrittenUnwatched =
-      live?.record !== undefined &&
-      this.#held.lanes.get(live.key)?.isHeld !== true &&
-      isWrittenUnseen(live.record, msOf(live.place.stats.mtimeNs));
+      generation?.awaitedSearch !== undefined ||
+      (live?.record !== undefined &&
+        generation?.isHeld !== true &&
+        isWrittenUnseen(live.record, msOf(live.place.stats.mtimeNs)));
     const sinceMs = gapSinceMs({
       records,
       live: live?.record,

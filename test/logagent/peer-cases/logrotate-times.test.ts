@@ -114,6 +114,28 @@ suite("an empty log that is written, copied and truncated between two looks", ()
   });
 });
 
+suite("a log with only a header that is written, copied and truncated between two looks", () => {
+  for (const later of [0, 3]) {
+    test(`ships its copy, if it has the header again and ${later} more lines`, async () => {
+      await using bed = await openCase();
+      writeFileSync(bed.path("app.log"), "reopened\n");
+      const running = bed.start({ path: bed.path("app.log") });
+      await bed.run(running, 1_000);
+      await kernelTick();
+      appendFileSync(bed.path("app.log"), text(numbered("app", 0, 3)));
+      copyTruncate(bed.path("app.log"), bed.path("app.log.1"));
+      appendFileSync(bed.path("app.log"), text(["reopened", ...numbered("app", 3, later)]));
+      await bed.run(running, SEARCH_MS + SETTLED_MS);
+      assert.deepEqual(bed.sink.lines().toSorted(), [
+        ...numbered("app", 0, 3 + later),
+        "reopened",
+        "reopened",
+      ]);
+      await bed.stop(running);
+    });
+  }
+});
+
 test("ScanTiming.scanned() limits the pause after a scan in which the agent was stopped for an hour", () => {
   const timing = new ScanTiming();
   timing.scanned({ beganAtMs: 0, endedAtMs: HOUR_MS, isStale: false });

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
-import { copyFileSync, renameSync, rmSync, truncateSync } from "node:fs";
+import { copyFileSync, renameSync, rmSync, truncateSync, utimesSync } from "node:fs";
 import { suite, test } from "node:test";
 import { DeliveryError } from "../../../logagent/sink/destination.ts";
 import { eventually } from "../../../test/support/process.ts";
+import { compress } from "../peer-cases/tail-case.ts";
 import { type Agent, ExactlyOnceBed, IDENTITY } from "./exactly-once-bed.ts";
 
 const PLAIN = { delivery: "at-least-once" } as const;
@@ -49,6 +50,37 @@ suite("A new exactly-once entry that waits for the brokers", { concurrency: true
       });
     }
   }
+
+  for (const pattern of ["app.log", "app.log*"]) {
+    for (const isCompressed of [false, true]) {
+      test(`ships the ${isCompressed ? "compressed " : ""}copy of an idle log first, with the pattern ${pattern}`, async () => {
+        await using bed = new ExactlyOnceBed();
+        bed.write();
+        const writtenAtSeconds = Math.floor(Date.now() / 1000) - 60;
+        utimesSync(bed.path(), writtenAtSeconds, writtenAtSeconds);
+        await startCutOff(bed, { path: bed.path(pattern) });
+        copytruncate(bed);
+        if (isCompressed) {
+          compress(bed.path("app.log.1"), "gz");
+          utimesSync(bed.path("app.log.1.gz"), writtenAtSeconds, writtenAtSeconds);
+        }
+        bed.write();
+        bed.broker.hooks = {};
+        await bed.arrived();
+      });
+    }
+  }
+
+  test("reports the lines of a file that was truncated meanwhile", async () => {
+    await using bed = new ExactlyOnceBed();
+    bed.write();
+    const { checkpoints } = await startCutOff(bed);
+    truncateSync(bed.path());
+    bed.broker.hooks = {};
+    await eventually(() =>
+      assert.ok(checkpoints.newestLosses.some(({ from, to }) => from === 0 && to === 48)),
+    );
+  });
 
   test("reports a file that was deleted meanwhile", async () => {
     await using bed = new ExactlyOnceBed();

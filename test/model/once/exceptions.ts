@@ -10,10 +10,9 @@ export function timesWritten(holders: readonly Content[], to: number): number {
   return Math.max(1, holders.filter(({ isCopy, inheritedTo }) => !isCopy || to > inheritedTo).length);
 }
 
-/** A file that can't be read does not show its truncation. Its copy may as well be a generation that nobody has seen. */
+/** A copy can't be compared with its file while one of them can't be read. It may as well be a generation that nobody has seen. */
 export function isCopyUnread(holders: readonly Content[]): boolean {
-  const isUnread = ({ isCopy, wasUnreadable, inode }: Content) =>
-    !isCopy && (wasUnreadable || inode.content.wasUnreadable);
+  const isUnread = ({ wasUnreadable, inode }: Content) => wasUnreadable || inode.content.wasUnreadable;
   return holders.some(({ isCopy }) => isCopy) && holders.some(isUnread);
 }
 
@@ -38,8 +37,9 @@ export function isPackedAcrossJump(holders: readonly Content[]): boolean {
   return holders.some(({ isPackedAfterJumpBack }) => isPackedAfterJumpBack);
 }
 
-/** A file with two names is shipped under one of them. A copy that is named after the other looks like a generation of that log. */
+/** A file is shipped under its first name. A copy that is named after a second one, or a later one, looks like a generation of that log. */
 export function isCopyOfOtherName(holders: readonly Content[], paths: readonly string[]): boolean {
-  const isLinked = ({ isCopy, inode }: Content) => !isCopy && inode.wasLinked === true;
-  return holders.some(({ isCopy }) => isCopy) && holders.some(isLinked) && new Set(paths).size > 1;
+  const hasOtherName = ({ isCopy, inode }: Content) =>
+    !isCopy && (inode.wasMovedBack === true || (inode.wasLinked === true && new Set(paths).size > 1));
+  return holders.some(({ isCopy }) => isCopy) && holders.some(hasOtherName);
 }

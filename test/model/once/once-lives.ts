@@ -149,6 +149,7 @@ export class OnceLives extends Lives {
       const records = [...life.checkpoints.records()];
       // An id that no reader has seen may be replaced.
       facts.ids.endOthers(log.judge.ids);
+      facts.ids.keepOnly([...log.judge.ids, ...records.map(({ id }) => id)]);
       // What was sent and not committed binds nobody.
       for (const { id, offset } of records) facts.ids.forget(id, offset);
       this.#isInformed = log.hasSession;

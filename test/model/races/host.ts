@@ -34,6 +34,7 @@ const WRITE_PAUSES_MS = [1, 30, 200, 600, 1_500];
 const ROTATION_PAUSES_MS = [25, 100, 1_000, 3_000, 12_000];
 const WRITES_MAX = 4;
 const LINES_MAX = 6;
+const PART_BYTES = 20;
 
 /** A program that writes a log, and logrotate. The calls of logrotate are those that strace shows of version 3.21, in that order. */
 export class Host {
@@ -59,7 +60,22 @@ export class Host {
   *#writes(): Calls {
     const { random } = this.#options;
     for (let left = Math.floor(random.next() * (WRITES_MAX + 1)); left > 0; left -= 1)
-      yield this.#call("write", () => this.#write(), WRITE_PAUSES_MS);
+      yield* random.next() < 0.3
+        ? this.#writeInParts()
+        : [this.#call("write", () => this.#write(), WRITE_PAUSES_MS)];
+  }
+
+  /** A look in between finds an unfinished line. */
+  *#writeInParts(): Calls {
+    const { world, onLine } = this.#options;
+    const line = world.line(this.#log.content, 0.5);
+    const begin = () => {
+      this.#write();
+      world.append(this.#log, line.subarray(0, PART_BYTES));
+      onLine(`${line}`);
+    };
+    yield this.#call("write, and begin a line", begin, WRITE_PAUSES_MS);
+    yield this.#call("end the line", () => world.append(this.#log, line.subarray(PART_BYTES)));
   }
 
   #write(): void {
