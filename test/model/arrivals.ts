@@ -97,13 +97,14 @@ export class Arrivals implements SinkWatcher {
 
   /**
    * A content that begins with all that was sent of another one is taken for it, if it is in the same file. Without births the same
-   * number is enough. What became of those bytes has become of these.
+   * number is enough, and so is a compressed twin. What became of those bytes has become of these.
    */
   #noteTakenFor(id: string, holders: readonly Content[]): void {
     const before = this.#facts.ids.contentsOf(id, this.#facts.world.contents);
     for (const content of holders) {
       for (const other of before) {
-        if (other === content || other.inode.birthNs !== content.inode.birthNs) continue;
+        const isPackedTwin = content.packedAt !== undefined && content.firstTwin !== undefined;
+        if (other === content || (other.inode.birthNs !== content.inode.birthNs && !isPackedTwin)) continue;
         const shared = content.sharedBytes(other.bytes, 0);
         for (const { from, to } of other.sent.ranges) content.noteSent(from, Math.min(to, shared));
         for (const { from, to } of other.settled.ranges) content.noteSettled(from, Math.min(to, shared));
