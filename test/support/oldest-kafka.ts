@@ -1,9 +1,10 @@
+import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { ensureOldestKafka } from "../../deploy/parts.js";
-import { createTopic, type KafkaServer } from "./kafka.ts";
+import { createTopic, type KafkaServer, withAdmin } from "./kafka.ts";
 import { QUICK_JVM, READY_TIMEOUT_MS, type Settings, writeProperties } from "./kafka-node.ts";
-import { freePort, startProcess, temporaryFolder } from "./process.ts";
+import { eventually, freePort, startProcess, temporaryFolder } from "./process.ts";
 
 export interface OldestKafka extends Pick<KafkaServer, "brokers" | "createTopic">, AsyncDisposable {
   /** The record batches of partition 0, as the broker has stored them. */
@@ -49,6 +50,10 @@ export async function startOldestKafka(): Promise<OldestKafka> {
     "transaction.state.log.num.partitions": "1",
     "log.cleaner.dedupe.buffer.size": "4194304",
   });
+  // The broker says "started" before it has heard of its controller.
+  const hasController = async () =>
+    assert.equal((await withAdmin([address], (admin) => admin.describeCluster())).controller, 1);
+  await eventually(hasController, { timeoutMs: READY_TIMEOUT_MS });
   const owned = stack.move();
   return {
     brokers: [address],
