@@ -101,6 +101,7 @@ export function checkOthersOfBad(facts: Facts): void {
   for (const content of facts.world.contents) {
     if (!isPromised(content, facts) || content.isCut || content.missed || content.inode.bad !== undefined)
       continue;
+    if (isLeftByZombie(content, facts)) continue;
     const gap = unsettled(content);
     hold("a file that cannot be read stalls no other", gap === undefined, () => say(content, gap));
   }

@@ -87,8 +87,9 @@ export class Relatives {
     const found: (Found & { readonly origin: Origin })[] = [];
     const beside = [...known, ...unknown].filter(({ path }) => dirname(path) === dirname(lane));
     const hasRival = unknown.some((file) => isCompressedName(file.path) && isInGap(file));
+    const blanks = this.origins.orphansAt(lane).filter(({ seen }) => seen === 0);
     for (const file of unknown) {
-      const mayBeNew = this.#mayBeNew(file, lane, isInGap);
+      const mayBeNew = this.#mayBeNew(file, blanks, isInGap);
       const origin: Origin = isTruncated
         ? CHANGING
         : await this.#originOf(file, facts, { mayBeNew, hasRival, older: found, known });
@@ -191,26 +192,16 @@ export class Relatives {
     return mayWait && repeatsLiveFile(file, live.place, context) ? BEING_MADE : origin;
   }
 
-  #mayBeNew(file: NamedFile, lane: string, isInGap: IsInGap): boolean {
+  /** `blanks` are the records of files that are gone, and that were empty when they were last seen. A compressed file may be made of one. */
+  #mayBeNew(file: NamedFile, blanks: readonly CheckpointRecord[], isInGap: IsInGap): boolean {
     const { context } = this.parts;
     if (context.isForeign(file.path)) return false;
+    const mayBeOf = (blank: CheckpointRecord) =>
+      isBornSince(file, lastAtPathMs(blank)) || hasTimeOf(file.stats, blank);
     return (
       isInGap(file) ||
-      this.#mayBeOfBlank(file, lane) ||
+      (isCompressedName(file.path) && blanks.some(mayBeOf)) ||
       context.deps.checkpoints.find(file.stats).some(isUnjudged)
-    );
-  }
-
-  /** May it be made of a file that is gone, and that was empty when it was last seen? */
-  #mayBeOfBlank(file: NamedFile, lane: string): boolean {
-    return (
-      isCompressedName(file.path) &&
-      this.origins
-        .orphansAt(lane)
-        .some(
-          (record) =>
-            record.seen === 0 && (isBornSince(file, lastAtPathMs(record)) || hasTimeOf(file.stats, record)),
-        )
     );
   }
 

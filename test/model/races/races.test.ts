@@ -19,6 +19,10 @@ suite("an agent that races logrotate", () => {
     assert.ok(lines > 20 * RACES, `${lines} lines`);
   });
 
+  test("finds the compressed file of an empty log behind another one that is empty", async () => {
+    assert.equal((await runRace(43729)).violation, undefined);
+  });
+
   test("is caught if it forgets which content a copy has", async (t) => {
     t.mock.method(CheckpointStore.prototype, "reidentify", () => undefined);
     for (let seed = 1; seed <= RACES; seed += 1)
