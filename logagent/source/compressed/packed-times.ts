@@ -53,7 +53,10 @@ export function timesFitFile(
   return file.nlink > 0n || packed.birthtimeNs <= file.ctimeNs;
 }
 
-/** Can it be a copy of a record's file, which is gone? `hasMore`: it has more bytes than were seen of that file. `mayBeCopy`: no look saw that file at the log's path. */
+/**
+ * Can it be a copy of a record's file, which is gone? `hasMore`: it has more bytes than were seen of that file. `mayBeCopy`: no look saw
+ * that file at the log's path.
+ */
 export function timesFitRecord(
   packed: PackedTimes,
   record: Pick<CheckpointRecord, "birthtimeNs" | "seenAtMs" | "writtenAtMs" | "isResting">,

@@ -42,7 +42,8 @@ suite("an exactly-once entry against the model of the tail path", () => {
 
   test("keeps its laws in sequences that once showed a fault, or the need for an exception", async () => {
     for (const seed of [
-      5819, 6866, 10223, 12704, 14401, 16357, 18627, 21298, 22557, 23525, 31405, 33296, 45970, 53204,
+      5819, 6866, 10223, 12704, 14401, 16357, 18627, 21298, 22557, 23525, 31405, 33296, 45970, 10524, 55847,
+      79361, 53204,
     ])
       await lawful(seed);
   });
