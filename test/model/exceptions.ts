@@ -64,6 +64,11 @@ export function isRenumberedAndMoved({ isOdd, inode }: Content): boolean {
   return isOdd && inode.formerIno !== undefined;
 }
 
+/** Without births, a file that was reported as gone and comes back looks like a new file with the same bytes. */
+export function isBackWithoutBirth({ isOdd, missed, inode }: Content): boolean {
+  return isOdd && missed && inode.birthNs === 0n;
+}
+
 /** A fenced agent holds a deleted file of which the topic knows nothing. Its successor may have shipped and forgotten that file. */
 export function isLeftByZombie(content: Content, facts: Facts): boolean {
   const isSaid = ({ file, reason }: LossRecord) =>

@@ -1,6 +1,6 @@
 import { hold } from "../support/violation.ts";
 import type { Content } from "./content.ts";
-import { hasReusedNumber, isRenumberedAndMoved, looksCopiedOver } from "./exceptions.ts";
+import { hasReusedNumber, isBackWithoutBirth, isRenumberedAndMoved, looksCopiedOver } from "./exceptions.ts";
 import type { Inode } from "./inode.ts";
 
 interface Sent {
@@ -63,13 +63,12 @@ export class IdBook {
     const mayComeAgain =
       content?.packedAt !== undefined &&
       (!isClockSteady || content.isCopy || (content.isLate && hasPackedTwin));
-    // Without births, a file that was reported as gone and comes back looks like a new file with the same bytes.
     const isUnknowable =
       content !== undefined &&
       (isRenumberedAndMoved(content) ||
         (content.firstTwin !== undefined &&
           contents.some((twin) => twin.firstTwin === content.firstTwin && hasReusedNumber(twin, contents))) ||
-        (content.isOdd && content.inode.birthNs === 0n && content.missed));
+        isBackWithoutBirth(content));
     if (
       content !== undefined &&
       facts.contents.length === 1 &&

@@ -1,7 +1,7 @@
 import type { CheckpointRecord } from "../../../logagent/checkpoint/record.ts";
 import { hold } from "../../support/violation.ts";
 import type { Arrivals } from "../arrivals.ts";
-import { hasReusedNumber, isRenumberedAndMoved } from "../exceptions.ts";
+import { hasReusedNumber, isBackWithoutBirth, isRenumberedAndMoved } from "../exceptions.ts";
 import type { Facts } from "../facts.ts";
 import {
   isCopyInDisguise,
@@ -128,6 +128,7 @@ export class CommitLaws implements LogJudge {
       const isExcused =
         isCopyUnread(holders) ||
         isCopyInDisguise(holders) ||
+        holders.some((one) => one.inode.wasMovedBack === true && isBackWithoutBirth(one)) ||
         isPackedAcrossJump(holders) ||
         isCopyOfOtherName(
           holders,
