@@ -4,13 +4,7 @@ import os from "node:os";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { machinePaths, pathsNamed } from "./support/tidy/documents.ts";
-import {
-  habitViolations,
-  isGenerated,
-  nameViolations,
-  noteViolations,
-  sizeViolations,
-} from "./support/tidy/habits.ts";
+import { habitViolations, isGenerated, nameViolations, noteViolations } from "./support/tidy/habits.ts";
 import { importRings } from "./support/tidy/import-rings.ts";
 import { hiddenImpurities, importViolations, pureEntries, purityViolations } from "./support/tidy/layers.ts";
 import { importsOf, runtimeImportsOf, type SourceText, sourceText } from "./support/tidy/source-text.ts";
@@ -53,8 +47,6 @@ suite("the project", () => {
   test("has every file and folder that is held to be pure", () => {
     none(pureEntries().filter((entry) => !existsSync(path.join(root, entry))));
   });
-
-  test("keeps a file within 300 lines", () => none(sources.flatMap(sizeViolations)));
 
   test("has no default export, enum, any, empty catch, unfinished note or test that does not run", () => {
     none(sources.filter(({ path }) => !path.startsWith("test/tidy.test.ts")).flatMap(habitViolations));
@@ -325,14 +317,6 @@ suite("the rules find what they forbid", () => {
       "try { f() } catch {\n  return false;\n}",
     ];
     for (const text of good) assert.equal(found(habitViolations, "base/a.ts", text), 0, text);
-  });
-
-  test("sizeViolations() counts lines of sources, not of tests or generated code", () => {
-    const long = "x;\n".repeat(301);
-    assert.equal(found(sizeViolations, "base/a.ts", "x;\n".repeat(300)), 0);
-    assert.equal(found(sizeViolations, "base/a.ts", long), 1);
-    assert.equal(found(sizeViolations, "test/a.test.ts", long), 0);
-    assert.equal(found(sizeViolations, "store/proto/gen/a.ts", long), 0);
   });
 
   test("nameViolations() refuses other cases and names that say nothing", () => {

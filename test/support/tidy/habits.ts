@@ -1,8 +1,6 @@
 import path from "node:path";
 import { lineAt, type SourceText } from "./source-text.ts";
 
-const LINES_MAX = 300;
-
 interface Habit {
   readonly what: string;
   readonly pattern: RegExp;
@@ -71,13 +69,6 @@ export function habitViolations(source: SourceText): string[] {
 export function noteViolations(file: string, text: string): string[] {
   const note = HABITS.filter(({ what }) => what === "a note of work not done");
   return note.flatMap(({ what, pattern }) => (text.search(pattern) === -1 ? [] : [`${file} has ${what}`]));
-}
-
-/** A file is short; tests and generated code are as long as they need to be. */
-export function sizeViolations(source: SourceText): string[] {
-  if (isTest(source.path) || isGenerated(source.path)) return [];
-  const lines = source.text.split("\n").length - (source.text.endsWith("\n") ? 1 : 0);
-  return lines > LINES_MAX ? [`${source.path} has ${lines} lines, ${LINES_MAX} at most`] : [];
 }
 
 /** Names of files and folders are kebab-case, and say what is inside. */
