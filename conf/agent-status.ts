@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { problemFields } from "./reported-problems.ts";
 
 /** The largest status value: a fleet of thousands writes them into a store with a quota. */
 export const STATUS_BYTES_MAX = 16 * 1024;
@@ -51,8 +52,7 @@ export const statusTaskSchema = z.object({
   oldestUnackedAgeMs: z.number().min(0).optional(),
   /** Reading waits for the entry's `rateLimit`. */
   isHeldByRate: z.boolean().optional(),
-  /** Sentences that start with what failed. */
-  problems: z.array(z.string()),
+  ...problemFields,
 });
 
 /** Bytes that nobody can ship any more. */
@@ -64,6 +64,15 @@ export const statusLossSchema = z.object({
   reason: z.string(),
   /** When it was noticed, ISO 8601 in UTC. */
   at: z.string(),
+});
+
+const configFailureSchema = z.object({
+  revision: count,
+  reason: z.string(),
+  /** Of the lists that were refused. */
+  digest: z.string().optional(),
+  /** Stays the same while the same entries have the same mistakes, wherever they stand in the lists. Absent: an older agent. */
+  mistakesDigest: z.string().optional(),
 });
 
 /** One of the lists that an agent runs. */
@@ -119,7 +128,7 @@ export const agentStatusSchema = z.object({
     /** Paths on which two of its groups disagree; the first group counts. Absent: none. */
     conflicts: z.array(z.object({ path: z.string(), groups: z.tuple([z.string(), z.string()]) })).optional(),
     /** The newest revision that was refused, while the applied one kept running. */
-    failed: z.object({ revision: count, reason: z.string(), digest: z.string().optional() }).optional(),
+    failed: configFailureSchema.optional(),
     /** What in the applied one most likely does something else than was meant, as sentences. Absent: nothing, or an older agent. */
     warnings: z.array(z.string()).optional(),
   }),
@@ -149,13 +158,14 @@ export const agentStatusSchema = z.object({
   knownFields: z.array(z.string()),
   /** Absent: an older agent, or more than {@link STATUS_ACCEPTS_BYTES_MAX}. */
   accepts: statusAcceptsSchema.optional(),
-  /** Conditions of the whole agent worth a person's look, as stable words ("identity-conflict"). */
+  /** Problems of the whole agent, as codes of problems.ts ("identity-conflict", "topic-waiting:web"). */
   flags: z.array(z.string()),
   /** A sentence for some of the flags, by flag. */
   details: z.record(z.string(), z.string()).optional(),
 });
 
 export type AgentInstance = z.output<typeof agentInstanceSchema>;
+export type ConfigFailure = z.output<typeof configFailureSchema>;
 export type StatusAccepts = z.output<typeof statusAcceptsSchema>;
 export type StatusLoss = z.output<typeof statusLossSchema>;
 export type StatusSource = z.output<typeof statusSourceSchema>;

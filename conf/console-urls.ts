@@ -3,8 +3,11 @@ import { urlList } from "./go-values.ts";
 import { listenAddresses } from "./listen-address.ts";
 import { UsageError } from "./store-command-line.ts";
 
-/** `logctl console` prints them before its address, when it listens. `logstore` waits for that. */
-export const CONSOLE_READY_WORDS = "The console is at ";
+/** `logctl console` prints this as one line of JSON when it listens, for the `logstore` that started it. */
+export interface ConsoleReady {
+  readonly event: "ready";
+  readonly url: string;
+}
 
 /** Where a console listens. Throws UsageError. */
 export function consolePlaces(

@@ -21,7 +21,10 @@ export function insideAllow(allow: Allowed): EntryCheck<FileEntry> {
     if (answer instanceof GlobError) return { refusal: `the path cannot be used: ${answer.why}` };
     if (answer) return {};
     const expected = `expected a path inside ${allow.patterns.join(" or ")}`;
-    return { refusal: `the path is not inside allow, ${expected}${folderHint(path, allow)}` };
+    return {
+      refusal: `the path is not inside allow, ${expected}${folderHint(path, allow)}`,
+      isOutsideAllow: true,
+    };
   };
 }
 
@@ -35,7 +38,10 @@ export function journalInsideAllow(allow: Allowed): EntryCheck<JournalEntry> {
     if (answer instanceof GlobError) return { refusal: `${subject} cannot be used: ${answer.why}` };
     if (answer) return {};
     const mend = `add ${JSON.stringify(files)} to allow in the agent's file`;
-    return { refusal: `${subject} is not inside allow, which is ${allow.patterns.join(" and ")}: ${mend}` };
+    return {
+      refusal: `${subject} is not inside allow, which is ${allow.patterns.join(" and ")}: ${mend}`,
+      isOutsideAllow: true,
+    };
   };
 }
 

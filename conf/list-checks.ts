@@ -37,10 +37,12 @@ export function listChecks(
       { refusal: deliveryRefusal(filled, sink) },
       { refusal: sink === "kafka" ? positionsTopicRefusal(filled.topic, positionsTopic) : undefined },
     ];
-    const refused = findings.find((finding) => finding.refusal !== undefined)?.refusal;
+    const { refusal: refused, isOutsideAllow } =
+      findings.find((finding) => finding.refusal !== undefined) ?? {};
     const isSame = filled.path === entry.path;
     return {
       refusal: isSame || refused === undefined ? refused : `${refused} (it is ${shownValue(filled.path)})`,
+      ...(isOutsideAllow && { isOutsideAllow }),
       warnings: [...warnings, ...findings.flatMap((finding) => finding.warnings ?? [])],
     };
   };

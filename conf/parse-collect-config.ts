@@ -32,11 +32,36 @@ export const LIST_FIELDS: readonly string[] = [...ENTRY_FIELDS, "off"];
 export interface EntryFinding {
   /** The entry cannot be used. */
   readonly refusal?: string | undefined;
+  /** The refusal is about the agent's `allow`. */
+  readonly isOutsideAllow?: boolean | undefined;
   /** It can, and most likely does something else than was meant. */
   readonly warnings?: readonly string[];
 }
 
 export type EntryCheck<Kind = Entry> = (entry: Kind) => EntryFinding;
+
+/** One reason to refuse a config. */
+export interface Mistake {
+  readonly message: string;
+  /** Identifies the mistake without the numbers of entries, which change when other entries come or go. */
+  readonly key: string;
+  readonly isOutsideAllow?: boolean | undefined;
+}
+
+/** A collect config that cannot be used. The message names the first ten mistakes. */
+export class CollectConfigError extends CodedError<"EBADCONFIG"> {
+  readonly mistakes: readonly Mistake[];
+
+  constructor(mistakes: readonly Mistake[]) {
+    const shown = mistakes.slice(0, SHOWN_ISSUES_MAX).map(({ message }) => message);
+    const more = mistakes.length - shown.length;
+    super(
+      "EBADCONFIG",
+      `Cannot use collect config: ${shown.join("; ")}${more > 0 ? `; and ${more} more mistakes` : ""}`,
+    );
+    this.mistakes = mistakes;
+  }
+}
 
 export interface CollectConfig {
   readonly entries: readonly Entry[];
@@ -78,7 +103,7 @@ export function parseLists(
 
 function checkList(merged: MergedList, { checks = [], isStored = false }: ParseOptions): CollectConfig {
   if (merged.entries.length > ENTRIES_MAX) {
-    throw badConfig([`the list has ${merged.entries.length} entries, expected at most ${ENTRIES_MAX}`]);
+    throw badList(`the list has ${merged.entries.length} entries, expected at most ${ENTRIES_MAX}`);
   }
   const numbers = new Map(merged.off.map(({ path, number }) => [path, number]));
   const ports = new TakenPorts();
@@ -91,11 +116,16 @@ function checkList(merged: MergedList, { checks = [], isStored = false }: ParseO
     };
     const allChecks = [controlCharacterInPath, slipsIn, ...checks];
     const { entry, refusals, warnings } = readEntry(placed.written, { rivalOf, checks: allChecks, isStored });
-    const named = (clauses: readonly string[]) => clauses.map((clause) => `${nameOf(placed)}: ${clause}`);
-    return { entry, refusals: named(refusals), warnings: named(warnings) };
+    const named = (clause: string) => `${nameOf(placed)}: ${clause}`;
+    const mistakes = refusals.map((one) => ({
+      ...one,
+      message: named(one.message),
+      key: JSON.stringify([placed.group, placed.path, one.key]),
+    }));
+    return { entry, refusals: mistakes, warnings: warnings.map(named) };
   });
   const refusals = read.flatMap((one) => one.refusals);
-  if (refusals.length > 0) throw badConfig(refusals);
+  if (refusals.length > 0) throw new CollectConfigError(refusals);
   return {
     entries: read.flatMap(({ entry }) => entry ?? []),
     warnings: read.flatMap((one) => one.warnings),
@@ -132,23 +162,25 @@ function readEntry(
   }: Required<ParseOptions> & { readonly rivalOf: (entry: Entry) => string | undefined },
 ): {
   readonly entry: Entry | undefined;
-  readonly refusals: readonly string[];
+  readonly refusals: readonly Mistake[];
   readonly warnings: readonly string[];
 } {
   if (isSection(written) && "off" in written)
-    return { entry: undefined, refusals: offMistakes(written), warnings: [] };
+    return { entry: undefined, refusals: offMistakes(written).map(mistake), warnings: [] };
   const { entry: raw, warnings } = isStored ? withWordEdges(written) : { entry: written, warnings: [] };
   const parsed = parseEntry(raw);
   if (parsed.kind === "invalid") {
-    return { entry: undefined, refusals: parsed.issues.map((issue) => issue.sentence), warnings };
+    return { entry: undefined, refusals: parsed.issues.map((issue) => mistake(issue.sentence)), warnings };
   }
   const entry = parsed.value;
   const rival = rivalOf(entry);
-  if (rival !== undefined) return { entry, refusals: [rival], warnings };
+  if (rival !== undefined) return { entry, refusals: [{ message: rival, key: "duplicate" }], warnings };
   const findings = checks.map((check) => check(entry));
   return {
     entry,
-    refusals: findings.flatMap(({ refusal }) => refusal ?? []),
+    refusals: findings.flatMap(({ refusal, isOutsideAllow }) =>
+      refusal === undefined ? [] : { ...mistake(refusal), isOutsideAllow },
+    ),
     warnings: [...warnings, ...findings.flatMap((finding) => finding.warnings ?? [])],
   };
 }
@@ -181,8 +213,7 @@ function controlCharacterInPath({ path }: Entry): EntryFinding {
 
 /** The entries as they were written, of a value that is a JSON list; throws as {@link parseCollectConfig}. */
 export function readEntries(value: Uint8Array, group?: string): readonly unknown[] {
-  const refused = (problem: string) =>
-    badConfig([group === undefined ? problem : `group ${group}: ${problem}`]);
+  const refused = (problem: string) => badList(group === undefined ? problem : `group ${group}: ${problem}`);
   const decoded = decodeText(value);
   if ("problem" in decoded) throw refused(decoded.problem);
   const { text, encoding } = decoded;
@@ -208,11 +239,10 @@ function nameOf({ group, number, path }: PlacedEntry): string {
   return path === undefined ? name : `${name} (${shownValue(path)})`;
 }
 
-function badConfig(problems: readonly string[]): CodedError<"EBADCONFIG"> {
-  const shown = problems.slice(0, SHOWN_ISSUES_MAX).join("; ");
-  const more = problems.length - SHOWN_ISSUES_MAX;
-  return new CodedError(
-    "EBADCONFIG",
-    `Cannot use collect config: ${shown}${more > 0 ? `; and ${more} more mistakes` : ""}`,
-  );
+function mistake(message: string): Mistake {
+  return { message, key: message };
+}
+
+function badList(message: string): CollectConfigError {
+  return new CollectConfigError([mistake(message)]);
 }

@@ -3,6 +3,7 @@ import { systemClock as clock, sleepUnlessAborted, untilGridMs } from "../base/c
 import { CodedError, errorMessage, ignoreDiskFull } from "../base/errors.ts";
 import type { FolderLock } from "../base/folder-lock.ts";
 import { lockFolder } from "../base/folder-lock.ts";
+import { problem } from "../conf/problems.ts";
 import { keyOf } from "./checkpoint/record.ts";
 import type { Condition } from "./status/agent-view.ts";
 
@@ -41,9 +42,7 @@ export class DataFolder implements AsyncDisposable {
 
   get conditions(): readonly Condition[] {
     const reason = this.#held === undefined ? "it can't be made" : this.#held.lock.weakness;
-    return reason === undefined
-      ? []
-      : [{ flag: "folder-lock-weak", detail: `A second container could use ${this.#path} too: ${reason}` }];
+    return reason === undefined ? [] : [problem("folder-lock-weak", { folder: this.#path, reason })];
   }
 
   /** Resolves when the signal is aborted. Rejects with CodedError "ELOCKED" if another agent has taken a new folder first. */

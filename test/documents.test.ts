@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
+import { PROBLEM_REFERENCE, problemReference } from "../deploy/problem-reference.ts";
 import { createMetrics } from "../logagent/status/metrics.ts";
 import { agentView, taskStatus } from "./logagent/status/task-status.ts";
 
@@ -48,12 +49,8 @@ suite("docs/operations/", () => {
     assert.deepEqual(documentedMetrics(/^(etcd|grpc|logstore)_/), sortedSet(names));
   });
 
-  test("has every flag of a status", () => {
-    const flags = [...read("logagent/status/build-status.ts").matchAll(/["`]([a-z]+(?:-[a-z0-9]+)+)["`:]/g)];
-    assert.ok(flags.length > 5, `${flags.length} flags`);
-    const text = read("docs/operations/agents.md");
-    for (const [, flag = ""] of flags)
-      assert.ok(text.includes(`\`${flag}`), `${flag} is in docs/operations/agents.md`);
+  test("has the current table of problem codes", () => {
+    assert.equal(readFileSync(PROBLEM_REFERENCE, "utf8"), problemReference(), "run npm run docs");
   });
 });
 

@@ -1,6 +1,7 @@
 /** "How far is each task?" The console asks it while somebody looks at a host. It is asked and answered as question.ts says. */
 
 import { z } from "zod";
+import { problemFields } from "../reported-problems.ts";
 import { boundedJson } from "./question.ts";
 
 export const TASKS_QUESTION = JSON.stringify({ tasks: {} });
@@ -37,7 +38,7 @@ const taskSchema = z.object({
   topic: z.string(),
   /** TaskState; any text, so that a state of a newer agent can be read. */
   state: z.string(),
-  problems: z.array(z.string()),
+  ...problemFields,
   /** Reading waits for the entry's `rateLimit`. */
   isHeldByRate: z.boolean(),
   bytesBehind: count,

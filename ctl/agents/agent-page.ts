@@ -44,8 +44,9 @@ function identityLines(agent: AgentReport, configKey: string): string {
   return `agent ${oneLine(`${id}: ${state}${where}${since}`)}\n${groups}config: ${config} (${keys})\n${figures}`;
 }
 
-function findingText({ problem, next }: Finding): string {
-  return `${oneLine(problem)}\n    → ${printable(next)}`;
+function findingText({ code, problem, next }: Finding): string {
+  const text = problem.startsWith(code) ? problem : `${problem} [${code}]`;
+  return `${oneLine(text)}\n    → ${printable(next)}`;
 }
 
 function lossLines({ status }: AgentReport): string[] {

@@ -55,7 +55,13 @@ export function agentJson(agent: AgentReport): { readonly [name: string]: Json }
     configState: agent.configState,
     ...omitEmpty({ configRevision: agent.configRevision, groups: agent.groups }),
     problems: agent.problems,
-    findings: agent.findings.map(({ severity, problem, next }) => ({ severity, problem, next })),
+    findings: agent.findings.map(({ severity, problem, next, code, params }) => ({
+      severity,
+      problem,
+      next,
+      code,
+      params,
+    })),
     ...(agent.tasks && { tasks: JSON.parse(JSON.stringify(agent.tasks)) as Json }),
     ...(status === undefined ? {} : { status: JSON.parse(JSON.stringify(status)) as Json }),
   };

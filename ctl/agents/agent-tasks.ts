@@ -2,10 +2,11 @@ import { z } from "zod";
 import { errorCode } from "../../base/errors.ts";
 import { type AgentStatus, STATUS_WORST_TASKS_MAX, type StatusTask } from "../../conf/agent-status.ts";
 import type { ListSource } from "../../conf/fleet/host-lists.ts";
+import type { ReportedProblems } from "../../conf/reported-problems.ts";
 import { mergedFor } from "../fleet/running-lists.ts";
 
 /** One entry of the config that runs, with what the agent's status says of its task. */
-export interface AgentTask {
+export interface AgentTask extends Readonly<ReportedProblems> {
   /** Number of the entry, from 1; undefined: it is in the config no more, and its task is on its way out. */
   readonly entry: number | undefined;
   readonly path: string;
@@ -17,7 +18,6 @@ export interface AgentTask {
   /** Undefined: nobody tells. */
   readonly bytesBehind: number | undefined;
   readonly oldestUnackedAgeMs: number | undefined;
-  readonly problems: readonly string[];
 }
 
 /** What the page needs of an entry; the rest of it is the agent's business. */
@@ -70,8 +70,17 @@ export function agentTasks(
 }
 
 function fromStatus(task: StatusTask, entry: number | undefined): AgentTask {
-  const { path, topic, state, bytesBehind, oldestUnackedAgeMs, problems } = task;
-  return { entry, path, topic, state, bytesBehind, oldestUnackedAgeMs, problems };
+  const { path, topic, state, bytesBehind, oldestUnackedAgeMs, problems, problemDetails } = task;
+  return {
+    entry,
+    path,
+    topic,
+    state,
+    bytesBehind,
+    oldestUnackedAgeMs,
+    problems,
+    ...(problemDetails && { problemDetails }),
+  };
 }
 
 /** Whether there may be more tasks in trouble than the status names. */

@@ -3,42 +3,44 @@ import type { HostLists } from "../../conf/fleet/host-lists.ts";
 import { ALL, groupListKey, groupsFolder, settingOfKey, stagedKey } from "../../conf/fleet/keys.ts";
 import type { Conflict } from "../../conf/fleet/merge-lists.ts";
 import { nearestName } from "../../conf/nearest.ts";
+import { type Problem, problem } from "../../conf/problems.ts";
 import type { FleetKeys } from "../fleet/fleet-keys.ts";
-import { unfollowedGroups } from "../fleet/unfollowed-groups.ts";
+import { unfollowedProblem } from "../fleet/unfollowed-groups.ts";
 
-/** Says of a group that it has no list, as a sentence. Undefined: it has one, or a rollout brings one. */
-export type ListlessGroups = (group: string) => string | undefined;
+/** The problem of a group without a list. Undefined: it has one, or a rollout brings one. */
+export type ListlessGroups = (group: string) => Problem | undefined;
 
-/** What is the matter with the groups of one host, as sentences. `meant`: what the keys give to it. */
+/** The problems with the groups of one host. `meant`: what the keys give to it. */
 export function groupProblems(
   { status, meant }: { readonly status: AgentStatus | undefined; readonly meant: HostLists },
   listless: ListlessGroups,
-): string[] {
+): Problem[] {
   const named = meant.groups.filter((group) => group !== ALL);
-  const conflicts = (status?.config.conflicts ?? []).map(conflictText);
+  const conflicts = (status?.config.conflicts ?? []).map(conflictProblem);
   const problems = [...conflicts, ...named.flatMap((group) => listless(group) ?? [])];
   // The flag says the same.
   if (status === undefined || status.groups !== undefined || status.flags.includes("groups-not-readable"))
     return problems;
   const missed = meant.lists.some(({ group }) => group === ALL) ? meant.groups : named;
-  return missed.length === 0 ? problems : [unfollowedGroups(status, missed), ...problems];
+  return missed.length === 0 ? problems : [unfollowedProblem(status, missed), ...problems];
 }
 
-export function conflictText({ path, groups: [first, second] }: Conflict): string {
-  return `groups ${first} and ${second} disagree on ${path}: the entry of ${first} counts`;
+export function conflictProblem({ path, groups: [first, second] }: Conflict): Problem {
+  return problem("group-conflict", { path, first, second });
 }
 
 /** Thousands of hosts may have the same typo, so the nearest name is looked for once. */
 export function listlessGroups({ prefix, keys }: Omit<FleetKeys, "revision">): ListlessGroups {
-  const sentences = new Map<string, string>();
+  const problems = new Map<string, Problem>();
   let known: readonly string[] | undefined;
   return (group) => {
     const key = groupListKey(prefix, group);
     if (keys.has(key) || keys.has(stagedKey(key))) return undefined;
     known ??= groupsWithLists({ prefix, keys });
-    const sentence = sentences.get(group) ?? `group ${group} has no list${groupHint(group, known)}`;
-    sentences.set(group, sentence);
-    return sentence;
+    const found =
+      problems.get(group) ?? problem("group-without-list", { group, nearest: nearestName(group, known) });
+    problems.set(group, found);
+    return found;
   };
 }
 

@@ -1,6 +1,7 @@
 import type { AgentStatus } from "../../conf/agent-status.ts";
 import type { HostLists } from "../../conf/fleet/host-lists.ts";
 import { ALL, settingOfKey } from "../../conf/fleet/keys.ts";
+import { messagesOf, type Problem, problem } from "../../conf/problems.ts";
 import type { KeyValue } from "../../store/client/types.ts";
 import { STATUS_KEY } from "../fleet/agent-key.ts";
 import type { KnownKeys } from "../fleet/fleet-keys.ts";
@@ -11,8 +12,9 @@ import type { AgentTask } from "./agent-tasks.ts";
 import {
   type Finding,
   finding,
+  flagFinding,
   lifeFindings,
-  lossText,
+  lossProblem,
   refusal,
   statusFindings,
   worstFirst,
@@ -126,7 +128,7 @@ function withNewAddresses(reports: AgentReport[]): AgentReport[] {
       problems: [],
       findings: [],
     };
-    const found = finding(flag, status.details?.[flag]);
+    const found = flagFinding(flag, status);
     // Nobody runs the config of this address, and starting an agent would not help.
     const findings =
       there.state === "absent"
@@ -153,27 +155,22 @@ function kindOfKey(prefix: string, key: string): "setting" | "status" | "rival" 
 function folderReports(id: string, { hasSettings, status, rivals }: Folder, context: Context): AgentReport[] {
   const state = status === undefined ? "absent" : "alive";
   const own = agentReport({ id, hasSettings, kv: status, state }, context);
-  const contested = own.status?.details?.["identity-contested"];
-  if (rivals.length === 0 && contested === undefined) return [own];
+  const isContested = own.status?.flags.includes("identity-contested") === true;
+  if (rivals.length === 0 && !isContested) return [own];
   const duplicates = rivals.map((kv) => agentReport({ id, hasSettings, kv, state: "duplicate" }, context));
   // A holder that has not noticed its rival may be that rival's dead former self.
   const shared = duplicates
-    .filter(
-      ({ status: other }) => contested !== undefined || other?.flags.includes("identity-awaited") !== true,
-    )
+    .filter(({ status: other }) => isContested || other?.flags.includes("identity-awaited") !== true)
     .map(({ status: other }) => sharedIdentity(other));
-  const problems = [...shared, ...own.problems];
+  const problems = [...messagesOf(shared), ...own.problems];
   // The rival keys say more than the holder's own flag, and are newer.
-  const others = own.findings.filter(({ problem }) => problem !== contested);
-  const findings = worstFirst([...shared.map((problem) => finding(problem)), ...others]);
+  const others = own.findings.filter(({ code }) => code !== "identity-contested");
+  const findings = worstFirst([...shared.map(finding), ...others]);
   return [{ ...own, problems, findings }, ...duplicates];
 }
 
-function sharedIdentity(other: AgentStatus | undefined): string {
-  const instance = other?.instance;
-  const who =
-    instance === undefined ? "another agent" : `another agent (host ${instance.host}, pid ${instance.pid})`;
-  return `${who} has the same identity, set ip: on one of them`;
+function sharedIdentity(other: AgentStatus | undefined): Problem {
+  return problem("identity-duplicate", { host: other?.instance?.host, pid: other?.instance?.pid });
 }
 
 function agentReport(
@@ -191,15 +188,17 @@ function agentReport(
       : { configRevision: wanted.revision || undefined, configState: outcomeOf(host, wanted) };
   const ageMs = status?.asOf === undefined ? undefined : Math.max(0, nowMs - Date.parse(status.asOf));
   const unreadable =
-    read !== undefined && "unreadable" in read ? [`Cannot read its status: ${read.unreadable}`] : [];
+    read !== undefined && "unreadable" in read
+      ? [problem("status-unreadable", { reason: read.unreadable })]
+      : [];
   const further = [...unreadable, ...groupProblems({ status, meant }, listless)];
   const hasNews = status !== undefined && !isQuiet(status);
   const findings = worstFirst([
     ...lifeFindings({ state, ageMs, hasGroupsKey: wanted.membership !== undefined }),
     ...(hasNews ? statusFindings(status) : []),
-    ...further.map((problem) => finding(problem)),
+    ...further.map(finding),
   ]);
-  const problems = [...(hasNews ? problemsOf(status) : []), ...further];
+  const problems = [...(hasNews ? problemsOf(status) : []), ...messagesOf(further)];
   return { id, state, groups, configRevision, configState, status, ageMs, problems, findings };
 }
 
@@ -225,8 +224,8 @@ function problemsOf(status: AgentStatus): string[] {
   return [
     ...(failed === undefined ? [] : [refusal(failed)]),
     ...status.flags,
-    ...(status.losses ?? []).slice(0, 1).map(lossText),
-    ...status.worst.flatMap((task) => task.problems.map((problem) => `${task.path}: ${problem}`)),
+    ...(status.losses ?? []).slice(0, 1).map((loss) => lossProblem(loss).message),
+    ...status.worst.flatMap((task) => task.problems.map((message) => `${task.path}: ${message}`)),
     ...status.worst
       .filter((task) => task.state === "waiting for file" && task.problems.length === 0)
       .map((task) => `${task.path}: waiting for file`),

@@ -1,9 +1,10 @@
 /** Which agents does `logctl agents` show, and in which order? */
+
 import { ALL } from "../../conf/fleet/keys.ts";
 import { parseGoDuration } from "../../conf/go-duration.ts";
+import { severityRank } from "../../conf/problems.ts";
 import { readNumber } from "../../conf/spelled-number.ts";
 import { byName } from "../words.ts";
-import { severityRank } from "./advice.ts";
 import { isToActOn } from "./findings.ts";
 import type { AgentReport } from "./report.ts";
 
@@ -13,7 +14,7 @@ export interface Filters {
   readonly group?: readonly string[];
   /** Its state, or that of its config, is one of these. */
   readonly state?: readonly string[];
-  /** True: a person has to act. A text: one of its problems or notes has it. */
+  /** True: a person has to act. A text: it is the code of one of its problems or notes, or in a message. */
   readonly problem?: string | true;
   /** True: in bytes, or with its config. */
   readonly behind?: Lag | true;
@@ -85,6 +86,7 @@ function passes(agent: AgentReport, { group, state, problem, behind }: Filters):
 }
 
 function tells({ problems, findings }: AgentReport, text: string): boolean {
+  if (findings.some(({ code }) => code === text)) return true;
   const sentences = [...problems, ...findings.map(({ problem }) => problem)];
   return sentences.some((sentence) => sentence.toLowerCase().includes(text.toLowerCase()));
 }

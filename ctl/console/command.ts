@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { errorMessage } from "../../base/errors.ts";
 import { createLogger, type LogLevel } from "../../base/log.ts";
-import { advertisedConsoleUrl, CONSOLE_READY_WORDS, consolePlaces } from "../../conf/console-urls.ts";
+import { advertisedConsoleUrl, type ConsoleReady, consolePlaces } from "../../conf/console-urls.ts";
 import { listOf } from "../../conf/go-values.ts";
 import { UsageError as BadFlag } from "../../conf/store-command-line.ts";
 import type { StoreClientOptions } from "../../store/client/client.ts";
@@ -37,7 +37,10 @@ export async function runConsole(session: Session, flags: ConsoleFlags): Promise
       return undefined;
     });
   if (running === undefined) return;
-  io.out(`${CONSOLE_READY_WORDS}${running.url}\n`);
+  // A store of release 733b4158 that still runs after a package upgrade waits for these words.
+  io.out(`The console is at ${running.url}\n`);
+  if (flags.ofStore !== undefined)
+    io.out(`${JSON.stringify({ event: "ready", url: running.url } satisfies ConsoleReady)}\n`);
   if (running.url.includes("#"))
     io.err("Keep that address to yourself: whoever has it acts with your credentials.\n");
   // The kernel closes the store's end of the pipe, however the store ends.

@@ -1,8 +1,9 @@
 import { printable } from "../../base/printable.ts";
 import { ALL } from "../../conf/fleet/keys.ts";
+import { messagesOf } from "../../conf/problems.ts";
 import { isSection } from "../../conf/written-entry.ts";
 import { refusal as refusalText } from "../agents/findings.ts";
-import { conflictText } from "../agents/group-findings.ts";
+import { conflictProblem } from "../agents/group-findings.ts";
 import { drawTable } from "../format/table.ts";
 import { diffEntries } from "../lists/diff-entries.ts";
 import type {
@@ -89,7 +90,7 @@ function listParts(title: string, list: ExplainedList): string[][] {
       off.map((entry) => `${entry.path}, by ${originText(entry)}`),
     ),
     section("hidden", hiddenLines),
-    section("conflicts", conflicts.map(conflictText)),
+    section("conflicts", messagesOf(conflicts.map(conflictProblem))),
   ];
 }
 

@@ -6,7 +6,8 @@ import { sourceOf } from "../../conf/fleet/host-lists.ts";
 import { ALL, keyOfSetting, type Setting, switchKey } from "../../conf/fleet/keys.ts";
 import { readSwitch } from "../../conf/fleet/staging.ts";
 import { isOneSlipAway } from "../../conf/nearest.ts";
-import { conflictText, listlessGroups } from "../agents/group-findings.ts";
+import { messagesOf } from "../../conf/problems.ts";
+import { conflictProblem, listlessGroups } from "../agents/group-findings.ts";
 import type { KnownKeys } from "../fleet/fleet-keys.ts";
 import { fleetHost, fleetHosts, listsMeantFor } from "../fleet/hosts.ts";
 import { namesOf } from "../fleet/known-names.ts";
@@ -44,7 +45,7 @@ export function judgePut(
     const groups = groupsOfSetting(setting, meant.groups);
     const said = (text: string) => ({ ip, text });
     if (setting.kind === "host groups")
-      warnings.push(...groups.flatMap((name) => listless(name) ?? []).map(said));
+      warnings.push(...groups.flatMap((name) => listless(name)?.message ?? []).map(said));
     if (status !== undefined && status.groups === undefined) {
       if (groups.length > 0) warnings.push(said(unfollowedGroups(status, groups)));
       continue;
@@ -77,7 +78,7 @@ function groupsOfSetting(setting: Setting, ofHost: readonly string[]): readonly 
 function warningsOf({ oldRefusals, conflicts, noLongerOnce, idleOff }: Verdict): readonly string[] {
   return [
     ...oldRefusals.map((reason) => `no change applies until this is mended: ${reason}`),
-    ...conflicts.map(conflictText),
+    ...messagesOf(conflicts.map(conflictProblem)),
     ...noLongerOnce.map(
       (path) => `${shownValue(path)} is no longer shipped exactly once, so its lines may come twice`,
     ),

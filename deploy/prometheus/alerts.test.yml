@@ -218,6 +218,24 @@ tests:
           - { labels: '{alertname="LogagentGroupsDisagree"}', value: 1 }
           - { labels: '{alertname="LogagentRolloutUnfinished"}', value: 1 }
 
+  - name: a problem fires once with its code, and a note does not fire
+    interval: 1m
+    input_series:
+      - { series: 'logagent_tasks_with_problems{job="logagent",instance="a"}', values: 2x40 }
+      - {
+          series: 'logagent_task_problems{job="logagent",instance="a",code="topic-not-found",severity="error"}',
+          values: 2x40,
+        }
+      - {
+          series: 'logagent_task_problems{job="logagent",instance="a",code="more-problems",severity="note"}',
+          values: 1x40,
+        }
+    promql_expr_test:
+      - expr: count by (code) (ALERTS{alertname="LogagentTaskProblems",alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - { labels: '{code="topic-not-found"}', value: 1 }
+
   - name: a job with another name is noticed
     interval: 1m
     input_series:

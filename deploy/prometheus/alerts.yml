@@ -142,15 +142,18 @@ groups:
           runbook: docs/operations/kafka.md#a-line-is-set-aside
 
       - alert: LogagentTaskProblems
-        expr: logagent_tasks_with_problems > 0
+        # The second line is for agents that predate problem codes.
+        expr: >-
+          logagent_task_problems{severity!="note"} > 0
+          or (logagent_tasks_with_problems > 0 unless on (job, instance) logagent_task_problems)
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has problems in {{ $value }} of its tasks."
+          summary: '{{ $labels.instance }} has {{ or $labels.code "problems" }} in {{ $value }} of its tasks.'
           description: >-
             A file that the agent may not read is one such problem, and shows in no backlog. Run "logctl agents" with the
             agent's identity: it says what to do about each.
-          runbook: docs/operations/lines-do-not-arrive.md#files-that-are-not-read
+          runbook: docs/operations/problems.md
 
       # The next rules count agents, because one cause mostly hits many of them.
       - alert: LogagentSinkErrors
@@ -195,7 +198,7 @@ groups:
         annotations:
           summary: "Agents of {{ $labels.job }} have the flag {{ $labels.flag }}: {{ $value }}."
           description: Run "logctl agents". It names the agents, and says what to do about the flag.
-          runbook: docs/operations/agents.md#severities-and-flags
+          runbook: docs/operations/problems.md#the-agent-as-a-whole-flags
 
   - name: logagent-info
     rules:

@@ -3,6 +3,7 @@ import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import { isFolderLocked } from "../../base/folder-lock.ts";
 import type { AgentConfig } from "../../conf/agent-config.ts";
 import { isFileEntry } from "../../conf/collect-config.ts";
+import { messagesOf } from "../../conf/problems.ts";
 import { type Audit, audit } from "../audit/audit.ts";
 import { auditText } from "../audit/audit-text.ts";
 import { findPlaces } from "../audit/file-places.ts";
@@ -11,7 +12,7 @@ import { dataPath } from "../own/data-files.ts";
 import { FolderIndex } from "../source/disk/folder-index.ts";
 import { MountTable } from "../source/disk/mount-table.ts";
 import { inspect } from "../source/inspect.ts";
-import { howToShip, unclearNote } from "../source/scanning/unclear-files.ts";
+import { howToShip, unclearProblem } from "../source/scanning/unclear-files.ts";
 import { withConfig } from "./config-option.ts";
 import { readAgent } from "./dry-run.ts";
 import { loadConfig } from "./load-config.ts";
@@ -61,7 +62,7 @@ async function unshippedFiles(config: AgentConfig): Promise<readonly string[]> {
     if (agent === undefined) return [];
     for (const entry of agent.entries.filter(isFileEntry)) {
       const { unclear, missed } = await inspect(entry, agent.deps);
-      sentences.push(...unclear.map(unclearNote));
+      sentences.push(...messagesOf(unclear.map(unclearProblem)));
       for (const { path, lane } of missed)
         sentences.push(
           `Not shipped: ${path} is a rotated ${lane} that the agent has missed; ${howToShip(path)}`,

@@ -127,7 +127,7 @@ function onOpening(
 ): Decision | undefined {
   const limits = { allow, mounts: scans.mounts };
   const opened = openLogFile(path, limits);
-  if (opened.kind === "refused") return { action: "leave", why: opened.problem };
+  if (opened.kind === "refused") return { action: "leave", why: opened.problem.message };
   if (opened.kind === "open") closeSync(opened.fd);
   return peek(path, limits, ({ fd, stats }): Decision | undefined => {
     if (isCompressed(fd))
@@ -143,7 +143,7 @@ function onOpening(
 function whyLeft({ origin, verdict }: Relative): string {
   if (origin.kind === "copy" || origin.kind === "being made")
     return "it is a copy of another file of this log";
-  if (origin.kind === "unreadable") return origin.problem;
+  if (origin.kind === "unreadable") return origin.problem.message;
   if (origin.kind === "changing")
     return "it, or the live file, has just changed; the agent's next search judges it";
   return verdict?.why ?? "it was not created while the agent could have missed a file of this log";

@@ -3,6 +3,7 @@ import { Command } from "commander";
 import { CodedError } from "../../base/errors.ts";
 import { namesBefore, uncompressedPath } from "../../base/generation-name.ts";
 import { type FileEntry, isFileEntry } from "../../conf/collect-config.ts";
+import { messagesOf } from "../../conf/problems.ts";
 import { foldersOf } from "../checkpoint/gone-records.ts";
 import { keyOf } from "../checkpoint/record.ts";
 import type { TailDeps } from "../source/context/tail-deps.ts";
@@ -52,7 +53,8 @@ async function fileBlocks(path: string, agent: AgentOnDisk): Promise<readonly st
     const isOwner = agent.deps.claims.ownerOf(path) === entry.path;
     if (isOwner && lanes.size === 0)
       blocks.push(`${path} belongs to the entry ${entry.path}, which finds no file there.`);
-    if (isOwner || lanes.size > 0) blocks.push(...originNotes(entry, agent), ...inspection.problems);
+    if (isOwner || lanes.size > 0)
+      blocks.push(...originNotes(entry, agent), ...messagesOf(inspection.problems));
   }
   if (blocks.length === 0) blocks.push(whyOff(path, agent) ?? whyUnclaimed(path, agent.deps));
   return blocks;

@@ -36,7 +36,7 @@ export async function previewJournal(
     await sleepUnlessAborted(deps.clock, ASK_EVERY_MS, { signal });
     const { status } = task;
     const [problem] = status.problems;
-    if (problem !== undefined) throw new CodedError("ENOJOURNAL", problem);
+    if (problem !== undefined) throw new CodedError("ENOJOURNAL", problem.message);
     if (signal.aborted || (!options.follow && isAtEnd(status))) return status;
   }
 }

@@ -150,7 +150,7 @@ async function showHeld(
 /** What a person may wonder about goes to stderr; throws when nothing could be read. */
 function report(source: TailSource, context: SourceContext, sink: PreviewSink): void {
   const problems = context.problems.list();
-  for (const problem of problems) process.stderr.write(`${problem}\n`);
+  for (const problem of problems) process.stderr.write(`${problem.message}\n`);
   if (source.openFiles === 0) {
     throw new CodedError(
       "ENOFILE",

@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { type Clock, sleepUnlessAborted } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
@@ -7,6 +8,7 @@ import type { VersionedFile } from "../../base/versioned-file.ts";
 import type { Entry } from "../../conf/collect-config.ts";
 import { type HostLists, hostLists, type Snapshot } from "../../conf/fleet/host-lists.ts";
 import type { MergedConfig } from "../../conf/parse-collect-config.ts";
+import { CollectConfigError } from "../../conf/parse-collect-config.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ignoreRefusal } from "../../store/client/client-error.ts";
 import type { ConnectionState } from "../../store/client/types.ts";
@@ -168,7 +170,10 @@ export class RemoteConfig {
     } catch (error) {
       const reason = errorMessage(error);
       this.#deps.log.error({ revision, reason }, "config refused, the running one stays");
-      this.#change({ ...this.#state, failed: { revision, reason, digest: lists.digest } });
+      this.#change({
+        ...this.#state,
+        failed: { revision, reason, digest: lists.digest, mistakesDigest: mistakesDigest(error) },
+      });
       const fallback = (await this.#readLastGood())?.fallback;
       if (fallback?.refusedDigest === lists.digest) this.#goBack(fallback.config);
       else await this.#applyLastGood();
@@ -269,4 +274,10 @@ export class RemoteConfig {
 /** The same values under new revisions are applied again, because scripts wait for the revision of their put. */
 function placesOf({ revision, lists }: HostLists): readonly number[] {
   return [revision, ...lists.map((list) => list.revision)];
+}
+
+function mistakesDigest(error: unknown): string {
+  const keys =
+    error instanceof CollectConfigError ? error.mistakes.map(({ key }) => key) : [errorMessage(error)];
+  return hash("sha256", JSON.stringify(keys.sort())).slice(0, 16);
 }

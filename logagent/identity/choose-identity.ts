@@ -1,3 +1,4 @@
+import { problem } from "../../conf/problems.ts";
 import type { LastGood } from "../config/last-good.ts";
 import type { Condition } from "../status/agent-view.ts";
 import type { KeyState } from "../status/config-state.ts";
@@ -54,38 +55,18 @@ export function identityConditions({
 }: IdentityFacts): readonly Condition[] {
   const offer = address === undefined ? undefined : offers.get(address);
   if (current !== undefined && current === shared) {
-    if (offer === undefined || offer.kind === "none")
-      return [
-        {
-          flag: "address-shared",
-          detail: `It goes by ${current}, which every machine has, because a config lies there`,
-        },
-      ];
-    return [
-      {
-        flag: "own-config-unused",
-        detail: `The machine's address is ${address}. It runs the config of ${current}, and not its own`,
-      },
-    ];
+    if (address === undefined || offer === undefined || offer.kind === "none")
+      return [problem("address-shared", { ip: current })];
+    return [problem("own-config-unused", { address, ip: current })];
   }
   if (address === undefined) {
     const why = failures.join("; ") || "it only has one that every machine has";
-    return [
-      {
-        flag: "address-missing",
-        detail: `Cannot find this machine's address (${why}): it ${current === undefined ? "waits for one" : `goes on as ${current}`}`,
-      },
-    ];
+    return [problem("address-missing", { ip: current, reason: why })];
   }
   if (current === undefined || current === address) return [];
   const why =
     offer?.kind === "refused"
       ? `the config of ${address} is refused: ${offer.reason}`
       : `it has found no config for ${address}`;
-  return [
-    {
-      flag: "address-changed",
-      detail: `The machine's address is now ${address}. It goes on as ${current}, because ${why}`,
-    },
-  ];
+  return [problem("address-changed", { address, ip: current, reason: why })];
 }

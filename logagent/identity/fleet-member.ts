@@ -2,6 +2,7 @@ import { untilGridMs } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
 import { Wakeable } from "../../base/wakeable.ts";
+import { problem } from "../../conf/problems.ts";
 import type { LastGood } from "../config/last-good.ts";
 import { lastGoodFile } from "../config/last-good.ts";
 import { STORE_GRACE_MS } from "../config/remote-config.ts";
@@ -122,10 +123,7 @@ export class FleetMember {
     checkpoints.renewIds();
     this.#areIdsDurable = false;
     this.#kept.content = { machine: marks };
-    this.#cloned = {
-      flag: "another-machine",
-      detail: `Its data folder comes from another machine${kept.ip === undefined ? "" : `, ${kept.ip}`}. Its files have got new ids`,
-    };
+    this.#cloned = problem("another-machine", { ip: kept.ip });
   }
 
   async #choose(addresses: AddressWatch, signal: AbortSignal): Promise<string | undefined> {
@@ -201,7 +199,8 @@ export class FleetMember {
   #logConditions(): void {
     const { conditions } = this;
     for (const condition of conditions)
-      if (!this.#logged.includes(condition.detail)) this.#deps.log.warn(condition, "identity needs a look");
-    this.#logged = conditions.map(({ detail }) => detail);
+      if (!this.#logged.includes(condition.message))
+        this.#deps.log.warn({ flag: condition.code, detail: condition.message }, "identity needs a look");
+    this.#logged = conditions.map(({ message }) => message);
   }
 }

@@ -4,6 +4,7 @@ import { errorCode, errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { VersionedFile } from "../../base/versioned-file.ts";
 import { versionedFile } from "../../base/versioned-file.ts";
+import { problem } from "../../conf/problems.ts";
 import { dataPath } from "../own/data-files.ts";
 import type { Condition } from "../status/agent-view.ts";
 import type { Sender } from "../task/types.ts";
@@ -59,7 +60,7 @@ export class KeptIdentity {
   }
 
   get conditions(): readonly Condition[] {
-    return this.#failure === undefined ? [] : [{ flag: "identity-not-written", detail: this.#failure }];
+    return this.#failure === undefined ? [] : [problem("identity-not-written", { reason: this.#failure })];
   }
 
   /** `ip: auto` has come to this identity. */

@@ -1,5 +1,6 @@
 import { sleepUnlessAborted } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
+import { problem } from "../../conf/problems.ts";
 import { untilBeatMs } from "../../store/client/beat.ts";
 import { LeaseKeeper } from "../../store/client/lease-keeper.ts";
 import type { ConnectionState } from "../../store/client/types.ts";
@@ -74,14 +75,10 @@ export class Session {
   get conditions(): readonly Condition[] {
     const conditions: Condition[] = [];
     if (this.status.isKeyTaken && !this.status.hasConflict)
-      conditions.push({
-        flag: "identity-awaited",
-        detail: `The status key of ${this.ip} is still held, perhaps by a run that was killed`,
-      });
+      conditions.push(problem("identity-awaited", { ip: this.ip }));
     if (this.#hasRivals && !this.status.isKeyTaken)
-      conditions.push({ flag: "identity-contested", detail: `Another agent also goes by ${this.ip}` });
-    if (this.config.state.isDeniedGroups)
-      conditions.push({ flag: "groups-not-readable", detail: "Its login may not read the keys of groups" });
+      conditions.push(problem("identity-contested", { ip: this.ip }));
+    if (this.config.state.isDeniedGroups) conditions.push(problem("groups-not-readable", {}));
     return conditions;
   }
 

@@ -1,7 +1,7 @@
 import type { Dirent } from "node:fs";
 import { constants, open, readdir, readFile, realpath } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { errorCode, errorMessage } from "../../base/errors.ts";
+import { errorCode } from "../../base/errors.ts";
 import type { AllowList } from "../source/disk/allow-list.ts";
 import { HEADER_BYTES, type JournalFile, parseHeader } from "./file-header.ts";
 import { journalRoots, MACHINE_ID_FILE, machineIdIn } from "./journal-roots.ts";
@@ -15,8 +15,8 @@ const LOOKS_MAX = 3;
 /** What is in a journal now. */
 export interface JournalLook {
   readonly files: readonly JournalFile[];
-  /** Why a folder or a file cannot be opened, for the first one. journalctl would show nothing of it, and report no error. */
-  readonly unreadable: string | undefined;
+  /** The error of the first folder or file that cannot be opened, if any. journalctl would show nothing of it, and report no error. */
+  readonly unreadable: unknown;
 }
 
 /** Looks at the files that journalctl reads, and at their headers only. */
@@ -49,7 +49,7 @@ export class JournalFolders {
     const failure = failures.find((error) => errorCode(error) !== "ENOENT");
     return {
       files: [...known.values()],
-      unreadable: failure === undefined ? undefined : errorMessage(failure),
+      unreadable: failure,
     };
   }
 

@@ -1,11 +1,12 @@
 import { readFile } from "node:fs/promises";
 import { backoffMs } from "../../base/backoff.ts";
 import { sleepUnlessAborted, untilGridMs } from "../../base/clock.ts";
-import { errorMessage } from "../../base/errors.ts";
+import { errorCode, errorMessage } from "../../base/errors.ts";
 import { nodeDisk as disk } from "../../base/node-disk.ts";
 import { systemRandom } from "../../base/random.ts";
 import { STATUS_LOSSES_MAX } from "../../conf/agent-status.ts";
 import type { JournalEntry } from "../../conf/collect-config.ts";
+import { problem } from "../../conf/problems.ts";
 import { type JournalLoss, lossText, NO_LOSSES } from "../checkpoint/lost-entries.ts";
 import { MessageShipper } from "../messages/message-shipper.ts";
 import type { MessageDeps } from "../messages/types.ts";
@@ -107,7 +108,7 @@ class RunningJournalTask implements JournalTask {
         await reader.follow(look);
       } catch (error) {
         if (signal.aborted) return;
-        this.#shipper.problems.set("reading", `Cannot read the journal: ${errorMessage(error)}`);
+        this.#shipper.problems.set("reading", problem("journal-unreadable", { reason: errorMessage(error) }));
         await sleepUnlessAborted(this.#deps.clock, backoffMs(this.#failures++, RETRY, systemRandom), {
           signal,
         });
@@ -142,9 +143,7 @@ class RunningJournalTask implements JournalTask {
     if (known?.place !== undefined) return { ...known, place: known.place };
     const { from } = this.entry;
     const nowUs = this.#deps.clock.wallMs() * 1000;
-    const look = await this.#folders
-      .look()
-      .catch((error): JournalLook => ({ files: [], unreadable: errorMessage(error) }));
+    const look = await this.#folders.look().catch((error): JournalLook => ({ files: [], unreadable: error }));
     const isEndHidden = from === "end" && look.files.length === 0 && look.unreadable !== undefined;
     const progress = known ?? { place: undefined, notBeforeUs: isEndHidden ? nowUs : 0, losses: NO_LOSSES };
     if (look.files.length > 0) {
@@ -164,7 +163,7 @@ class RunningJournalTask implements JournalTask {
     const look = await this.#folders.look();
     this.#files = look.files;
     if (look.unreadable === undefined || look.files.length === 0) problems.clear("files");
-    else problems.set("files", `Cannot read all of the journal: ${withAdvice(look.unreadable)}`);
+    else problems.set("files", problem("journal-partly-unreadable", { reason: withAdvice(look.unreadable) }));
     if (look.files.length === 0) throw this.#noFiles(look);
     return look;
   }
@@ -213,10 +212,9 @@ class RunningJournalTask implements JournalTask {
   }
 }
 
-function withAdvice(failure: string): string {
-  return failure.startsWith("EACCES")
-    ? `${failure}. Add the agent's user to the group systemd-journal`
-    : failure;
+function withAdvice(failure: unknown): string {
+  const advice = errorCode(failure) === "EACCES" ? ". Add the agent's user to the group systemd-journal" : "";
+  return errorMessage(failure) + advice;
 }
 
 /** An entry that names its units or identifiers may ship the agent's log. None ships it if the agent's output is in it too. */

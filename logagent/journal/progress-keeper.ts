@@ -5,6 +5,7 @@ import type { Disk } from "../../base/disk.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { VersionedFile } from "../../base/versioned-file.ts";
+import { problem } from "../../conf/problems.ts";
 import { NO_LOSSES } from "../checkpoint/lost-entries.ts";
 import type { Problems } from "../source/context/problems.ts";
 import { type JournalProgress, type Owner, progressFile, progressPath } from "./progress-file.ts";
@@ -91,7 +92,10 @@ export class ProgressKeeper {
       await this.#file.write({ ...progress, ...owner });
     } catch (error) {
       this.#dueMs = 0;
-      problems.set("cursor", `Cannot write the cursor to ${this.#file.path}: ${errorMessage(error)}`);
+      problems.set(
+        "cursor",
+        problem("journal-cursor-not-written", { path: this.#file.path, reason: errorMessage(error) }),
+      );
       return false;
     }
     this.#written = progress;

@@ -65,9 +65,9 @@ export class MessageLedger<Mark> {
         totals.linesAcked += lines;
         settle(from, to);
       },
-      rejected(from, to, lines, reason) {
+      rejected(from, to, lines, error) {
         totals.linesRejected += lines;
-        onRejected(id, { from, to, lines, reason });
+        onRejected(id, { from, to, lines, error });
         settle(from, to);
       },
     };

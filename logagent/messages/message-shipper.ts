@@ -5,6 +5,7 @@ import type { Logger } from "../../base/log.ts";
 import { Slice } from "../../base/slice.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
 import type { Entry } from "../../conf/collect-config.ts";
+import { problem } from "../../conf/problems.ts";
 import { RateLimit } from "../rules/rate-limit.ts";
 import { Problems } from "../source/context/problems.ts";
 import { RefusedLines } from "../source/context/refused-lines.ts";
@@ -114,7 +115,7 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
   status(source: { readonly isStarting: boolean; readonly unreadBytes: number }): TaskStatus {
     const { path, topic } = this.#entry;
     const destination = this.#deps.sink.topic(topic);
-    const waiting = destination.kind === "waiting" ? [destination.reason] : [];
+    const waiting = destination.kind === "waiting" ? [destination.problem] : [];
     const running = waiting.length > 0 ? "waiting" : "running";
     const nowMs = this.#deps.clock.monotonicMs();
     this.#refused.clearIfOver();
@@ -178,8 +179,11 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
       await this.#shipIn(chunk, messages, slice).finally(() => chunks.release(chunk));
     } catch (error) {
       signal.throwIfAborted();
-      const sentence = `Cannot ship a message: ${errorMessage(error)}; it is tried again, and nothing is skipped`;
-      this.problems.set("shipping", sentence, error);
+      this.problems.set(
+        "shipping",
+        problem("message-shipping-failed", { reason: errorMessage(error) }),
+        error,
+      );
       await clock.sleep(doubledMs(this.#failures++, RETRY), { signal });
     }
   }

@@ -1,6 +1,6 @@
 import { invariant } from "../../base/invariant.ts";
 import { rejectWhenAborted } from "../../base/until-aborted.ts";
-import type { Delivery, ShippedFile, Sink, TopicStatus } from "../sink/port.ts";
+import type { Delivery, Rejection, ShippedFile, Sink, TopicStatus } from "../sink/port.ts";
 import type { PositionedFile, PositionWrite, TransactionalSink } from "../sink/transactional-port.ts";
 import { ContentLedger } from "../source/context/content-ledger.ts";
 import type { Attempt, Mirror } from "./mirror.ts";
@@ -85,8 +85,8 @@ class PositionedLedger implements PositionedFile {
     this.#noteCommit();
   }
 
-  rejected(from: number, to: number, lines: number, reason: string): void {
-    this.#ledger.rejected(from, to, lines, reason);
+  rejected(from: number, to: number, lines: number, error: Rejection): void {
+    this.#ledger.rejected(from, to, lines, error);
     this.#noteCommit();
   }
 

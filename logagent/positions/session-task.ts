@@ -1,5 +1,6 @@
 import type { FileEntry } from "../../conf/collect-config.ts";
 import type { FileProgress, RotatedFile } from "../../conf/fleet/tasks-question.ts";
+import type { Problem } from "../../conf/problems.ts";
 import { newTotals, type TailTotals } from "../source/context/totals.ts";
 import { idleStatus } from "../task/loaded-task.ts";
 import type { TailDeps, TailTask, TaskStatus } from "../task/types.ts";
@@ -13,8 +14,8 @@ export interface TaskSession {
 
 export interface SessionTaskDeps {
   readonly start: (sink: TailDeps["sink"]) => TailTask;
-  /** Why no session is open, as a sentence. Undefined: one is open, or is opening without trouble. */
-  readonly whyWaiting: () => string | undefined;
+  /** Why no session is open. Undefined: one is open, or is opening without trouble. */
+  readonly whyWaiting: () => Problem | undefined;
   readonly onStopped: () => void;
 }
 
@@ -43,7 +44,7 @@ export class SessionTask implements TailTask {
     return {
       ...status,
       state: "waiting",
-      problems: [why, ...status.problems.filter((other) => !why.includes(other))],
+      problems: [why, ...status.problems.filter(({ message }) => message !== why.message)],
     };
   }
 

@@ -5,7 +5,9 @@ import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
 import type { FileEntry } from "../../conf/collect-config.ts";
+import { type Problem, problem } from "../../conf/problems.ts";
 import type { CheckpointStore } from "../checkpoint/checkpoint-store.ts";
+import { sinkProblem } from "../sink/sink-problem.ts";
 import {
   keyPrefixOf,
   type Position,
@@ -57,7 +59,7 @@ export class Sessions {
   #current: (TaskSession & { readonly sink: SessionSink; readonly mirror: Mirror }) | undefined;
   #running: Promise<void> | undefined;
   /** Why the next session is not opened yet. */
-  #hindrance: string | undefined;
+  #hindrance: Problem | undefined;
   #vanished = 0;
 
   /** The first session waits for `before`. */
@@ -68,8 +70,7 @@ export class Sessions {
 
   get conditions(): readonly Condition[] {
     if (this.#vanished === 0) return [];
-    const detail = `Its positions topic had lost the positions of ${this.#vanished} of its files. It went on from its checkpoints`;
-    return [{ flag: "positions-vanished", detail }];
+    return [problem("positions-vanished", { files: this.#vanished })];
   }
 
   shipsTo(topic: string): boolean {
@@ -111,10 +112,10 @@ export class Sessions {
     await this.#leaveAll();
   }
 
-  #whyWaiting(): string | undefined {
+  #whyWaiting(): Problem | undefined {
     if (this.#current !== undefined) return undefined;
     const { state } = this.#deps.sink;
-    return this.#hindrance ?? (state.kind === "closed" ? undefined : state.trouble?.reason);
+    return this.#hindrance ?? (state.kind === "closed" ? undefined : state.trouble?.problem);
   }
 
   async #run(signal: AbortSignal): Promise<void> {
@@ -128,8 +129,8 @@ export class Sessions {
         if (signal.aborted) return;
         if (error instanceof InvariantError) throw error;
         const reason = errorMessage(error);
-        if (reason !== this.#hindrance) logger.error({ reason }, "exactly-once entries wait");
-        this.#hindrance = reason;
+        if (reason !== this.#hindrance?.message) logger.error({ reason }, "exactly-once entries wait");
+        this.#hindrance = sinkProblem(error);
         // Each try fences, and the newer agent that wrote these positions may still run.
         if (errorCode(error) === "EPOSITION_VERSION") await this.#untilAlone(signal);
         else await sleepUnlessAborted(clock, RETRY_MS, { signal });
@@ -198,7 +199,7 @@ export class Sessions {
   async #standBack(reason: string, signal: AbortSignal): Promise<void> {
     const { identity, logger } = this.#deps;
     logger.error({ reason }, "another agent has taken over; exactly-once entries stop");
-    this.#hindrance = `Cannot ship exactly once: another agent has taken over as ${identity}. This one goes on when the other is gone`;
+    this.#hindrance = problem("exactly-once-superseded", { ip: identity });
     await this.#leaveAll();
     await this.#untilAlone(signal);
     signal.throwIfAborted();

@@ -20,10 +20,11 @@ export class Fence extends MountTable {
     this.#roots = globs.map(({ literalPrefix }) => withSlash(literalPrefix));
   }
 
-  /** The walk asks this before it follows a name. It reports each refusal of the kind "network". */
+  /** The walk asks this before it follows a name. */
   override refusalBehind(path: string): MountRefusal | undefined {
     return (
-      super.refusalBehind(path) ?? (this.#leaves(path) ? { kind: "network", why: LEAVES_ALLOW } : undefined)
+      super.refusalBehind(path) ??
+      (this.#leaves(path) ? { kind: "outside allow", why: LEAVES_ALLOW } : undefined)
     );
   }
 

@@ -131,8 +131,8 @@ function mayOpen(path: string): boolean {
 
 function notesOf({ problems, refusals }: FoundFiles): readonly string[] {
   return [
-    ...problems.map((problem) => (problem.startsWith("Cannot read folder") ? NOTES.folder : NOTES.partial)),
-    ...refusals.map((refusal) => (refusal.endsWith(LEAVES_ALLOW) ? NOTES.outside : NOTES.mount)),
+    ...problems.map(({ params }) => ("errno" in params ? NOTES.folder : NOTES.partial)),
+    ...refusals.map(({ code }) => (code === "path-not-allowed" ? NOTES.outside : NOTES.mount)),
   ];
 }
 

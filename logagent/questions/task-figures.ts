@@ -5,6 +5,7 @@ import {
   type TaskFigures,
   type TasksAnswer,
 } from "../../conf/fleet/tasks-question.ts";
+import { reportProblems } from "../../conf/reported-problems.ts";
 import type { Sink } from "../sink/port.ts";
 import { problemsOf } from "../status/build-status.ts";
 import { isOfJournal } from "../task/journal-status.ts";
@@ -35,7 +36,7 @@ export function tasksAnswer(
     const files = (task.files?.() ?? []).toSorted((a, b) => b.size - b.offset - (a.size - a.offset));
     const figures = {
       ...figuresOf(status),
-      problems: problems.slice(0, PROBLEMS_OF_TASK_MAX),
+      ...reportProblems(problems.slice(0, PROBLEMS_OF_TASK_MAX)),
       files: files.slice(0, TASK_FILES_MAX),
     };
     bytes += bytesOf(figures);

@@ -1,7 +1,7 @@
 import { invariant } from "../../base/invariant.ts";
 import type { LineSpans } from "../framing/types.ts";
 import { LEDGER_RUN_BYTES } from "./line-overhead.ts";
-import type { ShippedFile } from "./port.ts";
+import type { Rejection, ShippedFile } from "./port.ts";
 
 /** Lines of one file that follow one another in a batch. */
 interface Run {
@@ -83,8 +83,8 @@ export class BatchLedger {
   }
 
   /** Reports everything as refused for good. */
-  rejected(reason: string): void {
-    for (const { file, from, to, lines } of this.ranges()) file.rejected(from, to, lines, reason);
+  rejected(error: Rejection): void {
+    for (const { file, from, to, lines } of this.ranges()) file.rejected(from, to, lines, error);
   }
 
   /** What it holds, each contiguous range of a file once. */

@@ -1,4 +1,5 @@
 import { CodedError } from "../../base/errors.ts";
+import type { SinkProblemCode } from "../../conf/problems.ts";
 import type { ProducerIdentity, ProducerStamp } from "../hot-path/producer-stamp.ts";
 import type { BatchLedger } from "./batch-ledger.ts";
 import type { Delivery, TopicWarning } from "./port.ts";
@@ -104,6 +105,8 @@ export class DeliveryError extends CodedError {
   readonly mayBeWritten: boolean;
   /** The reason for each line that will never be taken, by its index in the batch. */
   readonly refusedLines: ReadonlyMap<number, string>;
+  /** Set where `code` alone does not tell which problem to report. A wrapping error inherits it from its cause. */
+  readonly problemCode: SinkProblemCode | undefined;
 
   constructor(
     code: string,
@@ -113,6 +116,7 @@ export class DeliveryError extends CodedError {
       readonly isTopicStale?: boolean;
       readonly mayBeWritten?: boolean;
       readonly refusedLines?: ReadonlyMap<number, string>;
+      readonly problemCode?: SinkProblemCode | undefined;
       readonly cause?: unknown;
     },
   ) {
@@ -121,6 +125,8 @@ export class DeliveryError extends CodedError {
     this.isTopicStale = options.isTopicStale ?? false;
     this.mayBeWritten = options.mayBeWritten ?? true;
     this.refusedLines = options.refusedLines ?? new Map();
+    this.problemCode =
+      options.problemCode ?? (options.cause instanceof DeliveryError ? options.cause.problemCode : undefined);
   }
 
   /** The batch itself has to change. Waiting would not help. */

@@ -218,7 +218,7 @@ export class PartitionQueue {
     if (setAside === undefined) return;
     this.#setTrouble(undefined);
     this.#host.refused(setAside, error);
-    setAside.rejected(error.message);
+    setAside.rejected(error);
     this.#free(setAside);
   }
 

@@ -1,4 +1,5 @@
 import type { Entry } from "../../conf/collect-config.ts";
+import type { Problem, SinkProblemCode } from "../../conf/problems.ts";
 import type { LineSpans } from "../framing/types.ts";
 
 /**
@@ -57,15 +58,21 @@ export interface ShippedFile {
   readonly entry?: string;
   /** The bytes [from, to) are durable at the destination, `lines` records of them. */
   acked(from: number, to: number, lines: number): void;
-  /** The destination refused these bytes for good; they count as settled. The reason goes to status and the log. */
-  rejected(from: number, to: number, lines: number, reason: string): void;
+  /** The destination refused these bytes permanently; they count as settled. The error goes to the status and the log. */
+  rejected(from: number, to: number, lines: number, error: Rejection): void;
+}
+
+export interface Rejection {
+  /** A Kafka error name. */
+  readonly code: string;
+  readonly message: string;
 }
 
 export type TopicStatus =
   | { readonly kind: "unknown" }
   | { readonly kind: "ready"; readonly warnings: readonly TopicWarning[] }
-  /** Deliveries to it wait; `reason` is a sentence for people, `sinceMs` (wall clock) the start of the trouble. */
-  | { readonly kind: "waiting"; readonly reason: string; readonly sinceMs: number };
+  /** Deliveries to it wait; `sinceMs` (wall clock) is the start of the trouble. */
+  | { readonly kind: "waiting"; readonly problem: Problem<SinkProblemCode>; readonly sinceMs: number };
 
 /** What makes an acknowledgement weaker than ops may think. */
 export type TopicWarning = "one replica" | "min.insync.replicas 1";

@@ -10,6 +10,7 @@ import { partitionFor, partitionOf } from "./partition-for.ts";
 import { PartitionQueue, UNPREPARED_BYTES_MAX } from "./partition-queue.ts";
 import type { Delivery, ShippedFile, TopicStatus } from "./port.ts";
 import type { QueueHost, QueueParts } from "./queue-host.ts";
+import { sinkProblem } from "./sink-problem.ts";
 import type { TroubleLog } from "./trouble-log.ts";
 
 /** A topic is asked about again after this time at most: its partitions may have grown. */
@@ -67,7 +68,8 @@ export class TopicQueues implements QueueHost {
   get status(): TopicStatus {
     const troubles = [...this.#troubles.values()].sort((a, b) => a.sinceMs - b.sinceMs);
     const worst = this.#troubles.get("topic") ?? troubles[0];
-    if (worst !== undefined) return { kind: "waiting", reason: worst.error.message, sinceMs: worst.sinceMs };
+    if (worst !== undefined)
+      return { kind: "waiting", problem: sinkProblem(worst.error, this.name), sinceMs: worst.sinceMs };
     return this.#admission.isOpen ? { kind: "ready", warnings: this.info.warnings } : { kind: "unknown" };
   }
 

@@ -1,3 +1,4 @@
+import type { Problem, SinkProblemCode } from "../../conf/problems.ts";
 import type { Delivery, ShippedFile, Sink } from "./port.ts";
 
 /**
@@ -82,10 +83,7 @@ export type SessionState =
 
 /** What holds up all transactions. `topic()` reports it for each topic too. */
 export interface SessionTrouble {
-  /** Stable and short: a Kafka error name, or an errno. */
-  readonly code: string;
-  /** A sentence for people, with the cure. */
-  readonly reason: string;
+  readonly problem: Problem<SinkProblemCode>;
   /** Milliseconds since the Unix epoch. */
   readonly sinceMs: number;
 }

@@ -1,5 +1,6 @@
 import { isCompressedName } from "../../base/generation-name.ts";
 import type { FileEntry } from "../../conf/collect-config.ts";
+import type { Problem } from "../../conf/problems.ts";
 import { RECORD_KEEP_MS } from "../checkpoint/long-gone.ts";
 import { SourceContext } from "./context/source-context.ts";
 import type { TailDeps } from "./context/tail-deps.ts";
@@ -23,7 +24,7 @@ export interface Inspection {
   /** Generations that no agent has shipped, and that none will look for any more. */
   readonly missed: readonly Relative[];
   /** Sentences about the obstacles that the scan met. */
-  readonly problems: readonly string[];
+  readonly problems: readonly Problem[];
 }
 
 /** Takes the survey that a task takes, and does not act on it. It changes records, so `deps.checkpoints` must not be written to disk. */

@@ -2,6 +2,7 @@ import { errorCode, errorMessage } from "../../base/errors.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
 import { isExactlyOnce } from "../../conf/delivery-field.ts";
 import type { FileProgress, RotatedFile } from "../../conf/fleet/tasks-question.ts";
+import { problem } from "../../conf/problems.ts";
 import { FINAL_FLUSH } from "../framing/types.ts";
 import type { SourceContext } from "./context/source-context.ts";
 import type { FolderHints, Hint } from "./disk/folder-hints.ts";
@@ -138,7 +139,7 @@ export class TailSource {
     if (!this.#following.isScanning) return Promise.resolve();
     this.#lookDuringScan ??= this.#look()
       .catch((error: unknown) =>
-        this.#context.problems.set("scan", `Cannot look at files: ${errorMessage(error)}`),
+        this.#context.problems.set("scan", problem("scan-failed", { reason: errorMessage(error) })),
       )
       .finally(() => {
         this.#lookDuringScan = undefined;
@@ -220,7 +221,7 @@ export class TailSource {
     } catch (error) {
       if (signal.aborted) return;
       if (errorCode(error) === undefined) throw error;
-      this.#context.problems.set("scan", `Cannot look for files: ${errorMessage(error)}`);
+      this.#context.problems.set("scan", problem("scan-failed", { reason: errorMessage(error) }));
     } finally {
       while (this.#lookDuringScan !== undefined) await this.#lookDuringScan;
       this.#following.scanEnds();

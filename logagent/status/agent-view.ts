@@ -1,5 +1,6 @@
 import type { AgentInstance } from "../../conf/agent-status.ts";
 import type { ListRules } from "../../conf/list-checks.ts";
+import type { FlagCode, Problem } from "../../conf/problems.ts";
 import type { LossRecord } from "../checkpoint/loss.ts";
 import type { MemoryState } from "../memory/memory-limit.ts";
 import type { TopicStatus } from "../sink/port.ts";
@@ -16,24 +17,8 @@ export interface InFlight {
   readonly limitBytes: number;
 }
 
-/** A flag of the status that needs a sentence beside it. */
-export interface Condition {
-  readonly flag:
-    | "address-changed"
-    | "address-missing"
-    | "address-shared"
-    | "another-machine"
-    | "folder-lock-weak"
-    | "groups-not-readable"
-    | "http-not-served"
-    | "identity-awaited"
-    | "identity-not-written"
-    | "identity-contested"
-    | "own-config-unused"
-    | "positions-vanished"
-    | "silent-since-change";
-  readonly detail: string;
-}
+/** A flag of the status that comes with a message. */
+export type Condition = Problem<FlagCode>;
 
 /** The agent as its status, its metrics and its probes see it: always as of now. */
 export interface AgentView {

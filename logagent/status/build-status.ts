@@ -10,6 +10,8 @@ import {
 } from "../../conf/agent-status.ts";
 import type { Conflict } from "../../conf/fleet/merge-lists.ts";
 import { LIST_FIELDS } from "../../conf/parse-collect-config.ts";
+import { definitionOf, type FlagCode, type Problem } from "../../conf/problems.ts";
+import { reportProblems } from "../../conf/reported-problems.ts";
 import type { LossRecord } from "../checkpoint/loss.ts";
 import type { MemoryState } from "../memory/memory-limit.ts";
 import type { TopicStatus } from "../sink/port.ts";
@@ -59,7 +61,7 @@ export function buildStatus(view: AgentView): AgentStatus {
 
 /** The sentences that belong to flags. */
 export function detailsOf(view: AgentView): Pick<AgentStatus, "details"> {
-  const details = view.conditions().map(({ flag, detail }) => [flag, clipped(detail)]);
+  const details = view.conditions().map(({ code, message }) => [code, clipped(message)]);
   return details.length === 0 ? {} : { details: Object.fromEntries(details) };
 }
 
@@ -166,30 +168,34 @@ function worstOf(tasks: readonly TaskStatus[], view: AgentView): StatusTask[] {
         bytesBehind,
         oldestUnackedAgeMs: Math.round(task.oldestUnackedAgeMs),
         ...(task.isHeldByRate && { isHeldByRate: true }),
-        problems: problems.slice(0, PROBLEMS_OF_TASK_MAX).map(clipped),
+        ...reportProblems(problems.slice(0, PROBLEMS_OF_TASK_MAX), clipped),
       };
     });
 }
 
-/** 0: it is well. */
-function rank(task: TaskStatus, problems: readonly string[]): number {
+/** 0: it is healthy. Warnings of many tasks must not displace an error, which a rollout's gates have to see. */
+function rank(task: TaskStatus, problems: readonly Problem[]): number {
+  if (problems.some(({ code }) => definitionOf(code).severity === "error")) return 4;
   if (problems.length > 0) return 3;
   if (task.bytesBehind > 0) return 2;
   return task.state === "waiting for file" ? 1 : 0;
 }
 
 /** The task's own, and why its topic waits. */
-export function problemsOf(task: TaskStatus, topic: TopicStatus): readonly string[] {
-  if (topic.kind !== "waiting" || task.problems.some((problem) => problem.includes(topic.reason))) {
+export function problemsOf(task: TaskStatus, topic: TopicStatus): readonly Problem[] {
+  if (topic.kind !== "waiting" || task.problems.some(({ message }) => message === topic.problem.message)) {
     return task.problems;
   }
-  return [topic.reason, ...task.problems];
+  return [topic.problem, ...task.problems];
 }
 
-/** Conditions of the whole agent worth a person's look, as stable words. */
-export function flagsOf(view: AgentView, tasks: readonly TaskStatus[]): readonly string[] {
+/** A problem code, for some codes followed by a topic or a count. */
+type Flag = FlagCode | `${FlagCode}:${string}`;
+
+/** The problems of the whole agent. */
+export function flagsOf(view: AgentView, tasks: readonly TaskStatus[]): readonly Flag[] {
   const { applied, storeIsOlder, saveFailure } = view.config();
-  const flags: string[] = view.conditions().map(({ flag }) => flag);
+  const flags: Flag[] = view.conditions().map(({ code }) => code);
   if (view.hasIdentityConflict()) flags.push("identity-conflict");
   if (applied?.origin === "disk") flags.push("config-from-disk");
   if (storeIsOlder) flags.push("store-older-than-config");
@@ -216,21 +222,22 @@ const READING_FLAGS = {
   reduced: "memory-limits-reading",
   stopped: "memory-stops-reading",
   least: "memory-above-limit",
-} satisfies Record<Exclude<MemoryState["reading"], "growing">, string>;
+} as const satisfies Record<Exclude<MemoryState["reading"], "growing">, FlagCode>;
 
 function isWaiting(flag: string): boolean {
   return flag.startsWith("topic-waiting:");
 }
 
-function topicFlags(name: string, status: TopicStatus): string[] {
+function topicFlags(name: string, status: TopicStatus): Flag[] {
   switch (status.kind) {
     case "unknown":
       return [];
     case "waiting":
       return [`topic-waiting:${name}`];
     case "ready":
-      return status.warnings.map((warning) =>
-        warning === "one replica" ? `topic-one-replica:${name}` : `topic-min-insync-1:${name}`,
+      return status.warnings.map(
+        (warning): Flag =>
+          warning === "one replica" ? `topic-one-replica:${name}` : `topic-min-insync-1:${name}`,
       );
     default:
       return status satisfies never;

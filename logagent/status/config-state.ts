@@ -1,4 +1,4 @@
-import type { StatusSource } from "../../conf/agent-status.ts";
+import type { ConfigFailure, StatusSource } from "../../conf/agent-status.ts";
 import type { Conflict } from "../../conf/fleet/merge-lists.ts";
 
 /** Nobody at the store answers, or none lets the agent read its config. */
@@ -32,9 +32,7 @@ export interface ConfigState {
   /** Undefined: none yet. */
   readonly applied: AppliedConfig | undefined;
   /** The newest lists, when they do not validate; what is applied keeps running. */
-  readonly failed:
-    | { readonly revision: number; readonly reason: string; readonly digest?: string }
-    | undefined;
+  readonly failed: Readonly<ConfigFailure> | undefined;
   /** Those in the agent's own file. Absent: it follows no groups. */
   readonly groups?: readonly string[];
   /** The store does not let it read the keys of groups. */

@@ -1,6 +1,7 @@
 import type { StatusSource } from "../../conf/agent-status.ts";
 import { digestOfLists } from "../../conf/fleet/host-lists.ts";
 import { ALL } from "../../conf/fleet/keys.ts";
+import { definitionOf } from "../../conf/problems.ts";
 import { addCounts, type TaskCounts } from "../task/task-counts.ts";
 import type { TaskStatus } from "../task/types.ts";
 import type { AgentView } from "./agent-view.ts";
@@ -97,6 +98,19 @@ const HEALTH: readonly Figure[] = [
     help: "Tasks that tell of a problem, or whose topic takes nothing",
     of: ({ view, tasks }) =>
       tasks.filter((task) => problemsOf(task, view.topic(task.topic)).length > 0).length,
+  },
+  {
+    name: "logagent_task_problems",
+    help: "Tasks that have a problem with this code",
+    of: ({ view, tasks }) => {
+      const codes = tasks.flatMap((task) => [
+        ...new Set(problemsOf(task, view.topic(task.topic)).map(({ code }) => code)),
+      ]);
+      return [...Map.groupBy(codes, (code) => code)].map(([code, { length }]) => ({
+        labels: { code, severity: definitionOf(code).severity },
+        value: length,
+      }));
+    },
   },
 ];
 

@@ -1,6 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { sleepUnlessAborted } from "../../base/clock.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
+import { problem } from "../../conf/problems.ts";
 import type { Condition } from "./agent-view.ts";
 import type { StatusServer } from "./http-server.ts";
 import { startStatusServer } from "./http-server.ts";
@@ -28,7 +29,7 @@ export class HttpKeeper {
   }
 
   get conditions(): readonly Condition[] {
-    return this.#failure === undefined ? [] : [{ flag: "http-not-served", detail: this.#failure }];
+    return this.#failure === undefined ? [] : [problem("http-not-served", { reason: this.#failure })];
   }
 
   /** Resolves when it listens, or when the signal is aborted. */

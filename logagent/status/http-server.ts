@@ -4,6 +4,7 @@ import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import { hostPortText, splitHostPort } from "../../base/host-port.ts";
 import { listenOn } from "../../base/listen.ts";
 import type { Logger } from "../../base/log.ts";
+import { reportProblems } from "../../conf/reported-problems.ts";
 import type { AgentView } from "./agent-view.ts";
 import { detailsOf, entryNumbers, flagsOf, problemsOf } from "./build-status.ts";
 import type { AgentMetrics } from "./metrics.ts";
@@ -110,7 +111,7 @@ function tasksOf(view: AgentView) {
     tasks: tasks.map((task) => ({
       ...task,
       entry: numberOf(task.path),
-      problems: problemsOf(task, view.topic(task.topic)),
+      ...reportProblems(problemsOf(task, view.topic(task.topic))),
     })),
   };
 }

@@ -1,3 +1,4 @@
+import { messagesOf } from "../../conf/problems.ts";
 import type { AgentView } from "./agent-view.ts";
 import { topicsOf } from "./build-status.ts";
 
@@ -37,7 +38,7 @@ export function readinessNotes(view: AgentView): readonly string[] {
   const shown = reasons.length < topics ? [...new Set(reasons)].slice(0, WAITING_SHOWN_MAX) : [];
   return [
     ...storeNotes(view),
-    ...view.conditions().map(({ detail }) => detail),
+    ...messagesOf(view.conditions()),
     ...shown.map((reason) => `${reasons.length} of ${topics} topics wait: ${reason}`),
   ];
 }
@@ -57,6 +58,6 @@ function waitingTopics(view: AgentView): { readonly topics: number; readonly rea
     .filter(({ kind }) => kind !== "unknown");
   return {
     topics: topics.length,
-    reasons: topics.flatMap((status) => (status.kind === "waiting" ? [status.reason] : [])),
+    reasons: topics.flatMap((status) => (status.kind === "waiting" ? [status.problem.message] : [])),
   };
 }

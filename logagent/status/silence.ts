@@ -1,3 +1,4 @@
+import { problem } from "../../conf/problems.ts";
 import type { Condition } from "./agent-view.ts";
 
 /** A silence is no news before it has lasted so long, and so many times the longest pause of before. */
@@ -41,8 +42,7 @@ export class Silence {
     const silentMs = now.atMs - Math.max(this.#changedAtMs, this.#lastLineMs);
     if (!wasSteady || !endsWithChange || silentMs < limitMs || silentMs > MEMORY_MS) return [];
     this.#wasTold = true;
-    const detail = "It shipped lines steadily until its config changed, and none since";
-    return [{ flag: "silent-since-change", detail }];
+    return [problem("silent-since-change", {})];
   }
 
   #note(now: SilenceLook): void {

@@ -12,7 +12,7 @@ export function statusLine(view: AgentView): string {
       `revision ${applied.revision}, entries ${applied.entries}, files ${files}, bytes behind ${behind}`,
     ...unreadyReasons(view),
     applied && failed && `revision ${failed.revision} was refused: ${failed.reason}`,
-    tasks.find(({ problems }) => problems.length > 0)?.problems[0],
+    tasks.find(({ problems }) => problems.length > 0)?.problems[0]?.message,
     ...readinessNotes(view),
   ];
   const text = parts.filter((part) => part !== undefined).join("; ");

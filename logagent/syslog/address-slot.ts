@@ -1,5 +1,6 @@
 import { errorMessage } from "../../base/errors.ts";
 import type { SyslogEntry } from "../../conf/collect-config.ts";
+import { problem } from "../../conf/problems.ts";
 import { idleStatus } from "../task/loaded-task.ts";
 import { NO_COUNTS, type TaskCounts } from "../task/task-counts.ts";
 import type { Sender, TailTask, TaskStatus } from "../task/types.ts";
@@ -52,10 +53,10 @@ export class AddressSlot {
     if (this.#hasTask) return undefined;
     const status = this.#rest?.status;
     if (status === undefined || status.problems.length === 0) return status ?? this.#stranded;
-    const advice = `To give it up, stop the agent and remove ${this.#port?.folder}`;
+    const folder = this.#port?.folder ?? "";
     return {
       ...status,
-      problems: [...status.problems, `Cannot finish the buffer of an entry that is removed. ${advice}`],
+      problems: [...status.problems, problem("syslog-buffer-not-drained", { folder })],
     };
   }
 
@@ -85,7 +86,10 @@ export class AddressSlot {
       if (this.#hasTask || this.#port !== undefined) return;
       if (left.kind === "known") this.#port = new SyslogPort(left.entry, this.#deps);
       else {
-        this.#deps.logger.error({ problem: left.problem }, "syslog buffer is not shipped");
+        this.#deps.logger.error(
+          { code: left.problem.code, problem: left.problem.message },
+          "syslog buffer is not shipped",
+        );
         this.#stranded = { ...idleStatus(left.entry), state: "waiting", problems: [left.problem] };
       }
       await this.#followWish();

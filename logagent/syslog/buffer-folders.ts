@@ -3,6 +3,7 @@ import type { Disk } from "../../base/disk.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { type SyslogEntry, syslogEntrySchema } from "../../conf/collect-config.ts";
 import { parseEntry } from "../../conf/parse-entry.ts";
+import { type Problem, problem } from "../../conf/problems.ts";
 import { syslogAddress } from "../../conf/syslog-address.ts";
 import { STATE_FILE, stateFile } from "./buffer/buffer-state.ts";
 import type { BufferPlace } from "./buffer/segments.ts";
@@ -13,7 +14,7 @@ const NAME = /^(tcp|udp|tls)-(.+)-(\d+)$/;
 export type LeftBuffer =
   | { readonly kind: "known"; readonly entry: SyslogEntry }
   /** `entry` has the address and nothing else of the real one. */
-  | { readonly kind: "unknown"; readonly entry: SyslogEntry; readonly problem: string };
+  | { readonly kind: "unknown"; readonly entry: SyslogEntry; readonly problem: Problem };
 
 /** `<buffers>/tcp-0.0.0.0-5514` */
 export function bufferFolder(buffers: string, { syslog }: SyslogEntry): string {
@@ -63,11 +64,10 @@ async function leftBuffer(place: BufferPlace, bare: SyslogEntry): Promise<LeftBu
   } catch (error) {
     reason = errorMessage(error);
   }
-  const advice = `Add an entry that listens on ${bare.syslog.listen} to ship it, or stop the agent and remove the folder`;
   return {
     kind: "unknown",
     entry: bare,
-    problem: `Cannot ship what is left in ${place.folder}: ${reason}. ${advice}`,
+    problem: problem("syslog-buffer-orphaned", { folder: place.folder, address: bare.syslog.listen, reason }),
   };
 }
 

@@ -2,6 +2,7 @@ import { sleepUnlessAborted } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
 import type { SyslogEntry } from "../../conf/collect-config.ts";
+import { problem } from "../../conf/problems.ts";
 import { MessageShipper } from "../messages/message-shipper.ts";
 import type { Sender, TaskStatus } from "../task/types.ts";
 import type { BufferProgress, DiskBuffer } from "./buffer/disk-buffer.ts";
@@ -89,7 +90,10 @@ export class BufferShipper {
         problems.clear("read");
       } catch (error) {
         if (signal.aborted) return;
-        problems.set("read", `Cannot read the buffer ${port.folder}: ${errorMessage(error)}`);
+        problems.set(
+          "read",
+          problem("syslog-buffer-read-failed", { folder: port.folder, reason: errorMessage(error) }),
+        );
         await sleepUnlessAborted(this.#deps.clock, RETRY_MS, { signal });
       }
     }

@@ -3,6 +3,7 @@ import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
 import type { SyslogEntry } from "../../conf/collect-config.ts";
+import { type Problem, problem } from "../../conf/problems.ts";
 import { type SyslogAddress, syslogAddress } from "../../conf/syslog-address.ts";
 import { Problems } from "../source/context/problems.ts";
 import type { TailTotals } from "../source/context/totals.ts";
@@ -169,7 +170,10 @@ export class SyslogPort implements Intake {
       if (this.#buffer === undefined) await this.#openBuffer();
       this.problems.clear("open");
     } catch (error) {
-      this.problems.set("open", `Cannot open the buffer ${this.#folder}: ${errorMessage(error)}`);
+      this.problems.set(
+        "open",
+        problem("syslog-buffer-open-failed", { folder: this.#folder, reason: errorMessage(error) }),
+      );
       return;
     }
     try {
@@ -202,22 +206,15 @@ export class SyslogPort implements Intake {
   #showBuffer(): void {
     if (this.#buffer === undefined) return;
     const { writeFailure, saveFailure, freeBytes } = this.#buffer;
-    const effect = this.#address.protocol === "udp" ? "Datagrams are dropped" : "Senders wait";
-    const sentences = new Map<string, string>();
+    const [folder, { protocol }] = [this.#folder, this.#address];
+    const problems = new Map<string, Problem>();
     this.#fullTicks = freeBytes <= 0 && this.#listener !== undefined ? this.#fullTicks + 1 : 0;
-    if (this.#fullTicks >= FULL_TICKS)
-      sentences.set(
-        "full",
-        `Cannot take more messages: the buffer is full (bufferBytes). ${effect} until the topic takes more`,
-      );
+    if (this.#fullTicks >= FULL_TICKS) problems.set("full", problem("syslog-buffer-full", { protocol }));
     if (writeFailure !== undefined)
-      sentences.set(
-        "disk",
-        `Cannot write to ${this.#folder}: ${writeFailure}. ${effect} until the disk takes more`,
-      );
+      problems.set("disk", problem("syslog-buffer-write-failed", { folder, protocol, reason: writeFailure }));
     else if (saveFailure !== undefined)
-      sentences.set("disk", `Cannot note in ${this.#folder} what is acknowledged: ${saveFailure}`);
-    this.problems.replace("buffer/", sentences);
+      problems.set("disk", problem("syslog-offset-not-written", { folder, reason: saveFailure }));
+    this.problems.replace("buffer/", problems);
   }
 
   #newListener(): Listener {

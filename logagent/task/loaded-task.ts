@@ -2,6 +2,7 @@ import { type BackoffLimits, doubledMs } from "../../base/backoff.ts";
 import { sleepUnlessAborted } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Entry } from "../../conf/collect-config.ts";
+import { problem } from "../../conf/problems.ts";
 import { newTotals } from "../source/context/totals.ts";
 import type { StartTask, TailDeps, TailTask, TaskStatus } from "./types.ts";
 
@@ -26,10 +27,10 @@ export function startLoadedTask<Kind extends Entry, Deps extends Pick<TailDeps, 
       } catch (error) {
         if (signal.aborted) return;
         const reason = errorMessage(error);
-        const problem = `Cannot start the task: ${reason}`;
-        if (!status.problems.includes(problem))
+        const failure = problem("task-start-failed", { reason });
+        if (status.problems[0]?.message !== failure.message)
           deps.logger.error({ path: entry.path, reason }, "task not started");
-        status = { ...status, problems: [problem] };
+        status = { ...status, problems: [failure] };
         await sleepUnlessAborted(deps.clock, doubledMs(failures, RETRY), { signal });
       }
     }

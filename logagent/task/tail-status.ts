@@ -1,3 +1,4 @@
+import { type Problem, problem } from "../../conf/problems.ts";
 import type { SourceContext } from "../source/context/source-context.ts";
 import type { TailSource } from "../source/tail-source.ts";
 import type { TaskState, TaskStatus } from "./types.ts";
@@ -18,7 +19,7 @@ export function tailStatus(
   const topics = source.topics;
   const waiting = topics.flatMap((name) => {
     const topic = deps.sink.topic(name);
-    return topic.kind === "waiting" ? [topic.reason] : [];
+    return topic.kind === "waiting" ? [topic.problem] : [];
   });
   const waitingFiles = source.waitingFiles;
   const problems = [...context.problems.list(), ...waitingProblem(waitingFiles, context)];
@@ -53,9 +54,11 @@ export function tailStatus(
 }
 
 /** Most likely the destination is away, and all of them say so. */
-function shortened(reasons: readonly string[]): readonly string[] {
+function shortened(reasons: readonly Problem[]): readonly Problem[] {
   const more = reasons.length - REASONS_SHOWN_MAX;
-  return more > 0 ? [...reasons.slice(0, REASONS_SHOWN_MAX), `And ${more} topics more wait`] : reasons;
+  return more > 0
+    ? [...reasons.slice(0, REASONS_SHOWN_MAX), problem("more-topics-waiting", { count: more })]
+    : reasons;
 }
 
 function runningState(isWaiting: boolean, context: SourceContext, source: TailSource): TaskState {
@@ -66,12 +69,9 @@ function runningState(isWaiting: boolean, context: SourceContext, source: TailSo
   return nowMs - sinceMs >= MISSING_AFTER_MS ? "waiting for file" : "running";
 }
 
-function waitingProblem(waiting: number, { deps }: SourceContext): readonly string[] {
+function waitingProblem(waiting: number, { deps }: SourceContext): readonly Problem[] {
   // Files also wait for acknowledgements, and for older files of their path.
   if (waiting === 0 || deps.openFiles.hasRoomFor(waiting)) return [];
   const { limit, limitMax } = deps.openFiles;
-  const why = limit < limitMax ? ", because the system has no descriptors left" : " (openFilesMax)";
-  return [
-    `Cannot hold every file open: ${waiting} wait for their turn, ${limit} may be open at one time${why}`,
-  ];
+  return [problem("open-files-limit", { waiting, limit, isSystemLimit: limit < limitMax })];
 }

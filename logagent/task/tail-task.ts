@@ -1,6 +1,7 @@
 import { errorMessage } from "../../base/errors.ts";
 import type { FileEntry } from "../../conf/collect-config.ts";
 import type { FileProgress, RotatedFile } from "../../conf/fleet/tasks-question.ts";
+import { problem } from "../../conf/problems.ts";
 import { SourceContext } from "../source/context/source-context.ts";
 import type { Hint, HintTarget } from "../source/disk/folder-hints.ts";
 import { TailSource } from "../source/tail-source.ts";
@@ -72,7 +73,7 @@ class RunningTailTask implements TailTask, PulseMember, HintTarget {
       await this.#source.poll();
       this.#context.problems.clear("task");
     } catch (error) {
-      this.#context.problems.set("task", `Cannot look for files: ${errorMessage(error)}`);
+      this.#context.problems.set("task", problem("scan-failed", { reason: errorMessage(error) }));
     }
     this.#isStarting = false;
     if (this.#stopped === undefined) this.#pulse.hints.watch(this, this.#source.folders);

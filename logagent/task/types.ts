@@ -1,6 +1,7 @@
 import type { AgentConfig } from "../../conf/agent-config.ts";
 import type { Entry } from "../../conf/collect-config.ts";
 import type { FileProgress, RotatedFile } from "../../conf/fleet/tasks-question.ts";
+import type { Problem } from "../../conf/problems.ts";
 import type { TailDeps } from "../source/context/tail-deps.ts";
 
 export type { TailDeps };
@@ -48,8 +49,8 @@ export interface TaskStatus {
   /** Those that its lines go to. */
   readonly topics: readonly string[];
   readonly state: TaskState;
-  /** Trouble that a person may want to know, each a sentence that starts with what failed; empty when all is well. */
-  readonly problems: readonly string[];
+  /** Empty if the task is healthy. */
+  readonly problems: readonly Problem[];
   /** Reading waits for the entry's `rateLimit`. */
   readonly isHeldByRate?: true;
   readonly files: number;

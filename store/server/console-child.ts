@@ -4,8 +4,9 @@ import { createInterface } from "node:readline";
 import { doubledMs } from "../../base/backoff.ts";
 import { type Clock, sleepUnlessAborted } from "../../base/clock.ts";
 import { CodedError, unlessSystemError } from "../../base/errors.ts";
+import { jsonOf } from "../../base/json-of.ts";
 import type { Logger } from "../../base/log.ts";
-import { CONSOLE_READY_WORDS } from "../../conf/console-urls.ts";
+import type { ConsoleReady } from "../../conf/console-urls.ts";
 import type { StoreSettings } from "../../conf/store-settings.ts";
 import type { BoundAddress } from "./client-listeners.ts";
 import { consoleArguments, nodeTlsFlags } from "./console-arguments.ts";
@@ -99,10 +100,12 @@ function runOnce({ settings, bound, logger, signal }: ConsoleChildOptions) {
     // When memory runs out, the kernel is to take the console, and not the store.
     unlessSystemError(() => writeFileSync(`/proc/${child.pid}/oom_score_adj`, "1000"));
     createInterface(child.stdout).on("line", (line) => {
-      if (!line.startsWith(CONSOLE_READY_WORDS)) said = line;
+      const ready = jsonOf(line) as ConsoleReady | undefined;
+      if (ready?.event !== "ready") said = line;
       else {
+        said = undefined;
         clearTimeout(starting);
-        logger.info({ url: line.slice(CONSOLE_READY_WORDS.length), pid: child.pid }, "the console is ready");
+        logger.info({ url: ready.url, pid: child.pid }, "the console is ready");
         listens.resolve(true);
       }
     });

@@ -31,7 +31,7 @@ suite("logctl agents --check", () => {
     assert.deepEqual(failing, ["gone"]);
     const [summary, line, ...rest] = text.split("\n");
     assert.equal(summary, "FAILED: 1 of 2 agents dead, or with a refused config");
-    assert.match(line ?? "", /^gone: no living agent: .*\(start it, .*delete its config key\)$/);
+    assert.match(line ?? "", /^gone: no living agent: .*\(start it .*delete its keys .*\)$/);
     assert.deepEqual(rest, [""]);
   });
 

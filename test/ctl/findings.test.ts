@@ -1,9 +1,6 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import path from "node:path";
 import { suite, test } from "node:test";
 import type { AgentStatus, StatusLoss, StatusTask } from "../../conf/agent-status.ts";
-import { adviceFor } from "../../ctl/agents/advice.ts";
 import { agentRows } from "../../ctl/agents/agent-rows.ts";
 import { statusFindings } from "../../ctl/agents/findings.ts";
 import { fleetReport } from "../../ctl/agents/report.ts";
@@ -34,61 +31,6 @@ function problemsCell(status: AgentStatus): string | undefined {
   const agents = fleetReport("/logagent", [keyValue("/logagent/a/status", status, 20)], NOW_MS);
   return agentRows(agents, { isTerminal: false }).rows[0]?.at(-1);
 }
-
-suite("adviceFor()", () => {
-  test("has a row for every flag of a status", () => {
-    const source = readFileSync(path.resolve("logagent/status/build-status.ts"), "utf8");
-    const flags = [...source.matchAll(/["`]([a-z]+(?:-[a-z0-9]+)+:?)(?:\$\{\w+\})?["`]/g)].map(
-      ([, flag = ""]) => flag,
-    );
-    assert.ok(flags.length > 10, `${flags.length} flags`);
-    const { next } = adviceFor("a flag that nobody has made up yet");
-    for (const flag of flags) {
-      assert.notEqual(adviceFor(flag.endsWith(":") ? `${flag}t` : flag).next, next, flag);
-    }
-  });
-
-  test("knows every flag that comes with a sentence", () => {
-    const source = readFileSync(path.resolve("logagent/status/agent-view.ts"), "utf8");
-    const flags = [...source.matchAll(/\| "([a-z-]+)"/g)].map(([, flag = ""]) => flag);
-    assert.ok(flags.length > 5);
-    for (const flag of flags) assert.notDeepEqual(adviceFor(flag), adviceFor("unknown"), flag);
-  });
-
-  test("judges a flag as docs/operations/agents.md says", () => {
-    const text = readFileSync(path.resolve("docs/operations/agents.md"), "utf8");
-    const rows = [...text.matchAll(/^\| `([a-z0-9-]+(?::[TN])?)` \| (critical|error|warning|note) \|/gm)];
-    assert.ok(rows.length > 10, `${rows.length} flags`);
-    for (const [, flag = "", severity] of rows) assert.equal(adviceFor(flag).severity, severity, flag);
-  });
-
-  test("knows what a task complains of by its reason, not by how the sentence begins", () => {
-    const cases = {
-      "Cannot use syslog.tls.cert /etc/a.pem: EACCES: permission denied": /under syslog\.tls/,
-      "Cannot speak TLS without a certificate: set syslog.tls.cert": /under syslog\.tls/,
-      "Cannot open the buffer /var/lib/logagent/syslog/a: EACCES: permission denied": /dataDir/,
-      "Cannot read the journal: EACCES: permission denied": /logagent doctor/,
-      "Cannot open /a.log: permission denied; the agent's user must be able to read it":
-        /by a group or an ACL/,
-      "Cannot open /a.log: too many open files; raise the limit of the agent": /LimitNOFILE/,
-      'Cannot read /a.log: expected a path that "allow" names: /var/log/**': /allow:/,
-      "Cannot ship /a.log: the entry /*.log comes first and ships it": /narrow/,
-      "Cannot ship /a.log, its lines wait: its topic a would be one more than 256 of the entry":
-        /pathPattern/,
-      "Cannot connect to Kafka broker k:9092: connect ECONNREFUSED 10.0.0.2:9092": /brokers run/,
-      "Topic t does not exist on k:9092 and sink.createTopics is false: create it": /create the topic/,
-      "Topic t refuses lines for good: broker k:9092 cuts off a request of 3000 bytes": /dead-letters/,
-      "Cannot write to topic t: TOPIC_AUTHORIZATION_FAILED": /grant it the topic/,
-      "Cannot write /out/t.log: ENOSPC: no space left on device, write": /free space/,
-    };
-    for (const [problem, next] of Object.entries(cases)) assert.match(adviceFor(problem).next, next, problem);
-  });
-
-  test("takes a flag of a newer agent for a warning, and a failure of one for an error", () => {
-    assert.equal(adviceFor("Cannot ship /a.log: the moon is full").severity, "error");
-    assert.equal(adviceFor("moon-phase-unknown").severity, "warning");
-  });
-});
 
 suite("statusFindings()", () => {
   test("names no byte of a loss of messages", () => {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { AgentStatus } from "../../conf/agent-status.ts";
+import { problem } from "../../conf/problems.ts";
 import { agentFields, agentJson, agentRows } from "../../ctl/agents/agent-rows.ts";
 import { finding } from "../../ctl/agents/findings.ts";
 import { type AgentReport, fleetReport } from "../../ctl/agents/report.ts";
@@ -244,7 +245,10 @@ suite("the formats of agents", () => {
 
   test("agentRows() cut problems for a screen, and for nothing else", () => {
     const long = `revision 9 refused: ${"x".repeat(300)}`;
-    const [agent = assert.fail()] = list.map((one) => ({ ...one, findings: [finding(long)] }));
+    const [agent = assert.fail()] = list.map((one) => ({
+      ...one,
+      findings: [finding(problem("unclassified", { reason: long }))],
+    }));
     const cell = (isTerminal: boolean) => agentRows([agent], { isTerminal }).rows[0]?.at(-1) ?? "";
     assert.equal(cell(true).length, 100);
     assert.equal(cell(false), long);
@@ -264,7 +268,7 @@ suite("the formats of agents", () => {
     });
     assert.deepEqual(
       [findings.length, findings[0].severity, Object.keys(findings[0])],
-      [1, "critical", ["severity", "problem", "next"]],
+      [1, "critical", ["severity", "problem", "next", "code", "params"]],
     );
   });
 

@@ -3,6 +3,7 @@ import { appendFile, mkdir, readdir, readFile, rm, symlink, writeFile } from "no
 import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import { type AgentStatus, agentStatusSchema } from "../../conf/agent-status.ts";
+import type { ReportedProblems } from "../../conf/reported-problems.ts";
 import type { TaskStatus } from "../../logagent/task/types.ts";
 import { StoreClient } from "../../store/client/client.ts";
 import { DiskFaults, diskFaultsEnv } from "../support/disk-faults.ts";
@@ -15,6 +16,8 @@ import {
   spawnBin,
   temporaryFolder,
 } from "../support/process.ts";
+
+type ServedTask = Omit<TaskStatus, "problems"> & ReportedProblems;
 
 const signal = new AbortController().signal;
 const LEASE_ENDS_MS = 60_000;
@@ -70,9 +73,9 @@ class AgentBed {
     return appendFile(path.join(this.logs, name), text);
   }
 
-  async tasks(): Promise<readonly TaskStatus[]> {
+  async tasks(): Promise<readonly ServedTask[]> {
     const response = await fetch(`http://127.0.0.1:${this.httpPort}/tasks`);
-    return ((await response.json()) as { readonly tasks: readonly TaskStatus[] }).tasks;
+    return ((await response.json()) as { readonly tasks: readonly ServedTask[] }).tasks;
   }
 
   /** What arrived for a topic: the file sink keeps a file for each. */

@@ -84,7 +84,7 @@ function open(options: Partial<SinkOptions>, deps: Partial<SinkDeps> = {}): Sink
 async function reasonOf(sink: Sink, topic: string): Promise<string> {
   for (let i = 0; i < 750; i++) {
     const status = sink.topic(topic);
-    if (status.kind === "waiting") return status.reason;
+    if (status.kind === "waiting") return status.problem.message;
     await sleep(20);
   }
   return assert.fail(`topic ${topic} is ${sink.topic(topic).kind} after 15 s, expected it to wait`);

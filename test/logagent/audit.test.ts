@@ -190,7 +190,7 @@ suite("audit()", () => {
     });
     bed.sink.deliver = async ({ file, spans }) => {
       file.acked(spans.from, 3_001, 1);
-      file.rejected(3_001, spans.to, 1, "too long");
+      file.rejected(3_001, spans.to, 1, { code: "MESSAGE_TOO_LARGE", message: "too long" });
     };
     bed.claims.add(entry.path);
     const context = new SourceContext(entry, bed.deps);

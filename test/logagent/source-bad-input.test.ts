@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, linkSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { suite, test } from "node:test";
+import { messagesOf } from "../../conf/problems.ts";
 import { watchFs } from "../model/watched-fs.ts";
 import { SourceBed } from "../support/source-bed.ts";
 
@@ -38,7 +39,7 @@ suite("TailSource with bad input", () => {
     running.context.deps.checkpoints.isDurable = () => true;
     await withoutPrivileges(() => bed.step(running));
     assert.deepEqual(bed.sink.lines(), ["b"]);
-    assert.deepEqual(running.context.problems.list(), [
+    assert.deepEqual(messagesOf(running.context.problems.list()), [
       `Cannot open ${bed.path("a.log")}: permission denied; the agent's user must be able to read it`,
     ]);
     chmodSync(bed.path("a.log"), 0o644);
@@ -54,7 +55,7 @@ suite("TailSource with bad input", () => {
     const running = bed.start({ path: bed.path("app") });
     await bed.step(running);
     const path = bed.path("app");
-    assert.deepEqual(running.context.problems.list(), [
+    assert.deepEqual(messagesOf(running.context.problems.list()), [
       `Cannot read ${path}: it is a directory, expected a regular file (for the files in it: ${path}/*)`,
     ]);
     await bed.stop(running);
@@ -83,7 +84,7 @@ suite("TailSource with bad input", () => {
       const running = bed.start({ path: bed.path(pattern) });
       await bed.step(running);
       await bed.stop(running);
-      return running.context.problems.list().filter((problem) => problem.includes(why));
+      return messagesOf(running.context.problems.list()).filter((problem) => problem.includes(why));
     };
     const file = `Cannot ship ${bed.path("caf\ufffd.log")}: ${why}`;
     const folder = `Cannot look into ${bed.path("d\ufffd")}: ${why}`;
@@ -104,7 +105,7 @@ suite("TailSource with bad input", () => {
     const running = bed.start({ path: bed.path("*.log") });
     await bed.step(running);
     assert.deepEqual(bed.sink.lines(), ["a"]);
-    assert.deepEqual(running.context.problems.list(), [
+    assert.deepEqual(messagesOf(running.context.problems.list()), [
       `Cannot read ${bed.path("device.log")}: it is a device, expected a regular file`,
       `Cannot read ${bed.path("fifo.log")}: it is a FIFO, expected a regular file`,
       `Cannot read ${bed.path("socket.log")}: it is a socket, expected a regular file`,
@@ -132,7 +133,7 @@ suite("TailSource with bad input", () => {
     await bed.step(running);
     assert.deepEqual(bed.sink.lines(), ["real"]);
     const allow = `expected a path that "allow" names: ${bed.folder}/logs/**`;
-    assert.deepEqual(running.context.problems.list(), [
+    assert.deepEqual(messagesOf(running.context.problems.list()), [
       `Cannot read ${bed.path("out.log")} (it leads to ${bed.folder}/secret): ${allow}`,
       `Cannot read ${bed.path("folder/x.log")} (it leads to ${bed.folder}/elsewhere/x.log): ${allow}`,
     ]);
@@ -167,7 +168,7 @@ suite("TailSource with bad input", () => {
         watchFs(undefined);
       }
       assert.equal(swaps, 1);
-      assert.deepEqual(running.context.problems.list(), [
+      assert.deepEqual(messagesOf(running.context.problems.list()), [
         `Cannot read ${bed.path("app/a.log")} (it leads to ${bed.folder}/secret/a.log): ` +
           `expected a path that "allow" names: ${bed.folder}/logs/**`,
       ]);

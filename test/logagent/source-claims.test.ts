@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { linkSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
+import { messagesOf } from "../../conf/problems.ts";
 import { OVERLAPS_LOOKED_AT_MAX } from "../../logagent/source/matching/overlaps.ts";
 import { FileClaims } from "../../logagent/source/shared/file-claims.ts";
 import { SourceBed } from "../support/source-bed.ts";
@@ -16,7 +17,7 @@ suite("TailSource and FileClaims", () => {
     await bed.step(one);
     assert.deepEqual(bed.sink.lines("all"), ["b", "c"]);
     assert.deepEqual(bed.sink.lines("one"), ["a"]);
-    assert.deepEqual(all.context.problems.list(), [
+    assert.deepEqual(messagesOf(all.context.problems.list()), [
       `Cannot ship ${bed.path("a.log")}: the entry ${bed.path("a.log")} comes first and ships it`,
     ]);
     assert.deepEqual(one.context.problems.list(), []);
@@ -35,7 +36,7 @@ suite("TailSource and FileClaims", () => {
     const all = bed.start({ path: bed.path("*.log") });
     const said = async () => {
       await bed.step(all, 1000);
-      return all.context.problems.list();
+      return messagesOf(all.context.problems.list());
     };
     assert.deepEqual(await said(), [
       `Cannot ship ${bed.path("b1.log")} and 1 more: the entry ${bed.path("b*.log")} comes first and ships them; ` +
@@ -58,7 +59,7 @@ suite("TailSource and FileClaims", () => {
     bed.claims.setOrder([bed.path("n*.log"), bed.path("*.log")]);
     const all = bed.start({ path: bed.path("*.log") });
     await bed.step(all);
-    const [said = ""] = all.context.problems.list();
+    const [said = ""] = messagesOf(all.context.problems.list());
     assert.match(
       said,
       /^Cannot ship .*\/n1\d+\.log and 999 more: .* \(of the first 1000 paths; there are others\)$/,
@@ -85,7 +86,7 @@ suite("TailSource and FileClaims", () => {
     const one = bed.start({ path: bed.path("a.log"), topic: "one" });
     writeFileSync(bed.path("a.log"), "2\n", { flag: "a" });
     await bed.step(one);
-    assert.deepEqual(one.context.problems.list(), [
+    assert.deepEqual(messagesOf(one.context.problems.list()), [
       `Cannot ship ${bed.path("a.log")}: another entry ships the same file under another name`,
     ]);
     await bed.step(all, 1000);

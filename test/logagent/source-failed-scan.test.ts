@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { CodedError } from "../../base/errors.ts";
+import { messagesOf } from "../../conf/problems.ts";
 import { SCAN_MS } from "../../logagent/source/context/scan-timing.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
 
@@ -40,7 +41,9 @@ suite("a scan that throws", () => {
     await bed.step(running, 250);
     assert.equal(liveLines(bed).length, 80);
     assert.ok(scans.count >= 10 && scans.count <= 20_250 / SCAN_MS + 1, `${scans.count} scans`);
-    assert.deepEqual(running.context.problems.list(), ["Cannot look for files: EMFILE: too many open files"]);
+    assert.deepEqual(messagesOf(running.context.problems.list()), [
+      "Cannot look for files: EMFILE: too many open files",
+    ]);
     assert.ok(running.source.dueMs > bed.clock.monotonicMs(), "no poll is due at once");
     Reflect.deleteProperty(bed.claims, "ownerOf");
     await bed.run(running, 2 * SCAN_MS);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { entrySchema } from "../../conf/collect-config.ts";
+import { messagesOf } from "../../conf/problems.ts";
 import { SourceContext } from "../../logagent/source/context/source-context.ts";
 import { LINGER_MS } from "../../logagent/source/held/rotation-times.ts";
 import { TailSource } from "../../logagent/source/tail-source.ts";
@@ -29,7 +30,7 @@ async function nextLife(bed: SourceBed, running: Running): Promise<void> {
 }
 
 const textsOf = (bed: SourceBed) => bed.sink.arrived.map(({ value }) => value.toString());
-const problemsOf = ({ context }: Running) => context.problems.list();
+const problemsOf = ({ context }: Running) => messagesOf(context.problems.list());
 
 suite("TailSource, for files with a byte order mark", () => {
   for (const [name, encode] of Object.entries(ENCODERS)) {
@@ -141,7 +142,7 @@ test("TailSource clears the encoding problem of a file that is deleted", async (
   writeFileSync(bed.path("a.log"), Buffer.from("some text in another encoding\n".repeat(20), "utf16le"));
   const running = start(bed);
   await bed.run(running, 15_000);
-  assert.match(running.context.problems.list().join(), /its text is in/);
+  assert.match(messagesOf(running.context.problems.list()).join(), /its text is in/);
   rmSync(bed.path("a.log"));
   await bed.run(running, LINGER_MS + 15_000);
   assert.deepEqual(running.context.problems.list(), []);

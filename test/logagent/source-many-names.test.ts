@@ -13,6 +13,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { compileGlob } from "../../base/glob.ts";
+import { messagesOf } from "../../conf/problems.ts";
 import { inodesIn } from "../../logagent/checkpoint/inodes-in.ts";
 import { SCAN_MIN_MS, SCAN_MS, ScanTiming } from "../../logagent/source/context/scan-timing.ts";
 import { findFiles, type WalkOptions } from "../../logagent/source/disk/find-files.ts";
@@ -75,7 +76,7 @@ suite("a folder with very many names", () => {
       writeFileSync(join(folder, "z/later.log"), "");
       const { paths, problems, folders } = await find("{*,*/*}.log", { filesMax: 99 });
       assert.equal(paths.length, 99);
-      assert.deepEqual(problems, ["Cannot ship every file: more than 99 paths match"]);
+      assert.deepEqual(messagesOf(problems), ["Cannot ship every file: more than 99 paths match"]);
       assert.deepEqual(folders, [folder]);
       const exactly = await find("*.log", { filesMax: 100 });
       assert.deepEqual([exactly.paths.length, exactly.problems], [100, []]);
@@ -84,7 +85,9 @@ suite("a folder with very many names", () => {
     test("ends at the limit of folders, and says so", async () => {
       for (let i = 0; i < 30; i += 1) mkdirSync(join(folder, `d${i}`));
       const { problems, folders } = await find("**/*.log", { foldersMax: 20 });
-      assert.deepEqual(problems, ["Cannot look into every folder: the pattern leads to more than 20"]);
+      assert.deepEqual(messagesOf(problems), [
+        "Cannot look into every folder: the pattern leads to more than 20",
+      ]);
       assert.ok(folders.length <= 20);
     });
 
@@ -102,7 +105,10 @@ suite("a folder with very many names", () => {
       mkdirSync(deep, { recursive: true });
       const { problems } = await find("**/*.log");
       assert.equal(problems.length, 1);
-      assert.match(problems[0] ?? "", /^Cannot look into \/.*\/d\/d: it is more than 64 folders deep$/);
+      assert.match(
+        problems[0]?.message ?? "",
+        /^Cannot look into \/.*\/d\/d: it is more than 64 folders deep$/,
+      );
     });
 
     test("rejects with the signal's reason, also amid a folder", async () => {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
+import { messagesOf } from "../../conf/problems.ts";
 import { PRUNE_INTERVAL_MS, RECORD_KEEP_MS } from "../../logagent/checkpoint/long-gone.ts";
 import { NO_BYTES } from "../../logagent/checkpoint/record.ts";
 import { MOUNTS_AGE_MAX_MS, MountTable } from "../../logagent/source/disk/mount-table.ts";
@@ -148,7 +149,7 @@ suite("TailSource and mounts", () => {
         const running = bed.start({ path: bed.path(pattern) });
         await bed.run(running, 3_000);
         assert.deepEqual(bed.sink.lines(), ["near"]);
-        const problems = running.context.problems.list();
+        const problems = messagesOf(running.context.problems.list());
         const why = `it is on a network mount (nfs4 at ${bed.path("nfs")}), which may hang`;
         assert.ok(
           problems.some((problem) => problem.startsWith(`Cannot read ${bed.path(refused)}: ${why}`)),
@@ -173,7 +174,7 @@ suite("TailSource and mounts", () => {
       const running = bed.start({ path: bed.path("*.log") });
       await bed.run(running, 3_000);
       assert.deepEqual(bed.sink.lines(), ["near"]);
-      const [problem = ""] = running.context.problems.list();
+      const [problem = ""] = messagesOf(running.context.problems.list());
       assert.ok(problem.startsWith(`Cannot read ${bed.path("far.log")}: it is on a network mount`), problem);
       assert.deepEqual(paths, []);
       await bed.stop(running);
@@ -240,7 +241,7 @@ suite("TailSource and mounts", () => {
     } finally {
       watchFs(undefined);
     }
-    const [problem = ""] = running.context.problems.list();
+    const [problem = ""] = messagesOf(running.context.problems.list());
     assert.ok(
       problem.startsWith(
         `Cannot read ${bed.path("link.log")} (it leads to ${bed.path("nfs/far.log")}): it is on a network mount`,
@@ -266,7 +267,7 @@ suite("TailSource and mounts", () => {
       const at = path.split("/")[1];
       const subject = path.replace("/*", "");
       const type = at === "proc" ? "proc" : "sysfs";
-      assert.deepEqual(running.context.problems.list(), [
+      assert.deepEqual(messagesOf(running.context.problems.list()), [
         `Cannot read ${subject}: the kernel makes it up (${type} at /${at}), expected a file that is stored`,
       ]);
       assert.equal(running.source.openFiles, 0);

@@ -13,6 +13,7 @@ import {
 } from "node:fs";
 import { suite, test } from "node:test";
 import { seededRandom } from "../../base/random.ts";
+import { messagesOf } from "../../conf/problems.ts";
 import { SEARCH_MS } from "../../logagent/source/context/scan-timing.ts";
 import { TURN_MS } from "../../logagent/source/shared/open-files.ts";
 import { tailStatus } from "../../logagent/task/tail-status.ts";
@@ -260,7 +261,7 @@ suite("TailSource with fewer descriptors than files", () => {
     const status = tailStatus("running", running.context, running.source);
     assert.deepEqual([status.files, status.openFiles, status.closedFiles, status.waitingFiles], [2, 1, 1, 1]);
     assert.equal(status.bytesBehind, 6);
-    assert.deepEqual(status.problems, [
+    assert.deepEqual(messagesOf(status.problems), [
       "Cannot hold every file open: 1 wait for their turn, 1 may be open at one time (openFilesMax)",
     ]);
     bed.sink.autoAck = true;

@@ -3,6 +3,7 @@ import { appendFileSync, mkdirSync, renameSync } from "node:fs";
 import { dirname } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { messagesOf } from "../../conf/problems.ts";
 import { TOPIC_KEPT_MS, TOPICS_PER_ENTRY_MAX } from "../../logagent/source/reading/topic-turns.ts";
 import { SMALL_CHUNK_BYTES } from "../../logagent/source/shared/chunk-pool.ts";
 import { tailStatus } from "../../logagent/task/tail-status.ts";
@@ -83,7 +84,7 @@ suite("an entry with pathPattern", () => {
     await bed.run(pods, 2_000);
     assert.deepEqual(bed.sink.lines(), ["shop"]);
     const wait = (name: string) => `Cannot ship ${bed.path(name)}, its lines wait`;
-    assert.deepEqual([...pods.context.problems.list()].sort(), [
+    assert.deepEqual([...messagesOf(pods.context.problems.list())].sort(), [
       `${wait("pods/my shop_web-1_u2/0.log")}: its topic would be "logs-my shop", expected 1 to 249 characters of a-z A-Z 0-9 . _ -`,
       `${wait("pods/other/0.log")}: pathPattern does not match its path`,
     ]);
@@ -145,7 +146,7 @@ suite("an entry with pathPattern", () => {
     write(bed, "pods/more_a_u/0.log", "more\n");
     await bed.run(pods, 10_000);
     assert.equal(topicsOf(pods).length, TOPICS_PER_ENTRY_MAX);
-    assert.deepEqual(pods.context.problems.list(), [
+    assert.deepEqual(messagesOf(pods.context.problems.list()), [
       `Cannot ship ${bed.path("pods/more_a_u/0.log")}, its lines wait: its topic logs-more would be one more than ${TOPICS_PER_ENTRY_MAX} of the entry`,
     ]);
     await bed.step(pods, TOPIC_KEPT_MS);

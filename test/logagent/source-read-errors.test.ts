@@ -11,6 +11,7 @@ import {
 import { suite, test } from "node:test";
 import { CodedError } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
+import { messagesOf } from "../../conf/problems.ts";
 import { SEARCH_MS } from "../../logagent/source/context/scan-timing.ts";
 import { followPaths } from "../../logagent/source/follow-paths.ts";
 import { ROTATE_WAIT_MAX_MS } from "../../logagent/source/held/rotation-times.ts";
@@ -88,7 +89,7 @@ suite("TailSource with a disk that cannot read", () => {
       await bed.run(running, 5_000);
       const whole = Math.floor((page * PAGE_BYTES) / 100);
       assert.equal(bed.sink.lines().length, whole + 1, "the lines before the page, and the other file");
-      const [problem = ""] = running.context.problems.list();
+      const [problem = ""] = messagesOf(running.context.problems.list());
       const expected = `Cannot ship ${bed.path("a.log")} from byte ${whole * 100} on: EIO: i/o error, read`;
       assert.ok(problem.startsWith(expected), problem);
       assert.equal(running.context.problems.list().length, 1);
@@ -497,7 +498,7 @@ test("TailSource keeps the read error of a rotated file while its successor ship
     appendFileSync(path, `${line}\n`);
     await bed.run(running, 1_000);
     assert.equal(bed.sink.lines().at(-1), line);
-    assert.match(running.context.problems.list().join(), /EIO/);
+    assert.match(messagesOf(running.context.problems.list()).join(), /EIO/);
   }
   bad.heal();
   await bed.run(running, READ_RETRY_MAX_MS + 1_000);
@@ -519,7 +520,10 @@ test("TailSource logs a bug in a look once with its stack, and ships the other f
   const errors = bed.logged.filter(({ level }) => level === 50);
   assert.equal(errors.length, 1);
   assert.match(JSON.stringify(errors), /"stack":"InvariantError: Invariant broken: a look works/);
-  assert.match(running.context.problems.list().join(), /^Cannot follow .*a\.log because of a bug/);
+  assert.match(
+    messagesOf(running.context.problems.list()).join(),
+    /^Cannot follow .*a\.log because of a bug/,
+  );
   broken.mock.restore();
   await bed.run(running, READ_RETRY_MAX_MS);
   assert.deepEqual(running.context.problems.list(), []);

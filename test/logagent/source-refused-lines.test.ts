@@ -13,7 +13,10 @@ test("RefusedLines.add() says a run of refused lines at once and then once a min
   assert.ok(file);
   for (let from = 0; from < 200; from += 2) {
     // No two of them give the same reason.
-    file.cursor.ledger.rejected(from, from + 2, 1, `too large: ${from}`);
+    file.cursor.ledger.rejected(from, from + 2, 1, {
+      code: "MESSAGE_TOO_LARGE",
+      message: `too large: ${from}`,
+    });
     bed.clock.advance(REFUSED_TELL_MS / 60);
   }
   const errors = bed.logged.filter(({ level }) => level >= 50);

@@ -3,6 +3,7 @@ import { appendFileSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { systemClock } from "../../base/clock.ts";
+import { messagesOf } from "../../conf/problems.ts";
 import { SMALL_CHUNK_BYTES } from "../../logagent/source/shared/chunk-pool.ts";
 import { startTailTask } from "../../logagent/task/tail-task.ts";
 import type { TailTask } from "../../logagent/task/types.ts";
@@ -94,7 +95,7 @@ suite("startTailTask()", () => {
     const task = start(bed, { path: bed.path("*.log") });
     await until("the task waits", () => task.status.oldestUnackedAgeMs > 0);
     assert.equal(task.status.state, "waiting");
-    assert.deepEqual(task.status.problems, ["Cannot deliver to topic t: it is closed"]);
+    assert.deepEqual(messagesOf(task.status.problems), ["Cannot deliver to topic t: it is closed"]);
     assert.equal(task.status.bytesBehind, 2);
     await task.stop({ drain: true, signal: NEVER });
     assert.deepEqual(bed.sink.lines(), []);

@@ -1,4 +1,5 @@
 import type { Delivery, ShippedFile, Sink, TopicStatus } from "../../logagent/sink/port.ts";
+import { waitingTopic } from "../support/waiting-topic.ts";
 
 /** Bytes that were handed over, and are not settled. */
 export interface Parcel {
@@ -92,7 +93,10 @@ export class ModelSink implements Sink {
     const [parcel] = this.#parcels.splice(index, 1);
     if (parcel === undefined) return;
     this.#watcher.settles(parcel);
-    parcel.file.rejected(parcel.from, parcel.to, parcel.lines, "the line is too large");
+    parcel.file.rejected(parcel.from, parcel.to, parcel.lines, {
+      code: "MESSAGE_TOO_LARGE",
+      message: "the line is too large",
+    });
   }
 
   /** The agent is dead: nobody hears of them any more. */
@@ -118,7 +122,7 @@ export class ModelSink implements Sink {
 
   topic(name: string): TopicStatus {
     if (this.#isOpen) return { kind: "ready", warnings: [] };
-    return { kind: "waiting", reason: `Cannot deliver to topic ${name}: it is closed`, sinceMs: 0 };
+    return waitingTopic(`Cannot deliver to topic ${name}: it is closed`);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -1,6 +1,7 @@
 import { untilAborted } from "../../base/until-aborted.ts";
 import type { PartMark } from "../../logagent/framing/types.ts";
 import type { Delivery, ShippedFile, Sink, TopicStatus } from "../../logagent/sink/port.ts";
+import { waitingTopic } from "./waiting-topic.ts";
 
 /** One line as it arrived. */
 export interface ArrivedLine {
@@ -108,7 +109,7 @@ export class MemorySink implements Sink {
 
   topic(name: string): TopicStatus {
     if (!this.#closedTopics.has(name)) return { kind: "ready", warnings: [] };
-    return { kind: "waiting", reason: `Cannot deliver to topic ${name}: it is closed`, sinceMs: 0 };
+    return waitingTopic(`Cannot deliver to topic ${name}: it is closed`);
   }
 
   async close(): Promise<void> {

@@ -1,6 +1,8 @@
 /** How a host is, and why it is behind. Fleet and Host both judge by this, in these words. */
+
 import type { AgentStatus, StatusTask } from "../../../conf/agent-status.ts";
-import type { Finding } from "../../agents/findings.ts";
+import { problem } from "../../../conf/problems.ts";
+import { type Finding, finding } from "../../agents/findings.ts";
 import type { AgentReport } from "../../agents/report.ts";
 import { formatBytes, formatSeconds } from "../../go-text.ts";
 import type { Health } from "../protocol/fleet.ts";
@@ -17,7 +19,7 @@ type LagFigures = Pick<AgentStatus, "totals" | "linesPerSecond"> & { readonly wo
 
 export function healthOf(
   { state }: AgentReport,
-  { worst, lags }: { readonly worst: Finding | undefined; readonly lags: boolean },
+  { worst, lags }: { readonly worst: Pick<Finding, "severity"> | undefined; readonly lags: boolean },
 ): Health {
   if (state === "absent") return "down";
   if (worst?.severity === "critical" || worst?.severity === "error") return "failing";
@@ -36,31 +38,19 @@ export function lagOf({ totals, worst, linesPerSecond = 0 }: LagFigures): Findin
   if (furthest?.isHeldByRate) return heldByRate(furthest);
   if (waitMs > KEEPS_UP_MS_MAX) return slowDestination(longest?.topic, waitMs);
   const bytes = formatBytes(furthest?.bytesBehind ?? totals.bytesBehind);
-  return {
-    severity: "warning",
-    problem: `${bytes} of ${furthest?.path ?? "its files"} are not read yet, and the destination keeps up`,
-    next: "wait, if that shrinks; if not, see whether the agent lacks CPU, or its disk is slow",
-  };
+  return finding(problem("read-backlog", { path: furthest?.path, backlog: bytes }));
 }
 
 export function slowDestination(topic: string | undefined, waitMs: number): Finding {
-  const who = topic === undefined ? "the destination" : `topic ${topic}`;
-  return {
-    severity: "warning",
-    problem: `${who} is slow: a line has waited ${formatSeconds(waitMs)} for it`,
-    next: "look at the brokers, and at the network from this server to them",
-  };
+  return finding(problem("sink-slow", { topic, waited: formatSeconds(waitMs) }));
 }
 
-/** `limit`: " of 5 lines a second", where it is known. An older agent does not say whether the limit is the cause. */
+/** `limit`: "5 lines a second", where it is known. An older agent does not say whether the limit is the cause. */
 export function heldByRate(
   { path, bytesBehind, isHeldByRate }: Pick<LagTask, "path" | "bytesBehind" | "isHeldByRate">,
-  limit = "",
+  limit?: string,
 ): Finding {
   const amount = bytesBehind > 0 ? formatBytes(bytesBehind) : "lines";
-  return {
-    severity: "warning",
-    problem: `its rateLimit${limit} ${isHeldByRate ? "holds" : "may hold"} back ${amount} of ${path}`,
-    next: "raise the rateLimit of that entry, or take it out",
-  };
+  const params = { path, limit, backlog: amount, isCertain: isHeldByRate === true };
+  return { ...finding(problem("rate-limited", params)), paths: [path] };
 }

@@ -2,10 +2,10 @@
 
 import { z } from "zod";
 import { TASK_FILES_MAX, type TaskFigures } from "../../../conf/fleet/tasks-question.ts";
+import { severityRank } from "../../../conf/problems.ts";
 import { isDerivedPath } from "../../../conf/written-entry.ts";
-import { adviceFor, severityRank } from "../../agents/advice.ts";
 import { agentTasks } from "../../agents/agent-tasks.ts";
-import { type Finding, finding, worstFirst } from "../../agents/findings.ts";
+import { type Finding, missingFiles, taskFindings, worstFirst } from "../../agents/findings.ts";
 import type { AgentReport } from "../../agents/report.ts";
 import type { ExplainedEntry } from "../../explain/explanation.ts";
 import { formatBytes } from "../../go-text.ts";
@@ -17,7 +17,6 @@ const NO_FILE = "waiting for file";
 
 export interface KnownTask {
   readonly shown: HostTask;
-  readonly problems: readonly string[];
   /** Why it is behind or ships nothing, where the status does not tell. */
   readonly cause: Finding | undefined;
 }
@@ -32,9 +31,7 @@ const writtenSchema = z.object({
 type Written = z.output<typeof writtenSchema>;
 
 /** What a status tells of a task, and perhaps more. */
-type Figures = Pick<TaskFigures, "path" | "topic" | "state"> & {
-  readonly problems: readonly string[];
-} & {
+type Figures = Pick<TaskFigures, "path" | "topic" | "state" | "problems"> & {
   readonly [name in Exclude<keyof TaskFigures, "path" | "topic" | "state" | "problems">]?:
     | TaskFigures[name]
     | undefined;
@@ -59,9 +56,10 @@ export function knownTasks(
   const rates = linesPerSecond(asked);
   const tasks = [...told.values()].map((figures) => {
     const entry = byPath.get(figures.path);
-    const { problems, files = [] } = figures;
-    const [state, cause] = judge(figures, entry?.rateLimit);
-    const worst = worstFirst([...problems.map((problem) => finding(problem)), ...(cause ? [cause] : [])])[0];
+    const { files = [] } = figures;
+    const problems = taskFindings(figures);
+    const [state, cause] = judge(figures, problems, entry?.rateLimit);
+    const worst = worstFirst([...problems, ...(cause ? [cause] : [])])[0];
     const shown: HostTask = {
       path: figures.path,
       topic: figures.topic,
@@ -76,7 +74,7 @@ export function knownTasks(
       moreFiles: unnamedFiles(figures),
       rotated: figures.rotated,
     };
-    return { shown, problems, cause };
+    return { shown, cause };
   });
   const rank = ({ shown }: KnownTask) => severityRank(shown.severity ?? "note");
   // Not by the number of bytes: the rows would change places all the time.
@@ -100,14 +98,18 @@ function writtenOf(entry: unknown): Written {
 }
 
 /** Its state in plain words, and a cause that is not among its problems. */
-function judge(task: Figures, limit: Written["rateLimit"]): readonly [state: string, cause?: Finding] {
-  const { path, state, problems, bytesBehind = 0, oldestUnackedAgeMs = 0, isHeldByRate } = task;
+function judge(
+  task: Figures,
+  problems: readonly Finding[],
+  limit: Written["rateLimit"],
+): readonly [state: string, cause?: Finding | undefined] {
+  const { path, state, bytesBehind = 0, oldestUnackedAgeMs = 0, isHeldByRate } = task;
   if (state === "waiting") return ["cannot deliver"];
-  if (problems.some((problem) => adviceFor(problem).severity === "error")) return ["in trouble"];
+  if (problems.some(({ severity }) => severity === "error")) return ["in trouble"];
   // The status waits a minute before it says so. Who has just mistyped a path wants to know now.
   const hasNoFile =
     state === NO_FILE || (state === "running" && task.fileCount === 0 && !isDerivedPath(path));
-  if (hasNoFile && problems.length === 0) return ["no file", finding(`${path}: ${NO_FILE}`)];
+  if (hasNoFile && problems.length === 0) return ["no file", missingFiles([path])[0]];
   const isBehind = bytesBehind > 0 || (task.entriesBehind ?? 0) > 0;
   if (isBehind && (isHeldByRate ?? limit !== undefined))
     return [
@@ -119,12 +121,15 @@ function judge(task: Figures, limit: Written["rateLimit"]): readonly [state: str
   return [state === "well" ? "running" : state];
 }
 
-function limitText({ linesPerSecond: lines, bytesPerSecond: bytes }: Written["rateLimit"] = {}): string {
+function limitText({
+  linesPerSecond: lines,
+  bytesPerSecond: bytes,
+}: Written["rateLimit"] = {}): string | undefined {
   const parts = [
     ...(lines === undefined ? [] : [`${lines} ${lines === 1 ? "line" : "lines"}`]),
     ...(bytes === undefined ? [] : [formatBytes(bytes)]),
   ];
-  return parts.length === 0 ? "" : ` of ${parts.join(" and ")} a second`;
+  return parts.length === 0 ? undefined : `${parts.join(" and ")} a second`;
 }
 
 /** By path. A task or an agent that has started anew has no rate yet. */

@@ -1,7 +1,8 @@
 /** What the view Host shows. The findings are those of `logctl agents`, and the origins those of `logctl explain`. */
 
 import type { AgentStatus } from "../../../conf/agent-status.ts";
-import { type Finding, worstFirst } from "../../agents/findings.ts";
+import { problem } from "../../../conf/problems.ts";
+import { definitionFor, type Finding, finding, worstFirst } from "../../agents/findings.ts";
 import type { AgentReport } from "../../agents/report.ts";
 import type { Explanation } from "../../explain/explanation.ts";
 import type { HostAgent, HostFinding, HostView, ListName } from "../protocol/host.ts";
@@ -12,13 +13,6 @@ import { inPageWords } from "./page-words.ts";
 
 const TASKS_SHOWN_MAX = 200;
 const CAUSES_SHOWN_MAX = 10;
-/** Advice that is followed in a list. "The agent's config" is its own file. */
-const IS_ABOUT_A_LIST = /\bthe config\b|\bentr(?:y|ies)\b|\bpatterns?\b|\bpath is right\b/;
-const UNCLEAN_STOP: Finding = {
-  severity: "note",
-  problem: "the agent's last run ended without a clean stop, as after a kill, a crash or a power cut",
-  next: "it went on from its checkpoints, so some lines may have come twice; if nobody killed it, read its log and the kernel's",
-};
 
 export function hostView(report: AgentReport, explanation: Explanation, lastAsked: Asked): HostView {
   const { id, status, configState } = report;
@@ -39,7 +33,7 @@ export function hostView(report: AgentReport, explanation: Explanation, lastAske
   const lag = status && agent && lagNow(status, agent, asked);
   const findings = findingsOf(report, explanation, { tasks, lag });
   if (asked.kind === "answered" && asked.answer.followsUncleanStop)
-    findings.push({ ...UNCLEAN_STOP, lists: [] });
+    findings.push({ ...inPageWords(finding(problem("unclean-stop", {}))), lists: [] });
   return {
     kind: "host",
     id,
@@ -117,13 +111,11 @@ function findingsOf(
   const causes = tasks.flatMap(({ shown, cause }) => (toldMissing.has(shown.path) ? [] : (cause ?? [])));
   const isLagExplained = tasks.some((task) => explainsLag(task) || task.shown.severity === "error");
   if (lag !== undefined && !isLagExplained) causes.unshift(lag);
-  const listsOf = ({ problem, next }: Finding): readonly ListName[] => {
-    if (!IS_ABOUT_A_LIST.test(next)) return [];
-    const refusal = status?.config.failed?.reason;
-    if (refusal !== undefined && problem.endsWith(refusal)) return changedLists(explanation);
-    const concerned = tasks.filter(
-      ({ shown, problems }) => names(problem, shown.path) || problems.some((one) => problem.endsWith(one)),
-    );
+  const listsOf = (found: Finding): readonly ListName[] => {
+    if (found.code === "config-refused") return changedLists(explanation);
+    if (!definitionFor(found).isFixedInConfig) return [];
+    const paths = found.paths ?? [found.params.path];
+    const concerned = tasks.filter(({ shown }) => paths.includes(shown.path));
     return [
       ...new Map(concerned.flatMap(({ shown: { list } }) => (list ? [[list.group, list]] : []))).values(),
     ];
@@ -132,11 +124,6 @@ function findingsOf(
     ...inPageWords(one),
     lists: listsOf(one),
   }));
-}
-
-/** A path that only begins another one is not named. */
-function names(text: string, path: string): boolean {
-  return [":", ",", " "].some((end) => ` ${text} `.includes(` ${path}${end}`));
 }
 
 /** What the agent has refused lies in a list that is not the one that runs. */

@@ -2,7 +2,9 @@
 
 import { counted } from "../../../base/counted.ts";
 import { someOf } from "../../../base/some-of.ts";
-import type { AgentStatus } from "../../../conf/agent-status.ts";
+import type { AgentStatus, ConfigFailure } from "../../../conf/agent-status.ts";
+import { definitionFor, taskFindings } from "../../agents/findings.ts";
+import { legacyMistakes } from "../../agents/legacy-problems.ts";
 import { formatBytes, formatSeconds } from "../../go-text.ts";
 import type { Gates, HostLimit } from "../keys/records.ts";
 
@@ -27,9 +29,6 @@ const TOPIC_WAITING = "topic-waiting:";
 const SILENT = "silent-since-change";
 /** A line that has waited so long shows that the sink is the reason of a silence. */
 const SINK_WAIT_MS_MIN = 5_000;
-/** What a task says that gets nothing from its port, or from the journal. */
-const SOURCE_CLOSED =
-  /^Cannot (?:listen on |speak TLS|use syslog\.tls|open the buffer |read the journal: |start the task|ship any more)/;
 /** A port is taken for a moment while the entry that had it stops, and a status may be 10 s behind. */
 const SOURCE_WAIT_MS = 20_000;
 
@@ -136,14 +135,16 @@ function allowed(limit: HostLimit, hosts: number): number {
 }
 
 function refusal({ outcome, before, isBeforeKnown, now }: Observed): string | undefined {
-  const reason = now?.config.failed?.reason;
-  const isOld = isBeforeKnown && withoutNumbers(reason) === withoutNumbers(before.config.failed?.reason);
-  return outcome === "refused" && !isOld ? reason : undefined;
+  const failed = now?.config.failed;
+  if (outcome !== "refused" || failed === undefined) return undefined;
+  return isBeforeKnown && hasSameMistakes(before.config.failed, failed) ? undefined : failed.reason;
 }
 
-/** An entry gets another number when one before it comes or goes. */
-function withoutNumbers(reason: string | undefined): string | undefined {
-  return reason?.replace(/\bentry \d+/g, "entry");
+function hasSameMistakes(before: ConfigFailure | undefined, now: ConfigFailure): boolean {
+  if (before === undefined) return false;
+  return before.mistakesDigest !== undefined && now.mistakesDigest !== undefined
+    ? before.mistakesDigest === now.mistakesDigest
+    : legacyMistakes(before.reason) === legacyMistakes(now.reason);
 }
 
 function lateness({ outcome, waitedMs }: Observed, { applyTimeoutMs }: Gates): string | undefined {
@@ -191,8 +192,10 @@ function silence({ outcome, now }: Observed): string | undefined {
 function closedSource({ before, isBeforeKnown, now, ranMs = 0 }: Observed): string | undefined {
   if (now === undefined || ranMs < SOURCE_WAIT_MS) return undefined;
   const closed = ({ worst }: AgentStatus) =>
-    worst.flatMap(({ path, problems }) =>
-      problems.filter((problem) => SOURCE_CLOSED.test(problem)).map((problem) => ({ path, problem })),
+    worst.flatMap((task) =>
+      taskFindings(task)
+        .filter((found) => definitionFor(found).isInputDown)
+        .map(({ problem }) => ({ path: task.path, problem })),
     );
   const known = new Set(isBeforeKnown ? closed(before).map(({ path }) => path) : []);
   const fresh = closed(now).find(({ path }) => !known.has(path));

@@ -7,6 +7,7 @@ import { Slice } from "../../../base/slice.ts";
 import type { Abortable } from "../../../base/until-aborted.ts";
 import type { FileEntry } from "../../../conf/collect-config.ts";
 import { excludedPaths } from "../../../conf/excluded-paths.ts";
+import { type Problem, problem } from "../../../conf/problems.ts";
 import { variablesIn } from "../../../conf/variables-in-text.ts";
 import { textsOfFile } from "../../rules/file-texts.ts";
 import { isCompressed } from "../../source/compressed/unpack.ts";
@@ -18,8 +19,6 @@ import { type OpenLimits, openLogFile } from "../../source/disk/open-file.ts";
 import { fileKeyOf } from "../../source/lanes/sighting.ts";
 import type { Denial, FileFacts } from "../judge/files.ts";
 import { obstacleAt } from "./obstacles.ts";
-
-const DENIED_FOLDER = /^Cannot read folder (.*?): E(?:ACCES|PERM): /s;
 
 export interface FileLook extends Abortable {
   readonly limits: OpenLimits;
@@ -34,7 +33,10 @@ export async function lookAtFiles(entry: Pattern, look: FileLook): Promise<FileF
   const { limits, seen, signal } = look;
   const globs = compileGlob(entry.path);
   const found = await findFiles(globs, { signal, mounts: limits.mounts, excluded: excludedPaths(entry) });
-  const problems = [...found.problems.filter((problem) => !DENIED_FOLDER.test(problem)), ...found.refusals];
+  const problems = [
+    ...found.problems.filter(({ code }) => code !== "folder-permission-denied"),
+    ...found.refusals,
+  ];
   const denied: string[] = [];
   const topics = new Set(variablesIn(entry.topic).length === 0 ? [entry.topic] : []);
   const slice = new Slice(systemClock);
@@ -45,7 +47,7 @@ export async function lookAtFiles(entry: Pattern, look: FileLook): Promise<FileF
     const tried = tryFile(path, globs, limits);
     if (tried === undefined) continue;
     if ("problem" in tried) {
-      if (/permission denied/.test(tried.problem.replace(path, ""))) denied.push(path);
+      if (tried.problem.code === "file-permission-denied") denied.push(path);
       else problems.push(tried.problem);
       continue;
     }
@@ -54,10 +56,13 @@ export async function lookAtFiles(entry: Pattern, look: FileLook): Promise<FileF
     seen.add(tried.key);
     const texts = textsOfFile(entry, path);
     if ("texts" in texts) topics.add(texts.texts.topic);
-    else problems.push(`Cannot ship ${path}: ${texts.problem}`);
+    else problems.push(problem("no-topic-for-file", { path, reason: texts.problem }));
   }
   const misspelled = found.paths.length === 0 ? literalNameProblem(entry.path, limits.mounts) : undefined;
-  const deniedFolders = found.problems.flatMap((problem) => DENIED_FOLDER.exec(problem)?.[1] ?? []);
+  if (misspelled !== undefined) problems.push(problem("unescaped-wildcard", { reason: misspelled }));
+  const deniedFolders = found.problems.flatMap(({ code, params }) =>
+    code === "folder-permission-denied" ? params.path : [],
+  );
   const name = basename(entry.path);
   return {
     pattern: entry.path,
@@ -69,7 +74,7 @@ export async function lookAtFiles(entry: Pattern, look: FileLook): Promise<FileF
       ...(await denialsOf(deniedFolders, "folder", look)),
       ...(await denialsOf(denied, "files", look)),
     ],
-    problems: misspelled === undefined ? problems : [...problems, `${entry.path}: ${misspelled}`],
+    problems,
     folders: found.folders.slice(0, WATCHED_FOLDERS_MAX),
     topics: [...topics],
   };
@@ -80,7 +85,7 @@ function tryFile(
   path: string,
   globs: readonly Glob[],
   limits: OpenLimits,
-): { key: string; isCompressed: boolean } | { problem: string } | undefined {
+): { key: string; isCompressed: boolean } | { problem: Problem } | undefined {
   const there = fileAt(path, globs);
   if (there.kind !== "file") return there.kind === "none" ? undefined : there;
   const opened = openLogFile(path, limits);

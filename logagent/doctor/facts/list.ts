@@ -1,4 +1,5 @@
 /** Who the agent is, and what it would run: by the functions that the agent itself decides with. */
+
 import { pino } from "pino";
 import { errorMessage } from "../../../base/errors.ts";
 import { jsonOf } from "../../../base/json-of.ts";
@@ -8,6 +9,7 @@ import { agentStatusSchema } from "../../../conf/agent-status.ts";
 import type { Entry } from "../../../conf/collect-config.ts";
 import { type HostLists, hostLists, type Source } from "../../../conf/fleet/host-lists.ts";
 import { ALL, groupListKey, switchKey } from "../../../conf/fleet/keys.ts";
+import { CollectConfigError } from "../../../conf/parse-collect-config.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { KeyValue, WatchedRange } from "../../../store/client/types.ts";
@@ -72,9 +74,9 @@ export async function findIdentity(asking: Asking): Promise<Identity> {
   const ip = chooseIdentity(facts);
   if (ip === undefined) return { ip, doubts: found.failures };
   const conditions = identityConditions({ ...facts, current: ip }).filter(
-    ({ flag }) => flag !== "address-shared",
+    ({ code }) => code !== "address-shared",
   );
-  return { ip, doubts: conditions.map(({ detail }) => detail) };
+  return { ip, doubts: conditions.map(({ message }) => message) };
 }
 
 /** What the store has for the agent. `entries` only if the agent would run it. */
@@ -108,7 +110,16 @@ export async function askList(
       },
     };
   } catch (error) {
-    return { state: { kind: "refused", ...refusedKey(lists, host, asking), reason: errorMessage(error) } };
+    const isOutsideAllow =
+      error instanceof CollectConfigError && error.mistakes.some((one) => one.isOutsideAllow);
+    return {
+      state: {
+        kind: "refused",
+        ...refusedKey(lists, host, asking),
+        reason: errorMessage(error),
+        isOutsideAllow,
+      },
+    };
   }
 }
 

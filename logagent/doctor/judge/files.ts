@@ -1,5 +1,6 @@
 import { counted } from "../../../base/counted.ts";
 import { someOf } from "../../../base/some-of.ts";
+import { definitionOf, type Problem } from "../../../conf/problems.ts";
 import { folderOf, hiddenBy, letRead, type Obstacle, obstacleText } from "./access.ts";
 import { type Finding, failed, orOk, warning } from "./finding.ts";
 import { editConfig } from "./mends.ts";
@@ -27,8 +28,8 @@ export interface FileFacts {
   /** Those of the readable ones that are compressed. */
   readonly compressed: number;
   readonly denials: readonly Denial[];
-  /** The agent's own sentences. */
-  readonly problems: readonly string[];
+  /** Other than the denials. */
+  readonly problems: readonly Problem[];
   /** Those that the agent would watch. */
   readonly folders: readonly string[];
   readonly topics: readonly string[];
@@ -95,13 +96,10 @@ function judgeDenial(
   return failed(text, { advice, ...mend });
 }
 
-function judgeProblem(problem: string, subject: Subject): Finding {
-  if (problem.includes('path that "allow" names'))
-    return failed(problem, editConfig(subject, "Add the path to allow:, or take the entry out."));
-  if (problem.includes("network mount"))
-    return failed(problem, editConfig(subject, "Set networkMounts: true, or take the entry out."));
-  if (/: more than |leads to more than/.test(problem))
-    return failed(problem, { advice: "Narrow the pattern, or make several entries of it." });
-  const advice = "Correct the entry, or leave the file out by excludePaths.";
-  return (/expected a regular file|in a loop/.test(problem) ? warning : failed)(problem, { advice });
+function judgeProblem({ code, message }: Problem, subject: Subject): Finding {
+  const { severity, advice } = definitionOf(code);
+  const sentence = `${advice.charAt(0).toUpperCase()}${advice.slice(1)}.`;
+  const isFixedInAgentFile = code === "path-not-allowed" || code === "network-mount";
+  const fix = isFixedInAgentFile ? editConfig(subject, sentence) : { advice: sentence };
+  return (severity === "error" ? failed : warning)(message, fix);
 }

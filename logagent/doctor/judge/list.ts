@@ -21,7 +21,13 @@ export type ListState =
   | { readonly kind: "unread"; readonly why: string }
   | { readonly kind: "missing"; readonly key: string }
   /** `key` has the mistake. */
-  | { readonly kind: "refused"; readonly key: string; readonly isStaged: boolean; readonly reason: string }
+  | {
+      readonly kind: "refused";
+      readonly key: string;
+      readonly isStaged: boolean;
+      readonly reason: string;
+      readonly isOutsideAllow?: boolean;
+    }
   | {
       readonly kind: "valid";
       readonly entries: number;
@@ -88,7 +94,7 @@ export function judgeList(
         failed(
           `the agent refuses ${state.isStaged ? "what a rollout brings for " : ""}${state.key}: ${state.reason}${kept}`,
           {
-            ...(state.reason.includes("not inside allow") && {
+            ...(state.isOutsideAllow && {
               advice: `If the path is meant, add it to allow: in ${subject.configFile} and restart the agent. Otherwise correct the list.`,
             }),
             commands: state.isStaged ? [logctl(store, "rollout", "status")] : put(state.key, get),

@@ -85,6 +85,7 @@ export function connectionError(
       remedy: SILENCES[needsPerson ? "connection not acceptable" : "connection failed"],
       isTopicStale: true,
       mayBeWritten,
+      problemCode: isCertificate || /^ERR_(?:SSL|TLS)_/.test(code) ? "kafka-tls-failed" : undefined,
       cause,
     },
   );

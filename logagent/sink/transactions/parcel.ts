@@ -43,7 +43,7 @@ interface Stretch {
 
 interface SetAside {
   readonly lines: BatchLedger;
-  readonly reason: string;
+  readonly error: DeliveryError;
 }
 
 /** Whole deliveries of one topic, as batches. A transaction takes all of a parcel or nothing, so each file's position is the end of a delivery. */
@@ -124,7 +124,7 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
   /** Lines that are set aside count as rejected only with the commit, because the position passes them only then. */
   replace(piece: Piece, { parts, setAside }: Mended, error: DeliveryError): void {
     this.#replace(piece, parts);
-    if (setAside !== undefined) this.#setAside.push({ lines: setAside, reason: error.message });
+    if (setAside !== undefined) this.#setAside.push({ lines: setAside, error });
   }
 
   /** Takes the lines of some files out. */
@@ -138,9 +138,9 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
       if (wanted.length === piece.batch.ledger.lines) continue;
       this.#replace(piece, wanted.length === 0 ? [] : [await piece.batch.select(wanted)]);
     }
-    this.#setAside = this.#setAside.map(({ lines, reason }) => ({
+    this.#setAside = this.#setAside.map(({ lines, error }) => ({
       lines: lines.select(wantedOf(lines)),
-      reason,
+      error,
     }));
     for (const [file, { bytes, chargedBytes }] of this.#stretches) {
       if (!dropped.has(file)) continue;
@@ -153,7 +153,7 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
 
   /** It is committed. */
   acknowledge(): void {
-    for (const { lines, reason } of this.#setAside) lines.rejected(reason);
+    for (const { lines, error } of this.#setAside) lines.rejected(error);
     for (const { batch } of this.#pieces) batch.ledger.acked();
     for (const [file, { blanks }] of this.#stretches)
       for (const { from, to } of blanks) file.acked(from, to, 0);

@@ -1,6 +1,7 @@
 import type { CodedError } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
 import { DeliveryError } from "../destination.ts";
+import { sinkProblem } from "../sink-problem.ts";
 import type { Producer } from "../transaction-log.ts";
 import { ProducerLost } from "../transaction-log.ts";
 import type { Position, PositionWrite, SessionLoss, SessionTrouble } from "../transactional-port.ts";
@@ -168,7 +169,7 @@ export class SessionProducers {
     const { clock, logger, observer } = this.#parts.deps;
     const { code, message: reason } = error;
     observer?.onError({ topic: NO_TOPIC, code });
-    this.#trouble = { code, reason, sinceMs: this.#trouble?.sinceMs ?? clock.wallMs() };
+    this.#trouble = { problem: sinkProblem(error), sinceMs: this.#trouble?.sinceMs ?? clock.wallMs() };
     if (this.#toldCodes.has(code)) return;
     this.#toldCodes.add(code);
     if (error instanceof DeliveryError && error.remedy === "wait")

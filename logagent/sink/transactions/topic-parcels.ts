@@ -1,12 +1,14 @@
 import { backoffMs } from "../../../base/backoff.ts";
 import { sleepUnlessAborted } from "../../../base/clock.ts";
 import { invariant } from "../../../base/invariant.ts";
+import type { Problem, SinkProblemCode } from "../../../conf/problems.ts";
 import type { Batch, TopicInfo } from "../destination.ts";
 import { DeliveryError } from "../destination.ts";
 import type { ByteAccount } from "../fair-bytes.ts";
 import { mend } from "../mend.ts";
 import { UNPREPARED_BYTES_MAX } from "../partition-queue.ts";
 import type { Delivery, ShippedFile, TopicStatus } from "../port.ts";
+import { sinkProblem } from "../sink-problem.ts";
 import { DESCRIBE_AGAIN_MS, DESCRIBE_BACKOFF } from "../topic-queues.ts";
 import type { Admitted, ParcelHost, Piece } from "./parcel.ts";
 import { Parcel } from "./parcel.ts";
@@ -27,7 +29,7 @@ export class TopicParcels implements ParcelHost {
   #describedAtMs = 0;
   #isDescribing = false;
   #isStale = true;
-  #trouble: { readonly reason: string; readonly sinceMs: number } | undefined;
+  #trouble: { readonly problem: Problem<SinkProblemCode>; readonly sinceMs: number } | undefined;
   #trialAtMs: number | undefined;
   #failures = 0;
   #unpreparedBytes = 0;
@@ -180,7 +182,10 @@ export class TopicParcels implements ParcelHost {
     const { deps, troubleLog } = this.#parts;
     deps.observer?.onError({ topic: this.name, code: error.code });
     troubleLog.failed(this.name, error);
-    this.#trouble = { reason: error.message, sinceMs: this.#trouble?.sinceMs ?? deps.clock.wallMs() };
+    this.#trouble = {
+      problem: sinkProblem(error, this.name),
+      sinceMs: this.#trouble?.sinceMs ?? deps.clock.wallMs(),
+    };
   }
 
   #forgetTrouble(): void {

@@ -135,7 +135,7 @@ export class TransactionSink implements TransactionalSink {
   topic(name: string): TopicStatus {
     if (this.#phase === "closed") return { kind: "unknown" };
     const trouble = this.#committer?.trouble;
-    if (trouble !== undefined) return { kind: "waiting", reason: trouble.reason, sinceMs: trouble.sinceMs };
+    if (trouble !== undefined) return { kind: "waiting", ...trouble };
     return this.#committer?.backlog.topic(name)?.status ?? { kind: "unknown" };
   }
 

@@ -3,7 +3,7 @@ import type { CheckpointStore } from "../../checkpoint/checkpoint-store.ts";
 import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
 import { see } from "../../checkpoint/record-changes.ts";
 import { isLineStart, type LinePosition } from "../../framing/types.ts";
-import type { ShippedFile } from "../../sink/port.ts";
+import type { Rejection, ShippedFile } from "../../sink/port.ts";
 import { AckedRanges } from "./acked-ranges.ts";
 import type { RefusedRange } from "./refused-lines.ts";
 import type { TailTotals } from "./totals.ts";
@@ -114,10 +114,10 @@ export class ContentLedger implements ShippedFile {
     this.#settle(from, to);
   }
 
-  rejected(from: number, to: number, lines: number, reason: string): void {
+  rejected(from: number, to: number, lines: number, error: Rejection): void {
     this.#options.totals.linesRejected += lines;
     if (!this.#detached) this.record.account.bytesRefused += to - from;
-    this.#options.onRejected(this.record, { from, to, lines, reason });
+    this.#options.onRejected(this.record, { from, to, lines, error });
     this.#settle(from, to);
   }
 

@@ -1,6 +1,7 @@
 import type { Logger } from "../../../base/log.ts";
+import { type Problem, problem } from "../../../conf/problems.ts";
 
-/** Sentences shown in a status; more are only counted. */
+/** Problems shown in a status; more are only counted. */
 const SHOWN_MAX = 10;
 /** Distinct problems kept at a time. */
 const KEPT_MAX = 1_000;
@@ -9,7 +10,7 @@ const KEPT_MAX = 1_000;
 export class Problems {
   readonly #logger: Logger;
   readonly #source: string;
-  readonly #sentences = new Map<string, string>();
+  readonly #problems = new Map<string, Problem>();
 
   /** `source` stands in the log: "problem with files". */
   constructor(logger: Logger, source = "files") {
@@ -18,38 +19,39 @@ export class Problems {
   }
 
   /** `bug` is the unexpected error behind the problem. It is logged with its stack. */
-  set(about: string, sentence: string, bug?: unknown): void {
-    if (this.#sentences.get(about) === sentence) return;
-    if (this.#sentences.size >= KEPT_MAX && !this.#sentences.has(about)) return;
-    this.#sentences.set(about, sentence);
-    if (bug === undefined) this.#logger.warn({ about, problem: sentence }, `problem with ${this.#source}`);
+  set(about: string, found: Problem, bug?: unknown): void {
+    if (this.#problems.get(about)?.message === found.message) return;
+    if (this.#problems.size >= KEPT_MAX && !this.#problems.has(about)) return;
+    this.#problems.set(about, found);
+    const fields = { about, code: found.code, problem: found.message };
+    if (bug === undefined) this.#logger.warn(fields, `problem with ${this.#source}`);
     else
       this.#logger.error(
-        { about, problem: sentence, err: bug },
+        { ...fields, err: bug },
         this.#source === "files" ? "internal error with a file" : `internal error with ${this.#source}`,
       );
   }
 
   clear(about: string): void {
-    if (this.#sentences.delete(about)) this.#logger.info({ about }, `problem with ${this.#source} is over`);
+    if (this.#problems.delete(about)) this.#logger.info({ about }, `problem with ${this.#source} is over`);
   }
 
   /** Clears each problem whose subject starts with `prefix` and is not in `stillThere`. */
   clearOthers(prefix: string, stillThere: ReadonlySet<string>): void {
-    for (const about of [...this.#sentences.keys()]) {
+    for (const about of [...this.#problems.keys()]) {
       if (about.startsWith(prefix) && !stillThere.has(about)) this.clear(about);
     }
   }
 
   /** From now on these are all the problems whose subject starts with `prefix`. The keys are without the prefix. */
-  replace(prefix: string, sentences: ReadonlyMap<string, string>): void {
-    for (const [about, sentence] of sentences) this.set(prefix + about, sentence);
-    this.clearOthers(prefix, new Set(sentences.keys().map((about) => prefix + about)));
+  replace(prefix: string, problems: ReadonlyMap<string, Problem>): void {
+    for (const [about, found] of problems) this.set(prefix + about, found);
+    this.clearOthers(prefix, new Set(problems.keys().map((about) => prefix + about)));
   }
 
-  list(): readonly string[] {
-    const all = [...this.#sentences.values()];
+  list(): readonly Problem[] {
+    const all = [...this.#problems.values()];
     const more = all.length - SHOWN_MAX;
-    return more > 0 ? [...all.slice(0, SHOWN_MAX), `And ${more} problems more`] : all;
+    return more > 0 ? [...all.slice(0, SHOWN_MAX), problem("more-problems", { count: more })] : all;
   }
 }

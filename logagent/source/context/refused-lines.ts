@@ -1,8 +1,10 @@
 import type { Clock } from "../../../base/clock.ts";
 import type { Logger } from "../../../base/log.ts";
 import type { Entry } from "../../../conf/collect-config.ts";
+import { problem } from "../../../conf/problems.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { topicOfFile } from "../../rules/file-texts.ts";
+import type { Rejection } from "../../sink/port.ts";
 import type { Problems } from "./problems.ts";
 
 /** While a destination refuses lines of an entry, the log says so this often, with their number. */
@@ -11,12 +13,18 @@ export const REFUSED_TELL_MS = 60_000;
 /** The problem is shown for this long after the last refusal. The dead letters and their counter stay. */
 export const REFUSED_SHOWN_MS = 3_600_000;
 
+const REJECTION_CODES: Readonly<Record<string, "lines-too-large" | "lines-exceed-request-limit">> = {
+  MESSAGE_TOO_LARGE: "lines-too-large",
+  RECORD_LIST_TOO_LARGE: "lines-too-large",
+  REQUEST_CUT_OFF: "lines-exceed-request-limit",
+};
+
 /** Bytes of a file that the destination refused permanently. */
 export interface RefusedRange {
   readonly from: number;
   readonly to: number;
   readonly lines: number;
-  readonly reason: string;
+  readonly error: Rejection;
 }
 
 interface RefusedLinesParts {
@@ -43,12 +51,14 @@ export class RefusedLines {
   }
 
   /** Logs the first refusal at once. Further ones within REFUSED_TELL_MS are counted, and logged with the first one after that time. */
-  add({ id, path }: Pick<CheckpointRecord, "id" | "path">, { from, to, lines, reason }: RefusedRange): void {
+  add({ id, path }: Pick<CheckpointRecord, "id" | "path">, { from, to, lines, error }: RefusedRange): void {
     const { clock, entry, logger, problems } = this.#parts;
     const nowMs = clock.monotonicMs();
     this.#lines += lines;
     if (nowMs - this.#toldAtMs < REFUSED_TELL_MS) return;
-    problems.set("rejected", `Topic ${topicOfFile(entry, path)} refuses lines for good: ${reason}`);
+    const reason = error.message;
+    const params = { topic: topicOfFile(entry, path), error: error.code, reason };
+    problems.set("rejected", problem(REJECTION_CODES[error.code] ?? "lines-rejected", params));
     logger.error({ file: id, path, from, to, lines: this.#lines, reason }, "lines are refused for good");
     this.#lines = 0;
     this.#toldAtMs = nowMs;

@@ -1,11 +1,13 @@
 import { closeSync, fstatSync } from "node:fs";
-import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { errorCode } from "../../../base/errors.ts";
 import { isCompressedName, namesBefore, uncompressedPath } from "../../../base/generation-name.ts";
+import type { Problem } from "../../../conf/problems.ts";
 import type { BytesHash, CheckpointRecord } from "../../checkpoint/record.ts";
 import { knowsMoreThanHeader, NO_BYTES } from "../../checkpoint/record.ts";
 import { endedNs, mayBeGrowing, timesFitRecord } from "../compressed/packed-times.ts";
 import { whyUnreadable } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
+import { fileErrorProblem } from "../disk/file-problems.ts";
 import { bytesAt } from "../disk/glance.ts";
 import type { OpenedFile } from "../disk/open-file.ts";
 import { openAgain, peek, presentPath } from "../disk/open-file.ts";
@@ -40,7 +42,7 @@ export type Origin =
   | { readonly kind: "being made" }
   /** It was renamed or is still written: the next search knows more. */
   | { readonly kind: "changing" }
-  | { readonly kind: "unreadable"; readonly problem: string };
+  | { readonly kind: "unreadable"; readonly problem: Problem };
 
 export const NEW: Origin = { kind: "new", head: NO_BYTES };
 export const BEING_MADE: Origin = { kind: "being made" };
@@ -126,7 +128,7 @@ export class Origins {
       return origin;
     } catch (error) {
       if (this.#options.signal.aborted || errorCode(error) === undefined) throw error;
-      return { kind: "unreadable", problem: `Cannot read ${question.path}: ${errorMessage(error)}` };
+      return { kind: "unreadable", problem: fileErrorProblem("read", question.path, error) };
     } finally {
       closeSync(opened.fd);
     }

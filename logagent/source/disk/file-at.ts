@@ -1,9 +1,10 @@
-import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { errorCode } from "../../../base/errors.ts";
 import { statFile } from "../../../base/file-stats.ts";
 import type { Glob } from "../../../base/glob.ts";
+import type { Problem } from "../../../conf/problems.ts";
 import type { FileIdentity } from "../../checkpoint/record.ts";
+import { fileErrorProblem, wrongTypeProblem } from "./file-problems.ts";
 import type { FileStamp } from "./file-stamp.ts";
-import { wrongKind } from "./open-file.ts";
 
 /** What a scan keeps of each file. A whole stat has many more fields. */
 export interface FileStats extends FileIdentity, Omit<FileStamp, "birthtimeNs"> {
@@ -14,8 +15,8 @@ export interface FileStats extends FileIdentity, Omit<FileStamp, "birthtimeNs"> 
 export type FileAt =
   | { readonly kind: "file"; readonly stats: FileStats }
   | { readonly kind: "none" }
-  /** The path is not a regular file, or access is denied. `problem` is a sentence for people. */
-  | { readonly kind: "strange"; readonly problem: string };
+  /** The path is not a regular file, or access is denied. */
+  | { readonly kind: "strange"; readonly problem: Problem };
 
 export function fileAt(path: string, globs: readonly Glob[]): FileAt {
   try {
@@ -30,9 +31,9 @@ export function fileAt(path: string, globs: readonly Glob[]): FileAt {
     // A pattern that also matches folders is no mistake.
     const isNamed = globs.some((glob) => glob.isLiteral && glob.literalPrefix === path);
     if (stats === undefined || (stats.isDirectory() && !isNamed)) return { kind: "none" };
-    return { kind: "strange", problem: wrongKind(path, stats) };
+    return { kind: "strange", problem: wrongTypeProblem(path, stats) };
   } catch (error) {
     if (errorCode(error) === "ENOTDIR") return { kind: "none" };
-    return { kind: "strange", problem: `Cannot look at ${path}: ${errorMessage(error)}` };
+    return { kind: "strange", problem: fileErrorProblem("look at", path, error) };
   }
 }

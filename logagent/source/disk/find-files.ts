@@ -1,13 +1,15 @@
 import { type Dirent, lstatSync, statSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { systemClock } from "../../../base/clock.ts";
-import { errorCode, errorMessage, unlessSystemError } from "../../../base/errors.ts";
+import { errorCode, unlessSystemError } from "../../../base/errors.ts";
 import type { Glob, Segment } from "../../../base/glob.ts";
 import { systemLater } from "../../../base/later.ts";
 import { readFolder } from "../../../base/read-folder.ts";
 import { sortInSteps } from "../../../base/sort-in-steps.ts";
 import { runInSlices } from "../../../base/steps.ts";
 import type { ExcludedPaths } from "../../../conf/excluded-paths.ts";
+import { type Problem, problem } from "../../../conf/problems.ts";
+import { folderErrorProblem, refusalProblem } from "./file-problems.ts";
 import type { MountRefusal, MountTable } from "./mount-table.ts";
 
 /** Paths that one entry may match. */
@@ -23,10 +25,10 @@ const inSlices = runInSlices({ clock: systemClock, later: systemLater });
 export interface FoundFiles {
   /** Sorted by pattern, then by name. The paths are not checked yet: they may be of any type, or gone. */
   readonly paths: readonly string[];
-  /** Folders that could not be read and limits that were reached, as sentences: there may be more paths than these. */
-  readonly problems: readonly string[];
-  /** Messages about paths that the patterns reach, but that are skipped on purpose. */
-  readonly refusals: readonly string[];
+  /** Folders that could not be read and limits that were reached: there may be more paths than these. */
+  readonly problems: readonly Problem[];
+  /** Paths that the patterns reach, but that are skipped on purpose. */
+  readonly refusals: readonly Problem[];
   /** The folders that were read, and would show a new file. */
   readonly folders: readonly string[];
   /** The listings of these folders alone gave the paths. No symbolic link and no literal name had a part. */
@@ -56,8 +58,8 @@ export async function findFiles(globs: readonly Glob[], options: WalkOptions): P
   }
   return {
     paths: [...walk.paths],
-    problems: [...walk.problems],
-    refusals: [...walk.refusals],
+    problems: [...walk.problems.values()],
+    refusals: [...walk.refusals.values()],
     folders: [...walk.folders],
     isListed: walk.isListed,
   };
@@ -69,8 +71,9 @@ function literalDepth(glob: Glob): number {
 
 class Walk {
   readonly paths = new Set<string>();
-  readonly problems = new Set<string>();
-  readonly refusals = new Set<string>();
+  /** By message: several patterns can run into the same problem. */
+  readonly problems = new Map<string, Problem>();
+  readonly refusals = new Map<string, Problem>();
   readonly folders = new Set<string>();
   isListed = true;
   readonly #signal: AbortSignal;
@@ -155,7 +158,7 @@ class Walk {
 
   #full(): void {
     this.#isFull = true;
-    this.problems.add(`Cannot ship every file: more than ${this.#filesMax} paths match`);
+    this.#report(problem("too-many-files", { limit: this.#filesMax }));
   }
 
   #cannotName(
@@ -166,29 +169,32 @@ class Walk {
       isLast,
     }: { readonly entry: Dirent; readonly segment: Segment; readonly isLast: boolean },
   ): void {
-    const why = "its name is not valid UTF-8, expected a name of characters";
-    if (!entry.isDirectory()) {
-      if (isLast) this.problems.add(`Cannot ship ${path}: ${why}`);
-    } else if (!isLast || segment.kind === "any-depth") this.problems.add(`Cannot look into ${path}: ${why}`);
+    const isFolder = entry.isDirectory();
+    if (isFolder ? !isLast || segment.kind === "any-depth" : isLast)
+      this.#report(problem("name-not-utf8", { path, isFolder }));
   }
 
   #tooManyFolders(): void {
-    this.problems.add(`Cannot look into every folder: the pattern leads to more than ${this.#foldersMax}`);
+    this.#report(problem("too-many-folders", { limit: this.#foldersMax }));
   }
 
-  #refuse(path: string, { why }: MountRefusal): void {
-    this.refusals.add(`Cannot read ${path}: ${why}`);
+  #report(found: Problem): void {
+    this.problems.set(found.message, found);
+  }
+
+  #refuse(path: string, refusal: MountRefusal): void {
+    this.refusals.set(path, refusalProblem(path, refusal));
   }
 
   #mayGoOn(folder: string, glob: Glob): boolean {
     if (this.#isFull) return false;
     if (folder.split("/").length > DEPTH_MAX) {
-      this.problems.add(`Cannot look into ${folder}: it is more than ${DEPTH_MAX} folders deep`);
+      this.#report(problem("folder-too-deep", { path: folder, limit: DEPTH_MAX }));
       return false;
     }
     const refusal = this.#mounts.refusalBehind(folder);
     // A pattern that also leads into /proc is no mistake; one that begins there is.
-    if (refusal?.kind === "network" || (refusal !== undefined && folder === glob.literalPrefix)) {
+    if (refusal !== undefined && (refusal.kind !== "kernel" || folder === glob.literalPrefix)) {
       this.#refuse(folder, refusal);
     }
     if (refusal !== undefined) return false;
@@ -221,7 +227,7 @@ class Walk {
       this.#signal.throwIfAborted();
       const code = errorCode(error);
       if (code !== "ENOENT" && code !== "ENOTDIR") {
-        this.problems.add(`Cannot read folder ${folder}: ${errorMessage(error)}`);
+        this.#report(folderErrorProblem(folder, error));
       }
     }
     return await inSlices(sortInSteps(found, (a, b) => (a.name < b.name ? -1 : 1)));

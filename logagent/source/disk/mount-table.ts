@@ -32,7 +32,7 @@ export interface Mount {
 
 /** Why nothing is read at a path. */
 export interface MountRefusal {
-  readonly kind: "network" | "kernel";
+  readonly kind: "network" | "kernel" | "outside allow";
   /** Says what the path is, and what was expected. It follows "Cannot read <path>: ". */
   readonly why: string;
 }

@@ -1,10 +1,12 @@
 import { type BigIntStats, closeSync, constants, openSync, readlinkSync } from "node:fs";
-import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { errorCode } from "../../../base/errors.ts";
 import { statOpenFile } from "../../../base/file-stats.ts";
+import type { Problem } from "../../../conf/problems.ts";
 import type { FileIdentity } from "../../checkpoint/record.ts";
 import { lastingKeyOf } from "../../checkpoint/record.ts";
 import type { AllowList } from "./allow-list.ts";
-import type { MountTable } from "./mount-table.ts";
+import { fileErrorProblem, refusalProblem, wrongTypeProblem } from "./file-problems.ts";
+import type { MountRefusal, MountTable } from "./mount-table.ts";
 import type { OwnFiles } from "./own-files.ts";
 import { ownFileProblem } from "./own-files.ts";
 
@@ -22,8 +24,7 @@ export type OpenResult =
   | ({ readonly kind: "open" } & OpenedFile)
   /** It went away between the look and the opening. */
   | { readonly kind: "gone" }
-  /** `problem` is a sentence for people. `isExhausted`: the kernel has no descriptor left for us. */
-  | { readonly kind: "refused"; readonly problem: string; readonly isExhausted?: boolean };
+  | { readonly kind: "refused"; readonly problem: Problem };
 
 /** The limits on the files that may be read. */
 export interface OpenLimits {
@@ -41,10 +42,8 @@ export function openLogFile(path: string, limits: OpenLimits): OpenResult {
   try {
     fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOCTTY);
   } catch (error) {
-    const code = errorCode(error);
-    if (code === "ENOENT") return { kind: "gone" };
-    const isExhausted = code === "EMFILE" || code === "ENFILE";
-    return { kind: "refused", problem: `Cannot open ${path}: ${explain(error)}`, isExhausted };
+    if (errorCode(error) === "ENOENT") return { kind: "gone" };
+    return { kind: "refused", problem: fileErrorProblem("open", path, error) };
   }
   const result = inspect(fd, path, limits);
   if (result.kind !== "open") closeSync(fd);
@@ -96,54 +95,19 @@ function pathOf(fd: number): string {
   return readlinkSync(`/proc/self/fd/${fd}`);
 }
 
-/** The sentence for a path that is no regular file. */
-export function wrongKind(path: string, stats: BigIntStats): string {
-  const hint = stats.isDirectory() ? ` (for the files in it: ${path.replace(/\/$/, "")}/*)` : "";
-  return `Cannot read ${path}: it is ${describeKind(stats)}, expected a regular file${hint}`;
-}
-
-/** Names the type of a path that is not a regular file. */
-function describeKind(stats: BigIntStats): string {
-  if (stats.isDirectory()) return "a directory";
-  if (stats.isFIFO()) return "a FIFO";
-  if (stats.isSocket()) return "a socket";
-  if (stats.isCharacterDevice() || stats.isBlockDevice()) return "a device";
-  return "no regular file";
-}
-
 function inspect(fd: number, path: string, { allow, mounts, own }: OpenLimits): OpenResult {
   try {
     const stats = statOpenFile(fd);
-    if (!stats.isFile()) return { kind: "refused", problem: wrongKind(path, stats) };
+    if (!stats.isFile()) return { kind: "refused", problem: wrongTypeProblem(path, stats) };
     const real = pathOf(fd).replace(DELETED, "");
-    const via = real === path ? "" : ` (it leads to ${real})`;
     const loop = ownFileProblem({ path, stats, real }, own);
     if (loop !== undefined) return { kind: "refused", problem: loop };
-    if (allow.allows(real)) {
-      const refusal = mounts.refusal(real);
-      if (refusal === undefined) return { kind: "open", fd, stats, path: real };
-      return { kind: "refused", problem: `Cannot read ${path}${via}: ${refusal.why}` };
-    }
-    const problem = `Cannot read ${path}${via}: expected a path that "allow" names: ${allow.patterns.join(", ")}`;
-    return { kind: "refused", problem };
+    const refusal: MountRefusal | undefined = allow.allows(real)
+      ? mounts.refusal(real)
+      : { kind: "outside allow", why: `expected a path that "allow" names: ${allow.patterns.join(", ")}` };
+    if (refusal === undefined) return { kind: "open", fd, stats, path: real };
+    return { kind: "refused", problem: refusalProblem(path, refusal, real) };
   } catch (error) {
-    return { kind: "refused", problem: `Cannot look at ${path}: ${explain(error)}` };
-  }
-}
-
-function explain(error: unknown): string {
-  switch (errorCode(error)) {
-    case "EACCES":
-    case "EPERM":
-      return "permission denied; the agent's user must be able to read it";
-    case "EMFILE":
-    case "ENFILE":
-      return "too many open files; raise the limit of the agent (ulimit -n, LimitNOFILE=)";
-    case "ELOOP":
-      return "its symbolic links form a loop";
-    case "ENXIO":
-      return "it is a socket or a device, expected a regular file";
-    default:
-      return errorMessage(error);
+    return { kind: "refused", problem: fileErrorProblem("look at", path, error) };
   }
 }

@@ -1,3 +1,4 @@
+import { type Problem, problem } from "../../../conf/problems.ts";
 import type { FileIdentity } from "../../checkpoint/record.ts";
 
 /** Tells the files that the agent writes itself. */
@@ -12,7 +13,7 @@ export interface OwnFiles {
 export function ownFileProblem(
   { path, stats, real }: { readonly path: string; readonly stats: FileIdentity; readonly real: string },
   own: OwnFiles | undefined,
-): string | undefined {
+): Problem | undefined {
   const what = own?.whatIs(real, stats);
-  return what && `Not shipped: ${path} is ${what}, so its lines would go round in a loop`;
+  return what === undefined ? undefined : problem("own-output", { path, reason: what });
 }

@@ -1,4 +1,5 @@
 import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { problem } from "../../../conf/problems.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { ROTATE_WAIT_MAX_MS } from "../held/rotation-times.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
@@ -16,7 +17,11 @@ export function readFailed(file: TailedFile, error: unknown, context: SourceCont
   const { cursor, generation } = file;
   context.problems.set(
     aboutRead(generation),
-    `Cannot ship ${generation.lane} from byte ${cursor.offset} on: ${errorMessage(error)}; it is tried again, and nothing is skipped`,
+    problem("file-read-failed", {
+      path: generation.lane,
+      offset: cursor.offset,
+      reason: errorMessage(error),
+    }),
   );
   retryLater(file, context);
 }
@@ -28,8 +33,8 @@ export function lookFailed(file: TailedFile, error: unknown, context: SourceCont
     return;
   }
   const { generation } = file;
-  const sentence = `Cannot follow ${generation.lane} because of a bug in the agent: ${errorMessage(error)}; report it with the stack from the agent's log`;
-  context.problems.set(aboutRead(generation), sentence, error);
+  const bug = problem("internal-error", { path: generation.lane, reason: errorMessage(error) });
+  context.problems.set(aboutRead(generation), bug, error);
   retryLater(file, context);
 }
 

@@ -1,3 +1,4 @@
+import { problem } from "../../../conf/problems.ts";
 import type { Problems } from "../context/problems.ts";
 import { statOf } from "../disk/stat-of.ts";
 
@@ -31,10 +32,12 @@ export class Overlaps {
       return;
     }
     const { path, owner } = this.#first;
-    const files = this.#more === 0 ? path : `${path} and ${this.#more} more`;
-    const what = `Cannot ship ${files}: the entry ${owner} comes first and ships ${this.#more === 0 ? "it" : "them"}`;
+    const what = `the entry ${owner} comes first and ships ${this.#more === 0 ? "it" : "them"}`;
     const others = this.#others === 0 ? "" : `; other entries before it ship ${this.#others} more`;
     const rest = this.#isComplete ? "" : ` (of the first ${OVERLAPS_LOOKED_AT_MAX} paths; there are others)`;
-    problems.set("overlap", `${what}${others}${rest}`);
+    problems.set(
+      "overlap",
+      problem("entries-overlap", { path, more: this.#more, reason: `${what}${others}${rest}` }),
+    );
   }
 }

@@ -1,5 +1,6 @@
 import { basename, dirname, join } from "node:path";
 import { Slice } from "../../../base/slice.ts";
+import type { Problem } from "../../../conf/problems.ts";
 import type { FileIdentity } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { ownFileProblem } from "../disk/own-files.ts";
@@ -25,7 +26,7 @@ export class OwnMatches {
     if (own === undefined) return;
     if (own.version !== this.#version) this.#readable.clear();
     this.#version = own.version;
-    const sentences = new Map<string, string>();
+    const problems = new Map<string, Problem>();
     const slice = new Slice(clock);
     const realOf = options.isListed ? byRealFolders() : realPathOf;
     for (const [key, { paths, stats }] of present) {
@@ -37,13 +38,13 @@ export class OwnMatches {
       if (problem === undefined) this.#readable.add(key);
       else {
         present.delete(key);
-        for (const path of paths) sentences.set(path, problem);
+        for (const path of paths) problems.set(path, problem);
       }
     }
     if (this.#readable.size > present.size)
       for (const key of this.#readable) if (!present.has(key)) this.#readable.delete(key);
-    this.#context.ownPaths = new Set(sentences.keys());
-    this.#context.problems.replace("own ", sentences);
+    this.#context.ownPaths = new Set(problems.keys());
+    this.#context.problems.replace("own ", problems);
   }
 }
 

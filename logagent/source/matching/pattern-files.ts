@@ -2,6 +2,7 @@ import { dirname } from "node:path";
 import { compileGlob, type Glob, matchesAny } from "../../../base/glob.ts";
 import { Slice } from "../../../base/slice.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../conf/excluded-paths.ts";
+import { type Problem, problem } from "../../../conf/problems.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { type FileStats, fileAt } from "../disk/file-at.ts";
 import type { FoundFiles } from "../disk/find-files.ts";
@@ -65,9 +66,9 @@ export class PatternFiles {
     const present = await this.#lookAt(found.paths, options);
     await this.#own.removeFrom(present, { ...options, isListed: found.isListed });
     const misspelled = found.paths.length === 0 ? literalNameProblem(entry.path, mounts) : undefined;
-    const slips = misspelled === undefined ? [] : [`Cannot find a file: ${misspelled}`];
-    const sentences = [...found.problems, ...found.refusals, ...slips];
-    this.#context.problems.replace("folder: ", new Map(sentences.map((sentence) => [sentence, sentence])));
+    const problems = [...found.problems, ...found.refusals];
+    if (misspelled !== undefined) problems.push(problem("unescaped-wildcard", { reason: misspelled }));
+    this.#context.problems.replace("folder: ", new Map(problems.map((one) => [one.message, one])));
     const hasNoLinks = found.isListed && present.values().every(({ stats }) => stats.hasOneName);
     return {
       present,
@@ -91,7 +92,7 @@ export class PatternFiles {
   ): Promise<Map<string, Present>> {
     const { deps, entry, problems } = this.#context;
     const present = new Map<string, Present>();
-    const strange = new Map<string, string>();
+    const strange = new Map<string, Problem>();
     const overlaps = new Overlaps();
     const slice = new Slice(deps.clock);
     for (const path of paths) {

@@ -1,5 +1,6 @@
 import type { FileEntry } from "../../../conf/collect-config.ts";
 import { UTF_16 } from "../../../conf/encodings.ts";
+import { problem } from "../../../conf/problems.ts";
 import { encodingOfFile, HEAD_BYTES, otherEncoding, UTF_32 } from "../../framing/file-encoding.ts";
 import { LinePipeline } from "../../rules/line-pipeline.ts";
 import type { Problems } from "../context/problems.ts";
@@ -77,7 +78,10 @@ export class FileEncodings {
       seen === UTF_32 ? "which no encoding names: have it written in UTF-8" : `set "encoding": "${seen}"`;
     this.#told.delete(path);
     this.#told.add(path);
-    this.#problems.set(about(path), `Cannot read ${path} as ${encoding}: its text is in ${seen}, ${advice}`);
+    this.#problems.set(
+      about(path),
+      problem("wrong-encoding", { path, encoding, found: seen, reason: advice }),
+    );
     const [oldest] = this.#told;
     if (this.#told.size <= TOLD_MAX || oldest === undefined) return;
     this.#told.delete(oldest);

@@ -1,3 +1,4 @@
+import { problem } from "../../../conf/problems.ts";
 import { textsOfFile, topicOfFile } from "../../rules/file-texts.ts";
 import type { RecordKeys } from "../../rules/record-key.ts";
 import { keyOfAll, recordKeys } from "../../rules/record-key.ts";
@@ -148,7 +149,7 @@ export class TopicTurns {
         : `its topic ${found.texts.topic} would be one more than ${TOPICS_PER_ENTRY_MAX} of the entry`;
     this.#context.problems.set(
       file.generation.lane,
-      `Cannot ship ${file.generation.lane}, its lines wait: ${why}`,
+      problem("no-topic-for-file", { path: file.generation.lane, reason: why }),
     );
   }
 }

@@ -1,4 +1,5 @@
 import { isCompressedName } from "../../../base/generation-name.ts";
+import type { Problem } from "../../../conf/problems.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { isDone, lastingKeyOf, NO_BYTES } from "../../checkpoint/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
@@ -42,14 +43,14 @@ function reportOverrunCopies(
 }
 
 function reportUnreadable({ relatives, sightings }: Findings, { problems }: SourceContext): void {
-  const sentences = new Map<string, string>();
+  const unreadable = new Map<string, Problem>();
   const lanes = new Set<string>();
   for (const { origin, verdict, path, lane } of relatives) {
     if (origin.kind !== "unreadable" || verdict?.kind === "other") continue;
-    sentences.set(path, origin.problem);
+    unreadable.set(path, origin.problem);
     lanes.add(lane);
   }
-  problems.replace("relative ", sentences);
+  problems.replace("relative ", unreadable);
   // A content that is gone may be in the file that can't be read.
   for (const sighting of sightings.values()) {
     if (sighting.place.kind === "gone" && lanes.has(sighting.lane))

@@ -1,5 +1,6 @@
 import { closeSync, fstatSync } from "node:fs";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { problem } from "../../../conf/problems.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { endedNs, mayBeGrowing } from "../compressed/packed-times.ts";
 import { unpack, whyUnreadable } from "../compressed/unpack.ts";
@@ -56,7 +57,10 @@ export async function openPacked(
     return "open";
   } catch (error) {
     if (signal.aborted || errorCode(error) === undefined) throw error;
-    context.problems.set(aboutOf(opening), `Cannot unpack ${path} into ${folder}: ${errorMessage(error)}`);
+    context.problems.set(
+      aboutOf(opening),
+      problem("decompression-failed", { path, folder, reason: errorMessage(error) }),
+    );
     return "found";
   } finally {
     closeSync(opened.fd);

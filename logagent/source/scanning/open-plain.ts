@@ -1,11 +1,13 @@
 import { closeSync } from "node:fs";
 import { dirname } from "node:path";
-import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { errorCode } from "../../../base/errors.ts";
 import { statOpenFile } from "../../../base/file-stats.ts";
+import { problem } from "../../../conf/problems.ts";
 import type { CheckpointRecord } from "../../checkpoint/record.ts";
 import { isDone } from "../../checkpoint/record.ts";
 import { isCompressed } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
+import { fileErrorProblem } from "../disk/file-problems.ts";
 import { sameStamp } from "../disk/file-stamp.ts";
 import { Glance } from "../disk/glance.ts";
 import { msOf } from "../disk/kernel-tick.ts";
@@ -52,7 +54,7 @@ function takeOrClose(opened: OpenedFile, opening: Opening, held: HeldFiles): Ste
     if (errorCode(error) === undefined) throw error;
     const last = checkpoints.find(opened.stats).at(-1);
     if (last !== undefined) checkpoints.doubted(last, Number(opened.stats.size));
-    context.problems.set(aboutOf(opening), `Cannot read ${file.path}: ${errorMessage(error)}`);
+    context.problems.set(aboutOf(opening), fileErrorProblem("read", file.path, error));
     return "found";
   } finally {
     if (!generation.isHeld) closeSync(opened.fd);
@@ -82,7 +84,14 @@ function isTaken({ file: { path, stats }, generation }: Opening, context: Source
     claims.isHeldByOther(stats, context) ||
     checkpoints.find(stats).some((record) => claims.isContentHeldByOther(record, context));
   if (isHeld && generation.isMatched)
-    context.problems.set(path, `Cannot ship ${path}: another entry ships the same file under another name`);
+    context.problems.set(
+      path,
+      problem("entries-overlap", {
+        path,
+        more: 0,
+        reason: "another entry ships the same file under another name",
+      }),
+    );
   return isHeld;
 }
 

@@ -39,7 +39,7 @@ export function openSighted(opening: Opening, context: SourceContext): OpenedFil
       { fingerprint: NO_BYTES, seen: Number(file.stats.size) },
       context,
     );
-  if (opened.isExhausted !== true) return "found";
+  if (opened.problem.code !== "out-of-descriptors") return "found";
   openFiles.exhausted(clock.monotonicMs());
   return "waiting";
 }

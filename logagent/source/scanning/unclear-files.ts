@@ -1,5 +1,6 @@
 import { isCompressedName, uncompressedPath } from "../../../base/generation-name.ts";
 import { escapeGlob } from "../../../base/glob.ts";
+import { type Problem, problem } from "../../../conf/problems.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { statOf } from "../disk/stat-of.ts";
 import type { Findings, Relative } from "../finding/findings.ts";
@@ -21,7 +22,7 @@ export function reportUnclear(findings: Findings, { lanes, context }: HeldFiles)
     record.unclear = paths;
     context.deps.checkpoints.touch(record);
   }
-  context.problems.replace("unclear ", new Map(files.map((file) => [file.path, unclearNote(file)])));
+  context.problems.replace("unclear ", new Map(files.map((file) => [file.path, unclearProblem(file)])));
 }
 
 /** Returns the unclear files of this search and of earlier ones, until they are shipped, renamed or deleted. */
@@ -43,8 +44,8 @@ export function unclearFiles(
   });
 }
 
-export function unclearNote({ path, lane }: UnclearFile): string {
-  return `Not shipped: ${path} may be a rotated ${lane} that nobody saw, or another program's log; ${howToShip(path)}`;
+export function unclearProblem({ path, lane }: UnclearFile): Problem {
+  return problem("possibly-rotated-file", { path, log: lane, reason: howToShip(path) });
 }
 
 /** The second half of a message on a file that is not shipped. */

@@ -4,6 +4,7 @@ import { isIPv6 } from "node:net";
 import { sleepUnlessAborted } from "../../../base/clock.ts";
 import { errorMessage, unlessSystemError } from "../../../base/errors.ts";
 import type { HostPort } from "../../../base/host-port.ts";
+import { problem } from "../../../conf/problems.ts";
 import type { Peer } from "../buffer/frame.ts";
 import { withoutTrailer } from "../wire/stream-framer.ts";
 import { type Intake, type Listener, peerOf } from "./intake.ts";
@@ -46,7 +47,10 @@ export class DatagramListener implements Listener {
       throw error;
     }
     socket.on("error", (error) =>
-      this.#intake.problems.set("drops/receive", `Cannot receive a datagram: ${errorMessage(error)}`),
+      this.#intake.problems.set(
+        "drops/receive",
+        problem("syslog-socket-error", { action: "receive a datagram", reason: errorMessage(error) }),
+      ),
     );
     // Other systems than Linux refuse a size that is too large.
     unlessSystemError(() => socket.setRecvBufferSize(RECEIVE_BUFFER_BYTES));
@@ -104,16 +108,13 @@ export class DatagramListener implements Listener {
     if (datagrams + byKernel > 0) this.#sinceReportMs = 0;
     if (datagrams > 0) {
       intake.lose({ bytes, reason: `syslog: datagrams found no room in the buffer (${datagrams})` });
-      intake.problems.set(
-        "drops/agent",
-        "Cannot keep all datagrams: some found no room in the buffer. Raise bufferBytes, or send over TCP",
-      );
+      intake.problems.set("drops/agent", problem("syslog-dropped-by-agent", {}));
     }
     if (byKernel > 0) {
       intake.lose({ reason: `syslog: datagrams were dropped by the kernel (${byKernel})` });
       intake.problems.set(
         "drops/kernel",
-        `Cannot keep all datagrams: the kernel has dropped some. Send over TCP, or run "sysctl -w net.core.rmem_max=${RECEIVE_BUFFER_BYTES}" and restart the agent`,
+        problem("syslog-dropped-by-kernel", { bufferBytes: RECEIVE_BUFFER_BYTES }),
       );
     }
   }

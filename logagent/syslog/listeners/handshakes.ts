@@ -2,11 +2,13 @@ import { constants } from "node:crypto";
 import { statSync } from "node:fs";
 import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
-import { CodedError, errorCode, errorMessage, unlessSystemError } from "../../../base/errors.ts";
+import { errorCode, errorMessage, unlessSystemError } from "../../../base/errors.ts";
 import { LogLimits } from "../../../base/log-limits.ts";
 import { readNamedTlsFiles } from "../../../base/tls-files.ts";
 import type { AgentConfig } from "../../../conf/agent-config.ts";
+import { problem } from "../../../conf/problems.ts";
 import type { Intake } from "./intake.ts";
+import { ListenError } from "./listen-problem.ts";
 import { sendNoTickets } from "./no-tickets.ts";
 
 export type SyslogTls = AgentConfig["syslog"]["tls"];
@@ -35,7 +37,7 @@ export class Handshakes {
     this.#logLimits = new LogLimits({ clock: intake.clock, intervalMs: REFUSAL_LOG_MS });
   }
 
-  /** Reads the files if they have changed. Throws CodedError "ETLS" if they can't be used and no earlier ones are there. */
+  /** Reads the files if they have changed. Throws ListenError if they can't be used and no earlier ones are there. */
   async readFiles(): Promise<void> {
     const { problems, logger } = this.#intake;
     const stamp = stampOf(this.#files);
@@ -49,7 +51,7 @@ export class Handshakes {
     } catch (error) {
       // A certificate and its key are replaced one after the other.
       if (this.#serving === undefined) throw error;
-      problems.set("tls", `${errorMessage(error)}. The earlier files stay in use`);
+      problems.set("tls", problem("syslog-tls-reload-failed", { reason: errorMessage(error) }));
     }
   }
 
@@ -89,15 +91,11 @@ export class Handshakes {
 
   async #newServer(): Promise<Server> {
     const { cert, key, ca } = this.#files;
-    if (cert === undefined || key === undefined)
-      throw new CodedError(
-        "ETLS",
-        "Cannot speak TLS without a certificate: set syslog.tls.cert and syslog.tls.key in the agent's file, and restart it",
-      );
+    if (cert === undefined || key === undefined) throw new ListenError(problem("syslog-tls-missing", {}));
     const files = await readNamedTlsFiles(
       this.#files,
       ({ name, path, cause }) =>
-        new CodedError("ETLS", `Cannot use syslog.tls.${name} ${path}: ${errorMessage(cause)}`, { cause }),
+        new ListenError(problem("syslog-tls-invalid", { option: name, path, reason: errorMessage(cause) })),
     );
     const server = createServer({
       ...files,

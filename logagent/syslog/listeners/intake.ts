@@ -23,7 +23,7 @@ export interface Intake {
 }
 
 export interface Listener {
-  /** Opens the port, unless it is open. Rejects with Node's error, or with CodedError "ETLS". */
+  /** Opens the port, unless it is open. Rejects with Node's error, or with ListenError. */
   listen(): Promise<void>;
   /** The intake may have more room now. */
   resume(): void;

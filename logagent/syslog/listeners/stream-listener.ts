@@ -4,6 +4,7 @@ import { sleepUnlessAborted } from "../../../base/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { HostPort } from "../../../base/host-port.ts";
 import { listenOn } from "../../../base/listen.ts";
+import { problem } from "../../../conf/problems.ts";
 import { Connections } from "./connections.ts";
 import { Handshakes, type SyslogTls } from "./handshakes.ts";
 import type { Intake, Listener } from "./intake.ts";
@@ -60,7 +61,10 @@ export class StreamListener implements Listener {
     server.on("connection", (socket) => this.#accept(socket));
     await listenOn(server, this.#options.address);
     server.on("error", (error) =>
-      this.#intake.problems.set("connections", `Cannot accept a connection: ${errorMessage(error)}`),
+      this.#intake.problems.set(
+        "connections",
+        problem("syslog-socket-error", { action: "accept a connection", reason: errorMessage(error) }),
+      ),
     );
     this.#server = server;
   }
@@ -96,8 +100,10 @@ export class StreamListener implements Listener {
       this.#sockets -= 1;
     });
     if (this.#sockets > connectionsMax * CROWDED) {
-      const sentence = `Cannot hold more than ${connectionsMax} connections: silent ones are closed, and new ones may be refused. Spread the senders over more ports`;
-      this.#intake.problems.set("connections", sentence);
+      this.#intake.problems.set(
+        "connections",
+        problem("syslog-too-many-connections", { limit: connectionsMax }),
+      );
       this.#connections.dismiss(1);
     }
     if (this.#handshakes === undefined) this.#connections.add(socket);

@@ -58,7 +58,8 @@ function trendOf(backlogs: readonly number[]): Partial<Subject> {
   return { now: statuses.at(-1), trend: statuses.reduce<Trend | undefined>(trendWith, undefined) };
 }
 
-const refusing = (reason: string) => later({}, { config: { applied: 7, failed: { revision: 9, reason } } });
+const refusing = (reason: string, mistakesDigest?: string) =>
+  later({}, { config: { applied: 7, failed: { revision: 9, reason, mistakesDigest } } });
 const WAITING = later({ sinkErrors: 50 }, { flags: ["topic-waiting:web"] });
 const LOSS = { path: "/a.log", from: 0, to: 70, reason: "deleted", at: "2026-01-02T03:06:00Z" };
 const SILENT = { flags: ["silent-since-change"] };
@@ -81,6 +82,16 @@ const CASES: readonly (readonly [string, readonly Subject[], readonly string[]])
     "an old refusal of an entry that has got another number",
     [host({ outcome: "refused", before: refusing("entry 1: x"), now: refusing("entry 2: x") })],
     [],
+  ],
+  [
+    "the same mistakes in other words",
+    [host({ outcome: "refused", before: refusing("x", "d1"), now: refusing("y", "d1") })],
+    [],
+  ],
+  [
+    "other mistakes whose clipped reason is the same",
+    [host({ outcome: "refused", before: refusing("x…", "d1"), now: refusing("x…", "d2") })],
+    ["refused"],
   ],
   [
     "one refusal among many",

@@ -3,6 +3,7 @@ import type { TestContext } from "node:test";
 import { nodeDisk } from "../../../base/node-disk.ts";
 import type { JournalEntry } from "../../../conf/collect-config.ts";
 import { parseEntry } from "../../../conf/parse-entry.ts";
+import { messagesOf } from "../../../conf/problems.ts";
 import { LOOK_EVERY_MS, startJournalTask } from "../../../logagent/journal/journal-task.ts";
 import { progressFile, progressPath } from "../../../logagent/journal/progress-file.ts";
 import { compileAllowList } from "../../../logagent/source/disk/allow-list.ts";
@@ -57,7 +58,7 @@ export function journalBed(
       hasReadAll: () =>
         soon(() => assert.deepEqual([task.status.state, task.status.bytesBehind], ["running", 0])),
       losses: () => task.status.journal.losses.map(({ reason }) => reason),
-      problems: () => task.status.problems.join("\n"),
+      problems: () => messagesOf(task.status.problems).join("\n"),
     };
   }
 

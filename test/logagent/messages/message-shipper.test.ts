@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { Clock } from "../../../base/clock.ts";
 import { systemClock } from "../../../base/clock.ts";
 import { entrySchema } from "../../../conf/collect-config.ts";
+import { messagesOf, problem } from "../../../conf/problems.ts";
 import { MessageShipper } from "../../../logagent/messages/message-shipper.ts";
 import type { Message } from "../../../logagent/messages/types.ts";
 import { ChunkPool } from "../../../logagent/source/shared/chunk-pool.ts";
@@ -147,7 +148,7 @@ async function stuck() {
   };
   const shipped = parts.shipper.ship([message(1, "x"), message(2, "y", { attributes }), message(3, "noise")]);
   await eventually(() =>
-    assert.match(parts.shipper.status(FIGURES).problems.join(), /a bug; it is tried again/),
+    assert.match(messagesOf(parts.shipper.status(FIGURES).problems).join(), /a bug; it is tried again/),
   );
   return { ...parts, clock, bug, shipped };
 }
@@ -187,12 +188,13 @@ test("MessageShipper delivers again what the sink has failed on, and counts it o
 
 test("MessageShipper goes on behind a refused record, and shows it", async () => {
   const { shipper, sink, marks } = bed();
-  sink.deliver = async ({ file, spans }) => file.rejected(spans.from, spans.to, spans.count, "too large");
+  sink.deliver = async ({ file, spans }) =>
+    file.rejected(spans.from, spans.to, spans.count, { code: "MESSAGE_TOO_LARGE", message: "too large" });
   await shipper.ship([message(1, "x")]);
   assert.deepEqual(marks, [1]);
   assert.partialDeepStrictEqual(shipper.status(FIGURES), {
     linesRejected: 1,
-    problems: ["Topic t refuses lines for good: too large"],
+    problems: [problem("lines-too-large", { topic: "t", error: "MESSAGE_TOO_LARGE", reason: "too large" })],
   });
 });
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
+import { messagesOf } from "../../../conf/problems.ts";
 import { openCase, SETTLED_MS, whileDown } from "./tail-case.ts";
 
 suite("files that come later", () => {
@@ -36,7 +37,7 @@ suite("files that come later", () => {
     const running = bed.start({ path: bed.path("[shop][sql server].log") });
     writeFileSync(bed.path("[shop][sql server].log"), "1\n");
     await bed.run(running, SETTLED_MS);
-    const [problem] = running.context.problems.list();
+    const [problem] = messagesOf(running.context.problems.list());
     assert.match(
       problem ?? "",
       /^Cannot find a file: .*write ".*\\\\\[shop\\\\\]\\\\\[sql server\\\\\]\.log"$/,

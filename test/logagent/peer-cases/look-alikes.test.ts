@@ -10,6 +10,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { test } from "node:test";
+import { messagesOf } from "../../../conf/problems.ts";
 import { SEARCH_MS } from "../../../logagent/source/context/scan-timing.ts";
 import { Origins } from "../../../logagent/source/copies/origins.ts";
 import { Relatives } from "../../../logagent/source/finding/relatives.ts";
@@ -90,7 +91,7 @@ for (const [name, make] of Object.entries(STRANGERS)) {
       await write(bed, "two");
     });
     assert.deepEqual(await finish(bed, running), ["one", "two"]);
-    assert.match(running.context.problems.list().join(), /or another program's log/);
+    assert.match(messagesOf(running.context.problems.list()).join(), /or another program's log/);
   });
 }
 

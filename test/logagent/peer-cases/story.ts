@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, renameSync } from "node:fs";
 import { dirname } from "node:path";
 import { isCompressedName, uncompressedPath } from "../../../base/generation-name.ts";
+import { messagesOf } from "../../../conf/problems.ts";
 import { SEARCH_MS } from "../../../logagent/source/context/scan-timing.ts";
 import type { Running, SourceBed } from "../../support/source-bed.ts";
 import { compress, kernelTick, losses, openCase, SETTLED_MS, whileDown } from "./tail-case.ts";
@@ -22,7 +23,9 @@ export class Story implements AsyncDisposable {
 
   /** The task's problems, without the folder of the logs. */
   get notes(): readonly string[] {
-    return this.#started.context.problems.list().map((note) => note.replaceAll(this.bed.path("/"), ""));
+    return messagesOf(this.#started.context.problems.list()).map((note) =>
+      note.replaceAll(this.bed.path("/"), ""),
+    );
   }
 
   async start(pattern: string): Promise<void> {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
+import { messagesOf } from "../../../conf/problems.ts";
 import { type Running, SourceBed } from "../../support/source-bed.ts";
 import { compress, kernelTick, losses, numbered, SETTLED_MS, text } from "./tail-case.ts";
 
@@ -25,7 +26,7 @@ async function rotateUnseen(bed: SourceBed): Promise<Running> {
   writeFileSync(bed.path("app.log"), text(numbered("app", 20, 10)));
   await bed.run(running, 2 * SETTLED_MS);
   assert.match(
-    running.context.problems.list().join(),
+    messagesOf(running.context.problems.list()).join(),
     /old\/app\.log\.1.*expected a path that "allow" names/,
   );
   return running;
@@ -65,7 +66,7 @@ suite("a generation that cannot be opened when it is found", () => {
     const after = bed.start({ path: bed.path("app.log") });
     await bed.run(after, 2 * SETTLED_MS);
     assert.match(
-      after.context.problems.list().join(),
+      messagesOf(after.context.problems.list()).join(),
       /Cannot read .*app.log.1.gz: expected a path that "allow" names/,
     );
     assert.deepEqual(losses(bed), []);

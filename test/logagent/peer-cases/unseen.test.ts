@@ -12,6 +12,7 @@ import {
 } from "node:fs";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { messagesOf } from "../../../conf/problems.ts";
 import { LINGER_MS } from "../../../logagent/source/held/rotation-times.ts";
 import { UNPACKED_MAX } from "../../../logagent/source/scanning/scanner.ts";
 import { real, watchFs } from "../../model/watched-fs.ts";
@@ -206,7 +207,9 @@ suite("generations that nobody saw at their path", () => {
     // As if its disk were full.
     Object.defineProperty(bed.checkpoints, "folder", { value: bed.path("full"), configurable: true });
     await bed.run(running, 2 * SETTLED_MS);
-    assert.ok(running.context.problems.list().some((problem) => problem.startsWith("Cannot unpack ")));
+    assert.ok(
+      messagesOf(running.context.problems.list()).some((problem) => problem.startsWith("Cannot unpack ")),
+    );
     await kernelTick();
     rotateTo(bed, NAMINGS["app.log.1"] as Names);
     Reflect.deleteProperty(bed.checkpoints, "folder");

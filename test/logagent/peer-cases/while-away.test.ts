@@ -9,6 +9,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { suite, test } from "node:test";
+import { messagesOf } from "../../../conf/problems.ts";
 import type { SourceBed } from "../../support/source-bed.ts";
 import {
   compress,
@@ -36,7 +37,7 @@ async function away(
     running = await whileDown(bed, running, during);
     await bed.run(running, 3 * SETTLED_MS);
   }
-  const problems = running.context.problems.list();
+  const problems = messagesOf(running.context.problems.list());
   await bed.stop(running);
   return problems;
 }

@@ -15,6 +15,7 @@ import type { Disk } from "../../../base/disk.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { nodeDisk } from "../../../base/node-disk.ts";
 import type { FileEntry } from "../../../conf/collect-config.ts";
+import { messagesOf } from "../../../conf/problems.ts";
 import { BEGINNINGS_FILE } from "../../../logagent/exactly-once-on-demand.ts";
 import { DeliveryError } from "../../../logagent/sink/destination.ts";
 import { eventually } from "../../support/process.ts";
@@ -22,7 +23,8 @@ import { type Agent, ExactlyOnceBed } from "./exactly-once-bed.ts";
 
 const fileOf = (bed: ExactlyOnceBed) => join(bed.folder, "data", "checkpoints", BEGINNINGS_FILE);
 const hasLogged = (bed: ExactlyOnceBed, message: RegExp) => bed.logged.some(({ msg }) => message.test(msg));
-const problemsOf = ({ supervisor }: Agent) => supervisor.statuses.flatMap(({ problems }) => problems).join();
+const problemsOf = ({ supervisor }: Agent) =>
+  supervisor.statuses.flatMap(({ problems }) => messagesOf(problems)).join();
 
 /** Resolves when the entry has begun, and waits for the brokers. */
 async function startCutOff(

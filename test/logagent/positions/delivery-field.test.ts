@@ -2,12 +2,10 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { agentConfigSchema } from "../../../conf/agent-config.ts";
 import { LIST_FIELDS } from "../../../conf/parse-collect-config.ts";
-import { adviceFor } from "../../../ctl/agents/advice.ts";
 import { checkConfig, checkKnownFields } from "../../../ctl/lists/check-config.ts";
 import { listRules, readLists } from "../../../logagent/config/entry-checks.ts";
 import type { TopicFacts } from "../../../logagent/doctor/judge/topics.ts";
 import { judgeTransactions } from "../../../logagent/doctor/judge/transactions.ts";
-import { missingRights } from "../../../logagent/sink/kafka/transactions/positions-topic.ts";
 import { explained } from "../../../logagent/sink/kafka/transactions/transaction-errors.ts";
 import { shownRules } from "../../../logagent/status/shown-rules.ts";
 
@@ -57,14 +55,6 @@ test("An entry of either mode is refused if its topic holds positions", () => {
     }
   }
   assert.deepEqual(checkConfig(OF_FILES, shownRules(listRules(named, { ip: "a" }))), []);
-});
-
-test("adviceFor() tells the rights of transactions from those of the lines", () => {
-  const names = { id: "a", positionsTopic: "p", timeoutMs: 1 };
-  const nextFor = (code: string) => adviceFor(explained(code, "Cannot commit", names)?.message ?? "").next;
-  assert.match(nextFor("TRANSACTIONAL_ID_AUTHORIZATION_FAILED"), /Write and Describe/);
-  assert.match(nextFor("COORDINATOR_NOT_AVAILABLE"), /replication\.factor/);
-  assert.match(adviceFor(missingRights("p").message).next, /exactly-once entries/);
 });
 
 test("explained() names the timeout of a fenced producer before another agent", () => {

@@ -11,6 +11,7 @@ import {
 import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import type { FileEntry } from "../../../conf/collect-config.ts";
+import { messagesOf } from "../../../conf/problems.ts";
 import { DeliveryError } from "../../../logagent/sink/destination.ts";
 import { eventually } from "../../../test/support/process.ts";
 import { type Agent, ExactlyOnceBed, IDENTITY } from "./exactly-once-bed.ts";
@@ -49,7 +50,7 @@ function fileKeys({ broker }: ExactlyOnceBed): readonly string[] {
 }
 
 function problemsOf({ supervisor }: Agent): string {
-  return supervisor.statuses.flatMap(({ problems }) => problems).join("\n");
+  return supervisor.statuses.flatMap(({ problems }) => messagesOf(problems)).join("\n");
 }
 
 suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
@@ -176,7 +177,7 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
     bed.broker.positions.clear();
     const agent = await shipSome(bed);
     assert.deepEqual(
-      agent.exactlyOnce.conditions.map(({ flag }) => flag),
+      agent.exactlyOnce.conditions.map(({ code }) => code),
       ["positions-vanished"],
     );
     await finish(bed, agent);

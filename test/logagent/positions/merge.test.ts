@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { copyFileSync, renameSync, rmSync, truncateSync, utimesSync } from "node:fs";
 import { suite, test } from "node:test";
+import { messagesOf } from "../../../conf/problems.ts";
 import { DeliveryError } from "../../../logagent/sink/destination.ts";
 import { eventually } from "../../../test/support/process.ts";
 import { compress } from "../peer-cases/tail-case.ts";
@@ -10,7 +11,7 @@ const PLAIN = { delivery: "at-least-once" } as const;
 
 function saying({ supervisor }: Agent, problem: RegExp): Promise<void> {
   return eventually(() =>
-    assert.match(supervisor.statuses.flatMap(({ problems }) => problems).join(), problem),
+    assert.match(supervisor.statuses.flatMap(({ problems }) => messagesOf(problems)).join(), problem),
   );
 }
 
@@ -151,7 +152,7 @@ suite("The merge of positions", { concurrency: true }, () => {
       bed.write(3, "idle.log");
       const agent = await bed.start(fields);
       await bed.arrived();
-      assert.equal(agent.exactlyOnce.conditions[0]?.flag, "positions-vanished");
+      assert.equal(agent.exactlyOnce.conditions[0]?.code, "positions-vanished");
       await eventually(() => assert.ok(!positions.has(stray)));
     });
   }

@@ -38,7 +38,7 @@ describe("BatchLedger", () => {
     left.add(file, spans, { first: 0, end: 2, lineOverheadBytes: 0 });
     right.add(file, spans, { first: 2, end: 3, lineOverheadBytes: 0 });
     left.acked();
-    right.rejected("too long");
+    right.rejected({ code: "MESSAGE_TOO_LARGE", message: "too long" });
     assert.deepEqual(file.settled, [
       { from: 0, to: 5, lines: 2 },
       { from: 5, to: 9, lines: 1, reason: "too long" },

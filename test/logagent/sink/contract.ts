@@ -207,7 +207,7 @@ export function sinkContract(name: string, newBed: () => Promise<ContractBed>): 
       await until(() => sink.topic(missing).kind === "waiting");
       const status = sink.topic(missing);
       assert.ok(status.kind === "waiting");
-      assert.match(status.reason, bed.missingReason);
+      assert.match(status.problem.message, bed.missingReason);
       assert.ok(Math.abs(status.sinceMs - Date.now()) < 60_000);
       assert.equal(sink.inFlightBytes, 0);
       await bed.createTopic(missing);

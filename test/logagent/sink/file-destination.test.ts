@@ -147,7 +147,7 @@ describe("FileDestination", () => {
     await assert.rejects(sink.flush({ signal: AbortSignal.timeout(300) }));
     const status = sink.topic("full");
     assert.ok(status.kind === "waiting");
-    assert.equal(status.reason, `Cannot write ${bed.folder}/full.log: no space left on device`);
+    assert.equal(status.problem.message, `Cannot write ${bed.folder}/full.log: no space left on device`);
     await bed.back();
     await sink.flush({ signal: AbortSignal.timeout(10_000) });
     assert.equal(await readFile(join(bed.folder, "full.log"), "utf8"), "one\ntwo\nthree\n");

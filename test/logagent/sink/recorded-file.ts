@@ -4,7 +4,7 @@ import { systemClock } from "../../../base/clock.ts";
 import { systemRandom } from "../../../base/random.ts";
 import type { LineSpans } from "../../../logagent/framing/types.ts";
 import type { SinkDeps } from "../../../logagent/sink/options.ts";
-import type { Delivery, ShippedFile } from "../../../logagent/sink/port.ts";
+import type { Delivery, Rejection, ShippedFile } from "../../../logagent/sink/port.ts";
 
 interface Settled {
   readonly from: number;
@@ -45,7 +45,7 @@ export class RecordedFile implements ShippedFile {
     this.#settle({ from, to, lines });
   }
 
-  rejected(from: number, to: number, lines: number, reason: string): void {
+  rejected(from: number, to: number, lines: number, { message: reason }: Rejection): void {
     this.#settle({ from, to, lines, reason });
   }
 

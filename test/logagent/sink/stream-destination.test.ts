@@ -79,7 +79,7 @@ describe("StreamDestination", () => {
     await assert.rejects(sink.flush({ signal: AbortSignal.timeout(300) }), { name: "TimeoutError" });
     const status = sink.topic("t");
     assert.ok(status.kind === "waiting");
-    assert.match(status.reason, /^Cannot write to standard output: /);
+    assert.match(status.problem.message, /^Cannot write to standard output: /);
     assert.equal(file.settledBytes, 0);
   });
 

@@ -2,10 +2,12 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { agentStatusSchema, STATUS_BYTES_MAX, STATUS_WORST_TASKS_MAX } from "../../../conf/agent-status.ts";
 import { LIST_FIELDS } from "../../../conf/parse-collect-config.ts";
+import { problem } from "../../../conf/problems.ts";
 import type { LossRecord } from "../../../logagent/checkpoint/loss.ts";
 import type { TopicStatus } from "../../../logagent/sink/port.ts";
 import { buildStatus, encodeStatus } from "../../../logagent/status/build-status.ts";
 import { unreadyReasons } from "../../../logagent/status/readiness.ts";
+import { waitingTopic } from "../../support/waiting-topic.ts";
 import { APPLIED, agentView, taskStatus } from "./task-status.ts";
 
 const LOSS: LossRecord = {
@@ -109,9 +111,7 @@ suite("buildStatus()", () => {
       agentView({
         tasks: () => names.map((topic) => taskStatus({ topic })),
         topic: (name) =>
-          name === "t29"
-            ? { kind: "waiting", reason: "no such topic", sinceMs: 1 }
-            : { kind: "ready", warnings: ["one replica"] },
+          name === "t29" ? waitingTopic("no such topic") : { kind: "ready", warnings: ["one replica"] },
       }),
     );
     assert.equal(status.flags[0], "topic-waiting:t29");
@@ -125,7 +125,16 @@ suite("buildStatus()", () => {
           taskStatus({ path: "/well" }),
           taskStatus({ path: "/behind", bytesBehind: 10 }),
           taskStatus({ path: "/far-behind", bytesBehind: 99 }),
-          taskStatus({ path: "/ill", problems: ["Cannot open /ill: permission denied"] }),
+          taskStatus({
+            path: "/ill",
+            problems: [
+              problem("file-permission-denied", {
+                action: "open",
+                path: "/ill",
+                reason: "permission denied",
+              }),
+            ],
+          }),
         ],
       }),
     );
@@ -159,13 +168,9 @@ suite("buildStatus()", () => {
   });
 
   test("gives a task the reason for which its topic waits", () => {
-    const waiting: TopicStatus = {
-      kind: "waiting",
-      reason: "Cannot deliver to topic t: no such topic",
-      sinceMs: 1,
-    };
+    const waiting: TopicStatus = waitingTopic("Cannot deliver to topic t: no such topic");
     const status = buildStatus(agentView({ tasks: () => [taskStatus()], topic: () => waiting }));
-    assert.deepEqual(status.worst[0]?.problems, [waiting.reason]);
+    assert.deepEqual(status.worst[0]?.problems, [waiting.problem.message]);
     assert.deepEqual(status.flags, ["topic-waiting:t"]);
   });
 
@@ -207,7 +212,7 @@ suite("encodeStatus()", () => {
         path: `/var/log/${long}${n}`,
         topic: `${"t".repeat(240)}${n}`,
         bytesBehind: n,
-        problems: [long, long, long, long],
+        problems: Array(4).fill(problem("scan-failed", { reason: long })),
       }),
     );
     const failed = { revision: 9, reason: `Cannot use collect config: ${long}` };
@@ -300,7 +305,7 @@ suite("unreadyReasons()", () => {
   });
 
   test("counts the sink as reachable while one topic of several takes lines", () => {
-    const waiting: TopicStatus = { kind: "waiting", reason: "no such topic", sinceMs: 1 };
+    const waiting: TopicStatus = waitingTopic("no such topic");
     const tasks = () => [taskStatus({ topic: "a" }), taskStatus({ topic: "b" })];
     const topic = (name: string): TopicStatus => (name === "a" ? waiting : { kind: "ready", warnings: [] });
     assert.deepEqual(unreadyReasons(agentView({ tasks, topic })), []);
@@ -312,7 +317,7 @@ suite("unreadyReasons()", () => {
   test("says that the sink is not reachable while nothing was sent to the other topics", () => {
     const tasks = () => ["asked", "quiet"].map((topic) => taskStatus({ topic }));
     const topic = (name: string): TopicStatus =>
-      name === "asked" ? { kind: "waiting", reason: "refused", sinceMs: 0 } : { kind: "unknown" };
+      name === "asked" ? waitingTopic("refused") : { kind: "unknown" };
     assert.deepEqual(unreadyReasons(agentView({ tasks, topic })), ["sink not reachable: refused"]);
     assert.deepEqual(unreadyReasons(agentView({ tasks, topic: () => ({ kind: "unknown" }) })), []);
   });

@@ -5,6 +5,7 @@ import type { AgentView } from "../../../logagent/status/agent-view.ts";
 import { type AppliedConfig, NO_CONFIG } from "../../../logagent/status/config-state.ts";
 import { hostMetricsText } from "../../../logagent/status/host-metrics.ts";
 import { NO_COUNTS } from "../../../logagent/task/task-counts.ts";
+import { waitingTopic } from "../../support/waiting-topic.ts";
 import { APPLIED, agentView, taskStatus } from "./task-status.ts";
 
 /** The series whose names match, without `logagent_`. */
@@ -50,7 +51,7 @@ suite("hostMetricsText()", () => {
     assert.deepEqual(
       seriesOf(/^(ready|flag|tasks)/, {
         tasks,
-        topic: () => ({ kind: "waiting", reason: "away", sinceMs: 0 }),
+        topic: () => waitingTopic("away"),
       }),
       ["ready 0", 'flag{flag="topic-waiting"} 1', "tasks 2", "tasks_with_problems 2"],
     );

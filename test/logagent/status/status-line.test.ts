@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { problem } from "../../../conf/problems.ts";
 import { statusLine } from "../../../logagent/status/status-line.ts";
+import { waitingTopic } from "../../support/waiting-topic.ts";
 import { APPLIED, agentView, taskStatus } from "./task-status.ts";
 
 test("statusLine() sums up the tasks", () => {
@@ -11,8 +13,13 @@ test("statusLine() sums up the tasks", () => {
 test("statusLine() names a sink that is away, a refused config, and the first problem of a task", () => {
   const view = agentView({
     config: () => ({ ...APPLIED, failed: { revision: 8, reason: "no topic" } }),
-    tasks: () => [taskStatus(), taskStatus({ problems: ["Cannot open a", "Cannot open b"] })],
-    topic: () => ({ kind: "waiting", reason: "no broker answers", sinceMs: 0 }),
+    tasks: () => [
+      taskStatus(),
+      taskStatus({
+        problems: ["Cannot open a", "Cannot open b"].map((reason) => problem("unclassified", { reason })),
+      }),
+    ],
+    topic: () => waitingTopic("no broker answers"),
   });
   assert.deepEqual(statusLine(view).split("; ").slice(1), [
     "sink not reachable: no broker answers",

@@ -8,6 +8,7 @@ import { nodeDisk } from "../../../base/node-disk.ts";
 import { systemRandom as random } from "../../../base/random.ts";
 import type { SyslogEntry } from "../../../conf/collect-config.ts";
 import { parseEntry } from "../../../conf/parse-entry.ts";
+import { messagesOf } from "../../../conf/problems.ts";
 import { CheckpointStore } from "../../../logagent/checkpoint/checkpoint-store.ts";
 import { ChunkPool } from "../../../logagent/source/shared/chunk-pool.ts";
 import { ScanQueue } from "../../../logagent/source/shared/scan-queue.ts";
@@ -160,7 +161,7 @@ export class SyslogBed implements AsyncDisposable {
   }
 
   problem(pattern: RegExp): Promise<void> {
-    return eventually(() => assert.match(this.status.problems.join("\n"), pattern), SLOW);
+    return eventually(() => assert.match(messagesOf(this.status.problems).join("\n"), pattern), SLOW);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
+import { messagesOf } from "../../../conf/problems.ts";
 import { eventually } from "../../support/process.ts";
 import { asLines, numbered, SLOW, SyslogBed } from "./syslog-bed.ts";
 
@@ -165,7 +166,7 @@ test("a stop reads what a sender still writes, also into a full buffer, and the 
   await eventually(
     () =>
       assert.deepEqual(
-        bed.status.problems.filter((one) => /buffer/.test(one)),
+        messagesOf(bed.status.problems).filter((one) => /buffer/.test(one)),
         [],
       ),
     SLOW,

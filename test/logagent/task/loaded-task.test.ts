@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pino } from "pino";
 import { type Entry, entrySchema } from "../../../conf/collect-config.ts";
+import { messagesOf } from "../../../conf/problems.ts";
 import { idleStatus, startLoadedTask } from "../../../logagent/task/loaded-task.ts";
 import type { TailTask } from "../../../logagent/task/types.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
@@ -49,7 +50,9 @@ suite("startLoadedTask()", () => {
   test("tries a start again that has failed", async () => {
     const { task, events, clock, load } = loading({ failures: 2 });
     load();
-    await eventually(() => assert.deepEqual(task.status.problems, ["Cannot start the task: a bug"]));
+    await eventually(() =>
+      assert.deepEqual(messagesOf(task.status.problems), ["Cannot start the task: a bug"]),
+    );
     await eventually(() => {
       clock.advance(30_000);
       assert.deepEqual([events, task.status.state, task.status.problems], [["start"], "running", []]);
@@ -60,7 +63,9 @@ suite("startLoadedTask()", () => {
   test("shows why the code can't be loaded", async () => {
     const { task, fail } = loading();
     fail(new Error("no such file"));
-    await eventually(() => assert.deepEqual(task.status.problems, ["Cannot start the task: no such file"]));
+    await eventually(() =>
+      assert.deepEqual(messagesOf(task.status.problems), ["Cannot start the task: no such file"]),
+    );
     await task.stop(STOP);
   });
 });

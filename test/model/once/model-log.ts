@@ -2,6 +2,7 @@ import type { Random } from "../../../base/random.ts";
 import { untilAborted } from "../../../base/until-aborted.ts";
 import type { TopicStatus } from "../../../logagent/sink/port.ts";
 import type { Position } from "../../../logagent/sink/transactional-port.ts";
+import { waitingTopic } from "../../support/waiting-topic.ts";
 import type { Parcel, SteeredSink } from "../model-sink.ts";
 import type { Lines, ModelProducer, Transaction } from "./model-producer.ts";
 
@@ -114,7 +115,7 @@ export class ModelLog<Judge extends LogJudge = LogJudge> implements SteeredSink 
 
   topic(name: string): TopicStatus {
     if (this.#door === undefined) return { kind: "ready", warnings: [] };
-    return { kind: "waiting", reason: `Cannot deliver to topic ${name}: the brokers are away`, sinceMs: 0 };
+    return waitingTopic(`Cannot deliver to topic ${name}: the brokers are away`);
   }
 
   #advance(cut: { readonly count: number; readonly isTrial: boolean }): void {

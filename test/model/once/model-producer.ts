@@ -114,7 +114,8 @@ export class ModelProducer implements TransactionalSink {
     this.parcels = this.parcels.filter((parcel) => !parcels.includes(parcel));
     for (const changes of staged) changes.committed();
     for (const { file, from, to, lines, isRefused } of parcels) {
-      if (isRefused) file.rejected(from, to, lines, "the line is too large");
+      if (isRefused)
+        file.rejected(from, to, lines, { code: "MESSAGE_TOO_LARGE", message: "the line is too large" });
       else file.acked(from, to, lines);
     }
   }

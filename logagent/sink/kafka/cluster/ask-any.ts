@@ -81,5 +81,6 @@ function summary(failures: readonly Failure[], name: string): DeliveryError {
   return new DeliveryError(first.code, `${what} of ${name}: ${why}`, {
     remedy: first.remedy === "wait" ? "wait" : "again",
     isTopicStale: true,
+    problemCode: first.problemCode,
   });
 }

@@ -84,7 +84,7 @@ export class Coordinator {
         throw new DeliveryError(
           "UNSUPPORTED_VERSION",
           `${broker.name} has no transactions, because it lacks the request ${lacking.name}: turn them on there, or use delivery: at-least-once`,
-          { remedy: "wait" },
+          { remedy: "wait", problemCode: "transaction-failed" },
         );
       const { errorCode, ...address } = await connection.request(FIND_COORDINATOR, id);
       if (errorCode === CODES.NONE) return hostPortText(address);

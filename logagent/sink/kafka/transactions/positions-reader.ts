@@ -79,6 +79,7 @@ export class PositionsReader {
     } catch (cause) {
       throw new DeliveryError(errorCode(cause) ?? "EKAFKABATCH", `${this.#what}: ${errorMessage(cause)}`, {
         remedy: "wait",
+        problemCode: "positions-topic-unusable",
         cause,
       });
     }

@@ -77,7 +77,7 @@ export function missingRights(topic: string): DeliveryError {
   return new DeliveryError(
     "TOPIC_AUTHORIZATION_FAILED",
     `Cannot use the positions topic ${topic}: TOPIC_AUTHORIZATION_FAILED (grant this agent Read, Write and DescribeConfigs on it)`,
-    { remedy: "wait" },
+    { remedy: "wait", problemCode: "positions-topic-unusable" },
   );
 }
 
@@ -100,6 +100,7 @@ async function create(parts: PositionsTopicParts): Promise<void> {
       `The positions topic ${topic} does not exist. ${why}. Create it: ${cure}`,
       {
         remedy: "wait",
+        problemCode: "positions-topic-unusable",
         cause,
       },
     );

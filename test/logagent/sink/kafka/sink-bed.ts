@@ -73,7 +73,7 @@ export class SinkBed implements AsyncDisposable {
     let status = this.sink.topic(this.topic);
     for (let i = 0; i < 750; i++) {
       status = this.sink.topic(this.topic);
-      if (status.kind === "waiting" && pattern.test(status.reason)) return;
+      if (status.kind === "waiting" && pattern.test(status.problem.message)) return;
       await sleep(20);
     }
     assert.fail(`topic ${this.topic} is ${JSON.stringify(status)} after 15 s, expected ${pattern}`);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import type { TopicStatus } from "../../../../logagent/sink/port.ts";
 import { ProducerLost } from "../../../../logagent/sink/transaction-log.ts";
 import { SETBACKS_IN_A_ROW } from "../../../../logagent/sink/transactions/setbacks.ts";
 import { LAST_ABORT_MS } from "../../../../logagent/sink/transactions/transaction-sink.ts";
@@ -22,7 +23,7 @@ describe("TransactionSink.open()", () => {
     await bed.clock.advance(5_000);
     assert.partialDeepStrictEqual(sink.state, {
       kind: "opening",
-      trouble: { code: "TRANSACTIONAL_ID_AUTHORIZATION_FAILED" },
+      trouble: { problem: { code: "transactional-id-not-authorized" } },
     });
     bed.broker.hooks = {};
     await bed.clock.advance(30_000);
@@ -112,7 +113,7 @@ describe("A TransactionSink that loses its producer", () => {
 
 describe("A TransactionSink with one setback after another", () => {
   const limits = { lingerMs: LINGER_MS, bytes: 64 * 1024, timeoutMs: 5_000 };
-  const reasonOf = (status: { readonly kind: string; readonly reason?: string }) => status.reason ?? "";
+  const reasonOf = (status: TopicStatus) => (status.kind === "waiting" ? status.problem.message : "");
 
   it("has its lines read again for smaller transactions, when a parcel is too large for the line", async () => {
     const bed = new Bed();

@@ -1,0 +1,11 @@
+import { problem } from "../../conf/problems.ts";
+import type { TopicStatus } from "../../logagent/sink/port.ts";
+
+/** The status of a topic that accepts no records, with this message. */
+export function waitingTopic(reason: string): Extract<TopicStatus, { kind: "waiting" }> {
+  return {
+    kind: "waiting",
+    problem: problem("sink-failed", { topic: undefined, error: undefined, reason }),
+    sinceMs: 0,
+  };
+}
