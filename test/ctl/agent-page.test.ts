@@ -64,7 +64,7 @@ suite("logctl agents AGENT", () => {
         "",
         "notes:",
         "  topic-one-replica:t",
-        "    → give the topic more replicas, if its lines must outlive a broker",
+        "    → give the topic more replicas if its lines must survive the loss of a broker",
         "",
         "tasks of revision 7:",
         "┌───────┬────────┬───────┬─────────┬────────┬────────────────┐",

@@ -139,7 +139,7 @@ suite("hostTopic()", { concurrency: true }, () => {
   test("names a broker that is away, and links no list for that", async () => {
     await using viewer = host("db");
     await viewer.until(({ findings, tasks }) => {
-      assert.match(findings[0]?.next ?? "", /whether the brokers run/);
+      assert.match(findings[0]?.next ?? "", /that the brokers run/);
       assert.deepEqual([findings[0]?.lists, tasks[0]?.state], [[], "cannot deliver"]);
     });
   });

@@ -219,7 +219,9 @@ suite("RemoteConfig", () => {
       await clock.advance(0);
       assert.deepEqual(applied, [["/a"]]);
       assert.equal(remote.state.applied?.revision, 5);
-      assert.deepEqual(remote.state.failed, {
+      const { mistakesDigest, ...failed } = remote.state.failed ?? assert.fail();
+      assert.match(mistakesDigest ?? "", /^[0-9a-f]{16}$/);
+      assert.deepEqual(failed, {
         revision: 6,
         reason: "Cannot use collect config: not JSON at line 1, column 1: found nonsense, expected a value",
         digest: digestOfOwn("nonsense"),
