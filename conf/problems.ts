@@ -584,6 +584,13 @@ const SYSLOG = {
       `Cannot hold more than ${limit} connections: silent ones are closed, and new ones may be refused. Spread the senders over more ports`,
     advice: "spread the senders over more ports or more agents",
   },
+  "syslog-wrong-count": {
+    severity: "warning",
+    summary: "A sender's octet count did not match its message in the last ten minutes. No text is lost.",
+    message: ({ peer }: { peer: string }) =>
+      `${peer} sends wrong octet counts, so some of its messages may be split or joined`,
+    advice: "make the sender count bytes instead of characters, or end its messages with a newline instead",
+  },
   "syslog-dropped-by-agent": {
     severity: "error",
     summary: "Datagrams were dropped because the disk buffer was full.",

@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import { invariant } from "../../../base/invariant.ts";
 import { LogLimits } from "../../../base/log-limits.ts";
+import { problem } from "../../../conf/problems.ts";
 import { StreamFramer } from "../wire/stream-framer.ts";
 import { type Intake, peerOf } from "./intake.ts";
 
@@ -12,6 +13,8 @@ const UNFINISHED_MS_MAX = 30_000;
 const LEAVING_MS = 500;
 /** Senders that speak TLS to a plain port are logged once in this time. */
 const TLS_LOG_MS = 60_000;
+/** A wrong octet count is shown as a problem for this long after the last one. */
+const WRONG_COUNT_SHOWN_MS = 600_000;
 
 interface Connection {
   readonly socket: Socket;
@@ -32,6 +35,7 @@ export class Connections {
   readonly #waiting = new Set<Connection>();
   #unfinishedBytes = 0;
   #readAtMs = 0;
+  #sinceWrongCountMs = Number.POSITIVE_INFINITY;
 
   constructor(intake: Intake) {
     this.#intake = intake;
@@ -40,9 +44,10 @@ export class Connections {
 
   add(socket: Socket): void {
     const peer = peerOf(socket.remoteAddress, socket.remotePort);
-    const framer = new StreamFramer((bytes, isRest) =>
-      this.#intake.add(bytes, { peer, atMs: this.#readAtMs, isRest }),
-    );
+    const framer = new StreamFramer({
+      onMessage: (bytes, isRest) => this.#intake.add(bytes, { peer, atMs: this.#readAtMs, isRest }),
+      onWrongCount: () => this.#reportWrongCount(peer.address),
+    });
     const connection: Connection = { socket, framer, silentMs: 0, isLeaving: false, hasSpoken: false };
     this.#all.add(connection);
     socket.on("data", (chunk: Buffer) => this.#read(connection, chunk));
@@ -62,6 +67,8 @@ export class Connections {
   }
 
   tick(elapsedMs: number): void {
+    this.#sinceWrongCountMs += elapsedMs;
+    if (this.#sinceWrongCountMs >= WRONG_COUNT_SHOWN_MS) this.#intake.problems.clear("wrong count");
     for (const connection of this.#all) {
       if (this.#waiting.has(connection)) continue;
       // The time before the first tick does not count: the tick may come right after a read.
@@ -107,6 +114,13 @@ export class Connections {
     if (room === "plenty") return;
     if (room !== "little" && this.#waiting.size < this.#all.size) this.#holdAll();
     this.#hold(connection);
+  }
+
+  /** The problem names the first such sender, so that several of them do not flood the log. */
+  #reportWrongCount(peer: string): void {
+    if (this.#sinceWrongCountMs >= WRONG_COUNT_SHOWN_MS)
+      this.#intake.problems.set("wrong count", problem("syslog-wrong-count", { peer }));
+    this.#sinceWrongCountMs = 0;
   }
 
   /** Its handshake would become records, and it would wait for an answer for ever. */

@@ -1,44 +1,64 @@
+import {
+  type Boundary,
+  bestCount,
+  CR,
+  hasCountedFrame,
+  hasPri,
+  isTrailer,
+  LF,
+  mayBeginFrame,
+  NUL,
+  nextBoundary,
+  PRI_BYTES_MAX,
+  pastTrailers,
+} from "./frame-boundary.ts";
+
 /** A longer message is passed on in pieces of this size. */
 export const SYSLOG_MESSAGE_BYTES_MAX = 1024 * 1024;
 
-const LF = 0x0a;
-const CR = 0x0d;
-const NUL = 0;
 const EMPTY: Buffer = Buffer.alloc(0);
 /** `999999999 <191>` */
 const COUNT_BYTES_MAX = 15;
 const COUNT = /^([1-9]\d{0,8}) /;
 const COUNT_AND_PRI = /^([1-9]\d{0,8}) <\d{1,3}>/;
 const MAY_BECOME_COUNT = /^[1-9]\d{0,8}(?: (?:<\d{0,3})?)?$/;
-const PRI = /^<\d{1,3}>/;
-const PRI_BYTES_MAX = 5;
+const MAY_BECOME_PRI = /^<\d{0,3}$/;
 
-/** `bytes` are valid during the call only. `isRest`: they go on where the piece before has ended. */
-export type OnMessage = (bytes: Buffer, isRest: boolean) => void;
+export interface FramerEvents {
+  /** `bytes` are valid during the call only. `isRest`: they go on where the piece before has ended. */
+  onMessage(bytes: Buffer, isRest: boolean): void;
+  /** A counted message did not end where its count says. */
+  onWrongCount(): void;
+}
 
 /**
  * Finds the messages of one connection (RFC 6587). No byte is dropped but the framing itself.
  *
- * - A number is a count only if a PRI follows it, or if the message before it was counted too. After a message with a PRI and
- *   without a count, no number is a count.
+ * - A number is a count only if a PRI follows it, or if the sender has counted before. If the first message with a PRI
+ *   has no count, no number is a count.
  * - A connection ends its messages with LF or with NUL. The other of the two is text, unless a PRI follows it.
+ * - If no frame begins where a count ends, the count was wrong. Messages then end at the next count and PRI, until a count fits again.
  */
 export class StreamFramer {
-  readonly #onMessage: OnMessage;
+  readonly #events: FramerEvents;
   readonly #bytesMax: number;
-  #method: "unknown" | "counts" | "trailers" = "unknown";
+  #method: "unknown" | "counts" | "trailers" | "resync" = "unknown";
   #trailer: typeof LF | typeof NUL = LF;
   #isNew = true;
   /** Of a counted message, the bytes that are not passed on yet. */
   #countLeft = 0;
+  /** The count itself stays among the held bytes until its message is passed on, because it may turn out to be text. */
+  #countBytes = 0;
+  /** While resynchronizing: the first boundary in the held bytes, whose count is not known until the second one arrives. */
+  #boundary: Boundary | undefined;
   #isRest = false;
   #room = EMPTY;
   #heldBytes = 0;
-  /** So many of the held bytes hold no trailer. */
+  /** So many of the held bytes hold no trailer, or no further boundary. */
   #searchedBytes = 0;
 
-  constructor(onMessage: OnMessage, bytesMax: number = SYSLOG_MESSAGE_BYTES_MAX) {
-    this.#onMessage = onMessage;
+  constructor(events: FramerEvents, bytesMax: number = SYSLOG_MESSAGE_BYTES_MAX) {
+    this.#events = events;
     this.#bytesMax = bytesMax;
   }
 
@@ -52,13 +72,7 @@ export class StreamFramer {
     const bytes = this.#heldBytes === 0 ? chunk : this.#append(chunk);
     if (this.#isNew && endsWithNul(bytes)) this.#trailer = NUL;
     this.#isNew = false;
-    const hasBoth = bytes.includes(this.#trailer === NUL ? LF : NUL, this.#searchedBytes);
-    let at = 0;
-    while (at < bytes.length) {
-      const next = this.#countLeft > 0 ? this.#inCounted(bytes, at) : this.#inUncounted(bytes, at, hasBoth);
-      if (next === at) break;
-      at = next;
-    }
+    const at = this.#frame(bytes, { isAll: false });
     if (at === 0 && bytes !== chunk) return;
     this.#forget();
     if (at < bytes.length) this.#append(bytes.subarray(at));
@@ -66,50 +80,126 @@ export class StreamFramer {
 
   /** Passes on what there is of an unfinished message: at the close, or when it can't be held any longer. */
   flush(): void {
-    const held = this.#room.subarray(0, this.#heldBytes);
+    let held = this.#room.subarray(0, this.#heldBytes);
     if (held.length === 0) return;
+    // The sender may have counted more than it sent, and gone on with further messages.
+    if (this.#countLeft > 0 && hasCountedFrame(held, this.#countBytes, this.#countBytes))
+      this.#distrustCounts();
+    if (this.#method === "resync") held = held.subarray(this.#frame(held, { isAll: true }));
     this.#forget();
     this.#searchedBytes = 0;
+    if (held.length === 0) return;
     const isCounted = this.#countLeft > 0;
-    if (isCounted) this.#countLeft -= held.length;
+    if (isCounted) {
+      this.#countLeft -= held.length - this.#countBytes;
+      if (hasPri(held, this.#countBytes)) held = held.subarray(this.#countBytes);
+      this.#countBytes = 0;
+    }
     this.#pass(isCounted ? held : withoutTrailer(held), { goesOn: isCounted || held.at(-1) !== NUL });
   }
 
-  /** Returns where it has got to. */
-  #inCounted(bytes: Buffer, at: number): number {
-    const length = Math.min(this.#countLeft, this.#bytesMax);
-    if (bytes.length - at < length) return at;
-    this.#countLeft -= length;
-    const piece = bytes.subarray(at, at + length);
-    const goesOn = this.#countLeft > 0;
-    this.#pass(goesOn ? piece : withoutTrailer(piece), { goesOn });
-    return at + length;
+  /** Passes on every complete message, and returns where the rest begins. `isAll`: no more bytes are waited for. */
+  #frame(bytes: Buffer, options: { readonly isAll: boolean }): number {
+    const hasBoth = bytes.includes(this.#trailer === NUL ? LF : NUL, this.#searchedBytes);
+    let at = 0;
+    while (at < bytes.length) {
+      let next: number | undefined;
+      if (this.#method === "resync") next = this.#resync(bytes, at, options);
+      else next = this.#countLeft > 0 ? this.#inCounted(bytes, at) : this.#inUncounted(bytes, at, hasBoth);
+      if (next === undefined) break;
+      at = next;
+    }
+    return at;
   }
 
-  #inUncounted(bytes: Buffer, at: number, hasBoth: boolean): number {
+  /** This and the next three methods return where to go on, or undefined if they need more bytes. */
+  #inCounted(bytes: Buffer, at: number): number | undefined {
+    const from = at + this.#countBytes;
+    const end = from + Math.min(this.#countLeft, this.#bytesMax);
+    if (end > bytes.length) return undefined;
+    const goesOn = this.#countLeft > end - from;
+    if (!goesOn && !mayBeginFrame(bytes, end)) {
+      this.#distrustCounts();
+      return at;
+    }
+    this.#countLeft -= end - from;
+    this.#countBytes = 0;
+    const piece = bytes.subarray(from, end);
+    this.#pass(goesOn ? piece : withoutTrailer(piece), { goesOn });
+    return end;
+  }
+
+  /** Passes on the bytes up to the next boundary. */
+  #resync(bytes: Buffer, at: number, { isAll }: { readonly isAll: boolean }): number | undefined {
+    const held = bytes.subarray(at);
+    if (hasPri(held, 0)) this.#isRest = false;
+    const boundary = this.#boundary ?? this.#search(held, 0);
+    if ((boundary?.end ?? held.length) > this.#bytesMax) {
+      this.#searchedBytes = 0;
+      this.#pass(held.subarray(0, this.#bytesMax), { goesOn: true });
+      return at + this.#bytesMax;
+    }
+    if (boundary === undefined) return undefined;
+    if (boundary.end === boundary.next) {
+      this.#method = "counts";
+      this.#pass(withoutTrailer(held.subarray(0, boundary.end)), { goesOn: false });
+      return at + boundary.next;
+    }
+    const mustDecide = isAll || held.length - boundary.next > this.#bytesMax;
+    const following =
+      this.#search(held, boundary.next) ?? (mustDecide ? { end: held.length, next: held.length } : undefined);
+    this.#boundary = following === undefined ? boundary : undefined;
+    if (following === undefined) return undefined;
+    this.#searchedBytes = 0;
+    const best = bestCount(held, boundary, following);
+    // Digits alone are the end of the message before only if the rest of them is the exact count.
+    const textEnd = boundary.end === 0 && best.missBytes > 0 ? 0 : best.at;
+    if (!hasPri(held, 0)) this.#isRest = true;
+    this.#pass(withoutTrailer(held.subarray(0, textEnd)), { goesOn: false });
+    const end = boundary.next + best.count;
+    if (end <= following.end && pastTrailers(held, end) >= following.end) {
+      this.#method = "counts";
+      this.#countLeft = best.count;
+    }
+    return at + boundary.next;
+  }
+
+  #inUncounted(bytes: Buffer, at: number, hasBoth: boolean): number | undefined {
     const first = bytes[at] as number;
     if (this.#searchedBytes === 0) {
       // A sender without trailers has fallen silent, and begins its next message.
       if (this.#isRest && hasPri(bytes, at)) this.#isRest = false;
-      if (!this.#isRest && (first === LF || first === NUL || first === CR)) return at + 1;
+      if (!this.#isRest && isTrailer(first)) return at + 1;
       if (!this.#isRest && this.#method !== "trailers" && first >= 0x31 && first <= 0x39) {
         const head = bytes.toString("latin1", at, at + COUNT_BYTES_MAX);
         const count = (this.#method === "counts" ? COUNT : COUNT_AND_PRI).exec(head)?.[1];
         if (count !== undefined) {
           this.#method = "counts";
           this.#countLeft = Number(count);
-          return at + count.length + 1;
+          this.#countBytes = count.length + 1;
+          return at;
         }
-        if (MAY_BECOME_COUNT.test(head)) return at;
+        if (MAY_BECOME_COUNT.test(head)) return undefined;
+      }
+      if (!this.#isRest && this.#method === "counts" && !hasPri(bytes, at)) {
+        if (MAY_BECOME_PRI.test(bytes.toString("latin1", at, at + PRI_BYTES_MAX))) return undefined;
+        this.#isRest = true;
+        this.#distrustCounts();
+        return at;
       }
     }
     return this.#toTrailer(bytes, at, hasBoth);
   }
 
-  #toTrailer(bytes: Buffer, at: number, hasBoth: boolean): number {
+  #toTrailer(bytes: Buffer, at: number, hasBoth: boolean): number | undefined {
     const from = at + this.#searchedBytes;
     const end = hasBoth ? this.#eitherTrailer(bytes, from) : bytes.indexOf(this.#trailer, from);
     this.#searchedBytes = 0;
+    // The count before may have been too large by exactly the count of this message.
+    if (this.#method === "counts" && hasCountedFrame(end === -1 ? bytes : bytes.subarray(0, end), at, from)) {
+      this.#distrustCounts();
+      return at;
+    }
     if ((end === -1 ? bytes.length : end) - at > this.#bytesMax) {
       this.#pass(bytes.subarray(at, at + this.#bytesMax), { goesOn: true });
       return at + this.#bytesMax;
@@ -117,11 +207,26 @@ export class StreamFramer {
     if (end === -1) {
       // The last bytes may be a trailer and the beginning of a PRI.
       this.#searchedBytes = Math.max(0, bytes.length - at - PRI_BYTES_MAX);
-      return at;
+      return undefined;
     }
-    if (this.#method !== "trailers") this.#method = hasPri(bytes, at) ? "trailers" : "unknown";
+    if (this.#method === "unknown" && hasPri(bytes, at)) this.#method = "trailers";
     this.#pass(withoutTrailer(bytes.subarray(at, end + 1)), { goesOn: false });
     return end + 1;
+  }
+
+  /** The boundary after the message at `start`. Each byte is searched once, however it arrives. */
+  #search(held: Buffer, start: number): Boundary | undefined {
+    const boundary = nextBoundary(held, start, Math.max(start, this.#searchedBytes));
+    // The last bytes may be the beginning of a PRI.
+    this.#searchedBytes = boundary === undefined ? Math.max(0, held.length - PRI_BYTES_MAX) : 0;
+    return boundary;
+  }
+
+  #distrustCounts(): void {
+    this.#method = "resync";
+    this.#countLeft = 0;
+    this.#countBytes = 0;
+    this.#events.onWrongCount();
   }
 
   #eitherTrailer(bytes: Buffer, from: number): number {
@@ -136,7 +241,7 @@ export class StreamFramer {
   }
 
   #pass(bytes: Buffer, { goesOn }: { readonly goesOn: boolean }): void {
-    if (bytes.length > 0) this.#onMessage(bytes, this.#isRest);
+    if (bytes.length > 0) this.#events.onMessage(bytes, this.#isRest);
     this.#isRest = goesOn;
   }
 
@@ -173,8 +278,4 @@ function endsWithNul(bytes: Buffer): boolean {
   const nul = bytes.indexOf(NUL);
   const isEnd = nul > 0 && (nul === bytes.length - 1 || hasPri(bytes, nul + 1));
   return isEnd && hasPri(bytes, 0);
-}
-
-function hasPri(bytes: Buffer, at: number): boolean {
-  return bytes[at] === 0x3c && PRI.test(bytes.toString("latin1", at, at + PRI_BYTES_MAX));
 }

@@ -289,3 +289,14 @@ test("a buffer of a removed entry that can't be listed is a problem, and is ship
   bed.areFoldersLocked = false;
   await bed.arrived(["<13>a"]);
 });
+
+test("a wrong octet count is a problem that names the sender, and the later messages are records", async () => {
+  await using bed = await SyslogBed.open();
+  await bed.apply(bed.entry("tcp"));
+  (await bed.connect()).end("9 <14>first8 <14>too long7 <14>one7 <14>two");
+  await eventually(() => assert.deepEqual(bed.sink.lines().slice(-2), ["<14>one", "<14>two"]), SLOW);
+  assert.deepEqual(
+    bed.status.problems.map(({ code, params }) => [code, params]),
+    [["syslog-wrong-count", { peer: "127.0.0.1" }]],
+  );
+});

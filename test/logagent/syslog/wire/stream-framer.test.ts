@@ -1,12 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import fc from "fast-check";
 import { StreamFramer } from "../../../../logagent/syslog/wire/stream-framer.ts";
+
+const WRONG_COUNT = "wrong count";
 
 /** A rest begins with `+`. */
 function framed(chunks: readonly string[], bytesMax?: number): string[] {
   const messages: string[] = [];
   const framer = new StreamFramer(
-    (bytes, isRest) => messages.push((isRest ? "+" : "") + bytes.toString("latin1")),
+    {
+      onMessage: (bytes, isRest) => messages.push((isRest ? "+" : "") + bytes.toString("latin1")),
+      onWrongCount: () => messages.push(WRONG_COUNT),
+    },
     bytesMax,
   );
   for (const chunk of chunks) framer.push(Buffer.from(chunk, "latin1"));
@@ -76,7 +82,10 @@ test("StreamFramer keeps a stack trace whole that is the first message of a send
 
 test("StreamFramer.flush() frees the memory, and the connection goes on in step", () => {
   const messages: string[] = [];
-  const framer = new StreamFramer((bytes, isRest) => messages.push(`${isRest} ${bytes}`));
+  const framer = new StreamFramer({
+    onMessage: (bytes, isRest) => messages.push(`${isRest} ${bytes}`),
+    onWrongCount: assert.fail,
+  });
   for (const chunk of ["8 <1>a", "bcde4 <2>b<3>c", "d\n<4>e", "<5>f"]) {
     framer.push(Buffer.from(chunk));
     framer.flush();
@@ -91,4 +100,96 @@ test("StreamFramer.flush() frees the memory, and the connection goes on in step"
     "false <4>e",
     "false <5>f",
   ]);
+});
+
+const counted = (message: string, error = 0) => `${message.length + error} ${message}`;
+const LATER = ["<14>later 1.", "<14>on port 22", "<14>two\nlines", "<14>later 4."];
+
+/** The stream in one read, one read for each frame, and split in two at every byte. */
+function readsOf(frames: readonly string[]): string[][] {
+  const stream = frames.join("");
+  return [
+    [...frames],
+    [...stream],
+    ...[...stream].map((_, at) => [stream.slice(0, at + 1), stream.slice(at + 1)]),
+  ];
+}
+
+/** Joins each rest to its message. */
+function joined(messages: readonly string[]): string[] {
+  return messages
+    .filter((message) => message !== WRONG_COUNT)
+    .join("|")
+    .replaceAll("|+", "")
+    .split("|");
+}
+
+for (const damaged of ["<14>cafe creme sold", "<14>sold 12 of them", "<14>it ends with 1024"]) {
+  test(`StreamFramer recovers every message after a count that is too small for "${damaged}"`, () => {
+    for (let missing = 1; missing < damaged.length - 4; missing++) {
+      const frames = [counted("<14>first"), counted(damaged, -missing), ...LATER.map((one) => counted(one))];
+      for (const reads of readsOf(frames)) {
+        const messages = framed(reads);
+        assert.deepEqual(messages.slice(-2), LATER.slice(-2), JSON.stringify(reads));
+        if (reads.length === frames.length && !/^\d+ /.test(damaged.slice(-missing))) {
+          assert.ok(messages.includes(WRONG_COUNT));
+          assert.deepEqual(joined(messages), ["<14>first", damaged, ...LATER], JSON.stringify(reads));
+        }
+      }
+    }
+  });
+}
+
+test("StreamFramer splits the messages that a count that is too large has swallowed", () => {
+  for (const extra of [5, 20, 1_234]) {
+    const frames = [counted("<14>truncated", extra), ...LATER.map((one) => counted(one))];
+    assert.deepEqual(framed(frames), [WRONG_COUNT, "<14>truncated", ...LATER], `${extra}`);
+  }
+});
+
+test("StreamFramer keeps the messages of a sender apart that is always wrong", () => {
+  const sent = Array.from({ length: 20 }, (_, index) => `<14>message ${index} ends here`);
+  for (const error of [-7, -1, 1, 3]) {
+    const messages = joined(framed(sent.map((one) => counted(one, error))));
+    assert.deepEqual(messages.slice(-18), sent.slice(2), `${error}`);
+  }
+});
+
+test("StreamFramer trusts counts again after one fits, and does not wait for the next message", () => {
+  const messages: string[] = [];
+  const framer = new StreamFramer({
+    onMessage: (bytes) => messages.push(`${bytes}`),
+    onWrongCount: () => undefined,
+  });
+  const quoting = "<14>it has sent 9 <14>forged";
+  for (const frame of [counted("<14>short", -2), counted("<14>a"), counted("<14>b"), counted(quoting)])
+    framer.push(Buffer.from(frame));
+  assert.deepEqual(messages.slice(-3), ["<14>a", "<14>b", quoting]);
+});
+
+test("StreamFramer loses no text and holds a bounded amount, whatever the counts, reads and flushes", () => {
+  const piece = fc.oneof(
+    fc.constantFrom("<1>", "<14>", " ", "\n", "\0", "a", "bc", "<"),
+    fc.nat(40).map(String),
+    fc.nat(30).map((count) => `${count} <1>`),
+  );
+  const reads = fc.array(fc.tuple(fc.array(piece, { maxLength: 6 }), fc.nat(9)), { maxLength: 30 });
+  const text = (bytes: string) => bytes.replace(/[\d \n\0]/g, "");
+  fc.assert(
+    fc.property(reads, (chunks) => {
+      let passed = "";
+      const framer = new StreamFramer(
+        { onMessage: (bytes) => (passed += bytes), onWrongCount: () => undefined },
+        24,
+      );
+      for (const [pieces, flush] of chunks) {
+        framer.push(Buffer.from(pieces.join("")));
+        assert.ok(framer.memoryBytes <= 256, `${framer.memoryBytes}`);
+        if (flush === 0) framer.flush();
+      }
+      framer.flush();
+      assert.equal(text(passed), text(chunks.flatMap(([pieces]) => pieces).join("")));
+    }),
+    { numRuns: 3_000 },
+  );
 });
