@@ -50,7 +50,7 @@ export function jsonEnvelopes(entry: Entry): ((origin: RecordOrigin) => JsonEnve
         offset: digits,
         pos: `${origin.fileId}:${digits}`,
         part: mark && partHeader(mark),
-        lineTime: findsTime ? times.of(text, line, readAtMs) : undefined,
+        lineTime: findsTime ? times.of(text, line, readAtMs, origin.modifiedAtMs) : undefined,
         stamp,
         message,
       });

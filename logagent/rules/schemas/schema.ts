@@ -16,6 +16,8 @@ export interface RecordOrigin {
   readonly fileId: string;
   /** When they were read, ISO 8601 in UTC. */
   readonly readAt: string;
+  /** The last write to their file, in milliseconds since the Unix epoch. Absent: they come from no file. */
+  readonly modifiedAtMs?: number;
   /** Static fields of a JSON record. */
   readonly fields: Readonly<Record<string, string>>;
 }

@@ -1,3 +1,5 @@
+import { AREA_ZONE, PLAIN_ZONE } from "./zones.ts";
+
 /** The parts of a time as a line spells them. The names are also the groups of a `timePattern`. */
 export type TimeParts = {
   readonly [name in "year" | "month" | "day" | "hour" | "minute" | "second" | "fraction" | "ampm" | "zone"]?:
@@ -7,12 +9,15 @@ export type TimeParts = {
 
 /** What goes on with a letter or a hyphen is a host's name or a process id. */
 const END = String.raw`(?![\w-]|\.\w)`;
+/** What follows the zone in `date`, and in PostgreSQL's CSV log and its text log with any log_line_prefix. */
+const AFTER_ZONE = String.raw` \[|\]| \d{4}\b|,[",]|.*\b(?:LOG|INFO|NOTICE|WARNING|ERROR|FATAL|PANIC|DEBUG|DETAIL|HINT|CONTEXT|STATEMENT|QUERY|LOCATION):  `;
 const ZONE = [
   String.raw` ?(?:UTC|GMT)?[+-]\d\d?:?(?:00|30|45)`,
   String.raw` ?(?:UTC|GMT)[+-]\d\d?`,
-  // PostgreSQL and `date` write hours alone. Behind a blank, -12 may be any number.
-  String.raw`[+-]\d\d| \+[01]\d| -0\d| -1\d(?= \[)`,
-  String.raw` (?:Africa|America|Asia|Atlantic|Australia|Europe|Indian|Pacific)/[\w/-]+`,
+  // PostgreSQL and `date` write hours alone. Behind a blank, -12 may be any number, so it needs the context of one of them.
+  String.raw`[+-]\d\d| \+[01]\d| -0\d| -1[0-2](?=${AFTER_ZONE})|(?<=\.\d{3}) -1[0-2]$`,
+  // PHP writes the name that it was configured with, and closes its bracket.
+  String.raw` ${AREA_ZONE}| (?:${PLAIN_ZONE})(?=\])`,
   String.raw`z| ?Z| utc| \(UTC\)| ?[A-Z]{3,4}`,
 ].join("|");
 const CLOCK = new RegExp(
@@ -34,8 +39,8 @@ const CLOCK_CHARACTERS_MAX = 64;
 
 /** What may stand right before the clock. `03/04/2026` is not among them: it is in March or in April. */
 const DATES = [
-  // ISO 8601, log4j, Python, Go, nginx's error log
-  String.raw`(?<!\d)(?<year>\d{4})[-/.](?<month>\d\d?)[-/.](?<day>\d\d?)(?:[T_:-]|\s{1,2}| - )`,
+  // ISO 8601, log4j, Python, Go, nginx's error log, Sophos UTM
+  String.raw`(?<!\d)(?<year>\d{4})[-/.:](?<month>\d\d?)[-/.:](?<day>\d\d?)(?:[T_:-]|\s{1,2}| - )`,
   // Apache's access log, Tomcat, PHP, Redis, RFC 2822
   String.raw`\b(?<day>\d\d?)[-/ ]${MONTH}[-/ ](?<year>\d{4}|(?<=\d\d[-/ ]\w{3}[-/ ])\d\d)(?:::?| )`,
   // Boost, network devices

@@ -21,6 +21,8 @@ export interface FileLook {
 export interface NewlyOpen {
   readonly glance: Glance;
   readonly isUnpacked?: boolean;
+  /** The modification time of the compressed file. The decompressed copy is always new. */
+  readonly packedMtimeMs?: number;
   /** Its content was compared a full kernel tick after its times were first seen. So the times will show any change. */
   readonly isStill?: boolean;
 }
@@ -30,6 +32,7 @@ export class SeenFile {
   readonly fd: number;
   /** The file is the unpacked content of a compressed file. It has no name. */
   readonly isUnpacked: boolean;
+  readonly packedMtimeMs: number | undefined;
   /** The written size. Trailing zeros do not count: they are room for later writes. */
   size: number;
   /** The size including trailing zeros. */
@@ -54,11 +57,12 @@ export class SeenFile {
   #mtimeMs: number;
   #ctimeMs: number;
 
-  constructor({ glance, isUnpacked = false, isStill = false }: NewlyOpen, nowMs: number) {
+  constructor({ glance, isUnpacked = false, packedMtimeMs, isStill = false }: NewlyOpen, nowMs: number) {
     this.fd = glance.fd;
     this.#isFresh = !isStill;
     this.#isStill = isStill;
     this.isUnpacked = isUnpacked;
+    this.packedMtimeMs = packedMtimeMs;
     this.grownAtMs = nowMs;
     this.#timesSinceMs = nowMs;
     this.#fileSize = glance.size;

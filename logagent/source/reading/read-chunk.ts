@@ -18,6 +18,8 @@ export interface ChunkRead extends ReadBytes {
   readonly base: number;
   /** Milliseconds since the Unix epoch. Bytes that the read did not find were written later. */
   readonly readAtMs: number;
+  /** No byte of the chunk was written later. */
+  readonly modifiedAtMs: number;
 }
 
 /**
@@ -31,6 +33,7 @@ export async function readChunk(
 ): Promise<ChunkRead | "replaced"> {
   const { checkpoints, clock } = context.deps;
   const { cursor, record, size: sizeBefore } = file;
+  const mtimeMs = file.packedMtimeMs ?? file.mtimeMs;
   const base = cursor.offset - cursor.tail.length;
   const readAtMs = clock.wallMs();
   const { end: readEnd, failure } = await readInto(file, buffer, base, clock);
@@ -54,7 +57,9 @@ export async function readChunk(
   checkpoints.reached(record, base + end, hashOf(bytes.subarray(-TAIL_BYTES)));
   if (base === 0 && record.fingerprint.length < Math.min(end, FINGERPRINT_BYTES))
     checkpoints.setFingerprint(record, hashOf(bytes.subarray(0, FINGERPRINT_BYTES)));
-  return { base, end, failure, readAtMs };
+  // The last stat says nothing about bytes that came after it, and writes through mmap may not update the time.
+  const isStatCurrent = base + end <= sizeBefore && file.paddedTo === undefined;
+  return { base, end, failure, readAtMs, modifiedAtMs: isStatCurrent ? mtimeMs : readAtMs };
 }
 
 /** A file may be overwritten between its last look and this read. Its first bytes may stay the same, as those of a banner do. */

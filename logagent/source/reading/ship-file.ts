@@ -117,7 +117,7 @@ interface ChunkToShip extends ShipOptions {
 /** Delivers all whole lines of a chunk. Under a rate limit it makes one delivery, and the rest of the chunk is read again. */
 async function deliverLines(file: TailedFile, shipping: Shipping, work: ChunkToShip): Promise<void> {
   const { chunk, pipeline, flush, shipment } = work;
-  const { base, end, readAtMs } = work.read;
+  const { base, end, readAtMs, modifiedAtMs } = work.read;
   const { bytes } = chunk;
   const { fields } = textsOf(file, shipping);
   const origin = {
@@ -126,6 +126,7 @@ async function deliverLines(file: TailedFile, shipping: Shipping, work: ChunkToS
     fileId: file.record.id,
     path: file.record.path,
     readAt: new Date(readAtMs).toISOString(),
+    modifiedAtMs,
     fields,
   };
   do {

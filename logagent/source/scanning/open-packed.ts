@@ -49,7 +49,11 @@ export async function openPacked(
     }
     resume(record, context);
     endWithCopy(record, digestOfFile(fd, fstatSync(fd).size), context);
-    held.hold(opening.generation, record, { glance: new Glance(fd), isUnpacked: true });
+    held.hold(opening.generation, record, {
+      glance: new Glance(fd),
+      isUnpacked: true,
+      packedMtimeMs: Number(opened.stats.mtimeMs),
+    });
     context.logger.info(
       { path, file: record.id },
       record.isPacked === true ? "compressed file is read" : "compressed file is read on",

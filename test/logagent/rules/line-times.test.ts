@@ -10,11 +10,13 @@ function timeOf(
   line: string,
   rules: ConstructorParameters<typeof LineTimes>[0] = {},
   readAt = READ_AT,
+  modifiedAt?: string,
 ): string | undefined {
   const found = new LineTimes({ timeZone: "Europe/Berlin", ...rules }).of(
     line,
     JsonLine.parse(line),
     Date.parse(readAt),
+    modifiedAt === undefined ? undefined : Date.parse(modifiedAt),
   );
   return found && toRfc3339(found);
 }
@@ -44,6 +46,24 @@ suite("LineTimes.of()", () => {
     ["2026-12-01 05:04:05 p.m. +08 a", "000"],
     ["2026-12-01 09:04:05 (UTC) a", "000"],
     ["[01-Dec-2026 18:04:05 Asia/Tokyo] PHP Warning", "000"],
+    ["[01-Dec-2026 04:04:05 US/Eastern] PHP Warning", "000"],
+    ["[01-Dec-2026 11:04:05 Etc/GMT-2] PHP Warning", "000"],
+    ["[01-Dec-2026 06:04:05 Etc/GMT+3] PHP Warning", "000"],
+    ["[01-Dec-2026 06:04:05 America/Argentina/Buenos_Aires] PHP Warning", "000"],
+    ["[01-Dec-2026 17:04:05 PRC] PHP Warning", "000"],
+    ["[01-Dec-2026 04:04:05 EST5EDT] PHP Warning", "000"],
+    ["[01-Dec-2026 18:04:05 Japan] PHP Warning", "000"],
+    ["Dec  1 10:04:05 Japan sshd[1]: a", "000"],
+    ["2026-11-30 22:04:05.123 -11 shop@orders LOG:  a", "123"],
+    ["2026-11-30 22:04:05 -11:10.0.0.1(5):u@d:[7]:ERROR:  a", "000"],
+    ['2026-11-30 22:04:05.123 -11,"shop","orders"', "123"],
+    ['2026-12-01 16:04:05.123 +07,"shop","orders"', "123"],
+    ['{"timestamp":"2026-11-30 22:04:05.123 -11"}', "123"],
+    ["Mon Nov 30 22:04:05 -11 2026", "000"],
+    ["2026-12-01 10:04:05 -11", "000"],
+    ["2026-11-30 23:04:05 HST [7] LOG", "000"],
+    ["2026-12-01 18:34:05 ACST [7] LOG", "000"],
+    ["2026:12:01-10:04:05 utm ulogd[7]: a", "000"],
     ["Tue Dec  1 17:04:05 2026 +0800", "000"],
     ["01 Dec 26 10:04:05", "000"],
     ['{"due":"2001-01-01T00:00:00Z","ts":1796115845,"text":"cut', "000"],
@@ -82,6 +102,17 @@ suite("LineTimes.of()", () => {
     assert.equal(timeOf("Dec 31 23:59:59 a", {}, "2027-01-01T00:00:01Z"), "2026-12-31T22:59:59.000Z");
     assert.equal(timeOf("Jan  1 00:30:00 a", {}, "2026-12-31T23:30:00Z"), "2026-12-31T23:30:00.000Z");
     assert.equal(timeOf("Feb 29 01:00:00 a"), "2024-02-29T00:00:00.000Z");
+  });
+
+  test("gives a line without a year none that is after the last write to its file", () => {
+    const inFileOf = (modifiedAt: string, line: string) =>
+      timeOf(line, { timeZone: "UTC" }, READ_AT, modifiedAt);
+    assert.equal(inFileOf("2025-03-27T12:00:00Z", "Mar 20 01:08:03 a"), "2025-03-20T01:08:03.000Z");
+    assert.equal(inFileOf("2025-03-27T12:00:00Z", "Mar 30 01:08:03 a"), "2024-03-30T01:08:03.000Z");
+    // Its writer may be in a zone further east.
+    assert.equal(inFileOf("2025-03-27T12:00:00Z", "Mar 28 01:08:03 a"), "2025-03-28T01:08:03.000Z");
+    for (const untrue of ["1970-01-01T00:00:01Z", "2031-01-01T00:00:00Z"])
+      assert.equal(inFileOf(untrue, "Mar 20 01:08:03 a"), "2026-03-20T01:08:03.000Z");
   });
 
   test("knows daylight saving time, and tells the repeated hour by the time of reading", () => {
