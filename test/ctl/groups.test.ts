@@ -89,7 +89,10 @@ for (const [name, start] of Object.entries(STORES)) {
         ],
       );
       assert.match(await fleet.text("agents"), /│ +GROUPS +│ +PROBLEMS +│\n.*\n│ +a │.* eu, web │/);
-      assert.match(await fleet.text("agents", "old"), /too old for groups \[groups-unsupported\]\n +→ upgrade it/);
+      assert.match(
+        await fleet.text("agents", "old"),
+        /too old for groups \[groups-unsupported\]\n +→ upgrade it/,
+      );
       const page = await fleet.text("agents", "a");
       assert.match(page, /^groups: eu, web\n.*disagree.*\n +→ make the two entries the same/ms);
       assert.match(page, /│ +3 │ \/var\/log\/three\.log │ three │ +well │.* web │/);

@@ -42,3 +42,8 @@ export function withTexts<Value>(value: Value, change: (text: string) => string)
 export function integerOf(text: string | undefined): number | undefined {
   return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : undefined;
 }
+
+/** The host that wrote a message: the one it names, or else its sender's address (RFC 3164 §4.3.2). Undefined: it is this machine. */
+export function senderOf({ host, peer }: Attributes): string | undefined {
+  return host ?? (peer === undefined || peer.startsWith("127.") || peer === "::1" ? undefined : peer);
+}

@@ -1,4 +1,5 @@
 import { toRfc3339 } from "../time/instant.ts";
+import { senderOf } from "./attributes.ts";
 import { ecsAttributes } from "./ecs-attributes.ts";
 import type { Schema } from "./schema.ts";
 import { eventTime, members, objectBesideText, objectMember } from "./schema.ts";
@@ -32,7 +33,10 @@ export const ecsSchema: Schema = ({ ip, host, path, readAt, fields }, jsonField)
     else {
       const { attributes } = record.message;
       withAttributes ??= ecsAttributes([...dotted.map(([key]) => key), ...(jsonField ? [jsonField] : [])]);
-      const known = { log: { offset: Number(offset) }, host: { name: givenName ?? attributes.host ?? host } };
+      const known = {
+        log: { offset: Number(offset) },
+        host: { name: givenName ?? senderOf(attributes) ?? host },
+      };
       json += members(withAttributes(known, attributes)) + event + ecs + rest;
     }
     if (stamp !== undefined) json += `,"stream":"${stamp.stream}"`;

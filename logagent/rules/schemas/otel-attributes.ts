@@ -1,5 +1,5 @@
 import { PRIORITIES } from "../../../conf/journal-field.ts";
-import { type Attributes, integerOf } from "./attributes.ts";
+import { type Attributes, integerOf, senderOf } from "./attributes.ts";
 
 /** For the priorities 0 to 7: OpenTelemetry's Logs Data Model, Appendix B. */
 const SEVERITY_NUMBERS = [21, 19, 18, 17, 13, 10, 9, 5];
@@ -7,9 +7,10 @@ const SEVERITY_NUMBERS = [21, 19, 18, 17, 13, 10, 9, 5];
 type Values = Readonly<Record<string, unknown>>;
 
 /** What wrote a message, by the semantic conventions. */
-export function resourceOf({ host, app, pid, executable, uid, unit }: Attributes): Values {
+export function resourceOf(attributes: Attributes): Values {
+  const { app, pid, executable, uid, unit } = attributes;
   return defined({
-    "host.name": host,
+    "host.name": senderOf(attributes),
     "service.name": app,
     "process.pid": integerOf(pid),
     "process.executable.path": executable,

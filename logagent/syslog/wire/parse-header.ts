@@ -1,4 +1,6 @@
 import type { Attributes } from "../../messages/types.ts";
+import { fromEpoch, toRfc3339 } from "../../rules/time/instant.ts";
+import { isZoneName } from "../../rules/time/zones.ts";
 import { readStructuredData } from "./structured-data.ts";
 
 /** What stands before the text of a message. */
@@ -18,19 +20,35 @@ const HEADER_CHARACTERS_MAX = 1_024;
 const ISO_TIME = String.raw`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[+-]\d\d:?\d\d)?`;
 const MONTH = "(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)";
 const YEAR = String.raw`(?:19|20)\d\d`;
-/** Devices put a year at any of three places. A word is a zone only before Cisco's `: %`, or it could be a host or a tag. */
-const BSD_TIME = String.raw`(?:(?<year1>${YEAR}) )?(?<day>${MONTH} {1,2}\d\d?) (?:(?<year2>${YEAR}) )?(?<clock>\d\d:\d\d:\d\d(?:\.\d+)?)(?: (?<year3>${YEAR})(?=[ :]))?(?: (?<zone>[A-Z]{3,5})(?=: %))?`;
 const HOST = String.raw`[\w.:-]{0,254}\w`;
+/** Cisco's FACILITY-SEVERITY-MNEMONIC. AireOS also writes it after `#`, and `*` marks a clock that is not synchronized. */
+const MNEMONIC = String.raw`\*?[%#]([\w-]+-\d-\w+) ?:`;
 
 const RFC_5424 = new RegExp(String.raw`^1 (-|${ISO_TIME}) (\S+) (\S+) (\S+) (\S+)(?: |$)`);
-/** Before the time, Cisco has up to two counters, perhaps the host, and a mark if the clock is not set. */
-const BSD_START = new RegExp(
-  String.raw`^ ?(?:(?<counter>\d*): ?(?:(?<origin>[A-Za-z][\w.-]*): )?(?:(?<sequence>\d+): )?)?[*.]?(?:(?<iso>${ISO_TIME})|${BSD_TIME})(?<colon>:)?(?: +|$)`,
+/** Meraki has the version of RFC 5424, then Unix time and the host. */
+const MERAKI = new RegExp(String.raw`^1 (\d{10}\.\d+) (${HOST}) `);
+/** The time of RFC 3164 and its variants, up to the seconds. Sophos UTM writes `2026:03:09-09:08:07`, and H3C `09:08:07:250`. */
+const TIME = new RegExp(
+  String.raw`(?<![\w-])[*.]?(?:(?<iso>${ISO_TIME}|\d{4}[-:]\d\d?[-:]\d\d?[- ]\d\d:\d\d:\d\d)|(?:(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun) )?(?:(?<year1>${YEAR}) )?(?<day>${MONTH} {1,2}\d\d?) (?:(?<year2>${YEAR}) )?(?<clock>\d\d:\d\d:\d\d(?:\.\d+|:\d{3}\b)?(?: [AP]M\b)?))`,
 );
+/** A word after the clock that may be a year or a zone. An offset may follow without a space. */
+const TIME_SUFFIX = /^(?: ?([+-]\d\d:?\d\d)| ([\w/+-]+(?::\d\d)?))(?=[ :]|$)/;
+const TIME_END = /^(?: ?(:))?(?: +|$)/;
+const IS_YEAR = new RegExp(`^${YEAR}$`);
+const IS_HOST = new RegExp(`^${HOST}$`);
+/** IOS XR names the card that logs, after the host if it has one. */
+const XR_NODE = new RegExp(String.raw`^(?:(${HOST}) +)?(?:[A-Z]+/)?\d+/[\w/]+$`);
 const BSD_HOST = new RegExp(`^(${HOST}) +(?:: )?`);
+/** A log level, alone or after a syslog facility. */
+const LEVEL =
+  /^(?:(?:auth(?:priv)?|cron|daemon|kern|local\d|mail|syslog|user)\.)?(?:trace|debug|info|notice|warn(?:ing)?|err(?:or)?|severe|crit(?:ical)?|fatal|alert|emerg(?:ency)?)(?: +|$)/i;
 const TAG = /^([^\s:[\]%=<{"][^\s:[\]="]{0,127})(?:\[([^\s\]]{1,128})\](?::(?: |$)| )|:(?: |$))/;
 const CISCO_COUNTER = /^(\d+): /;
-const CISCO_MNEMONIC = /^%([\w-]+-\d-\w+) ?:/;
+const CISCO_MNEMONIC = new RegExp(`^${MNEMONIC}`);
+const COLON_AND_MNEMONIC = new RegExp(`^ ?: ${MNEMONIC}`);
+/** Without a time, Cisco may have the host, a second counter and the uptime (`00:20:10` or `1w2d`) before the mnemonic. */
+const UPTIME = String.raw`(?:[\d:]+|(?:\d+[ywdh])+): `;
+const CISCO_UNTIMED = new RegExp(`^(?:(?!${UPTIME})(${HOST}): )?(?:${UPTIME}){0,2}(?=${MNEMONIC})`);
 const FORTIGATE = /^(?:logver=\d+ )?(?:timestamp=\d+ )?date=(\d{4}-\d\d-\d\d) time=(\d\d:\d\d:\d\d) /;
 
 /** Reads RFC 5424, RFC 3164, and what devices make of them. It never fails: at worst all of the message is text. */
@@ -42,7 +60,7 @@ export function parseHeader(message: string): Header {
   const head = message.slice(from, from + HEADER_CHARACTERS_MAX);
   if (from === 0) return withTime(head, from) ?? { attributes: {}, time: undefined, end: 0 };
   const { attributes, time, end } =
-    rfc5424(message, { head, from }) ?? withTime(head, from) ?? withoutTime(head, from);
+    rfc5424(message, { head, from }) ?? meraki(head, from) ?? withTime(head, from) ?? withoutTime(head, from);
   return { attributes: { priority: pri % 8, facility: pri >> 3, ...attributes }, time, end };
 }
 
@@ -61,38 +79,129 @@ function rfc5424(
   return { attributes: { host, app, pid, messageId, structuredData: structured?.data }, time, end };
 }
 
-function withTime(head: string, from: number): Header | undefined {
-  const match = BSD_START.exec(head);
-  if (match === null) return undefined;
-  const { counter, origin, sequence, iso, day, clock, zone, colon, year1, year2, year3 } = match.groups ?? {};
-  const time = iso ?? [day, year1 ?? year2 ?? year3, clock, zone].filter(Boolean).join(" ");
-  // After a time with a colon comes no host.
-  const [hostText = "", host = origin] =
-    (colon === undefined && BSD_HOST.exec(head.slice(match[0].length))) || [];
-  const tagAt = match[0].length + hostText.length;
-  const { attributes, end } = tagged(head.slice(tagAt), from + tagAt);
-  const sequenceId = sequence ?? counter;
-  const structuredData = sequenceId ? { meta: { sequenceId } } : undefined;
-  return { attributes: { host, ...attributes, structuredData }, time, end };
+function meraki(head: string, from: number): Header | undefined {
+  const [written, seconds, host] = MERAKI.exec(head) ?? [];
+  const instant = fromEpoch(seconds ?? "");
+  if (written === undefined || instant === undefined) return undefined;
+  return { attributes: { host }, time: toRfc3339(instant), end: from + written.length };
 }
 
-/** Nothing tells a host from the first word of a text here, so none is looked for. */
+/** `[device prefix] time [year] [zone] [host] [level] [tag]` */
+function withTime(head: string, from: number): Header | undefined {
+  const match = TIME.exec(head);
+  if (match === null) return undefined;
+  const prefix = devicePrefix(head.slice(0, match.index).trimStart());
+  if (prefix === undefined) return undefined;
+  const { iso, day, clock, year1, year2 } = match.groups ?? {};
+  const { year, zone, rest } = timeSuffixes(head.slice(match.index + match[0].length), {
+    hasYear: (iso ?? year1 ?? year2) !== undefined,
+    hasZone: /(?:Z|[+-]\d\d:?\d\d)$/.test(iso ?? ""),
+    isCisco: prefix.isCisco,
+  });
+  const [separator, colon] = TIME_END.exec(rest) ?? [];
+  // `name: time` alone is also a tag, and a text that begins with a time.
+  const isTag = prefix.host !== undefined && !prefix.isCisco && !COLON_AND_MNEMONIC.test(rest);
+  if (separator === undefined || isTag) return undefined;
+  const body = rest.slice(separator.length);
+  const [hostText = "", host = prefix.host] =
+    (colon === undefined && !LEVEL.test(body) && BSD_HOST.exec(body)) || [];
+  const { attributes, end } = tagged(head, { at: head.length - body.length + hostText.length, from });
+  const { sequenceId, task } = prefix;
+  return {
+    attributes: {
+      host,
+      ...attributes,
+      app: attributes.app ?? task,
+      structuredData: sequenceId === undefined ? undefined : { meta: { sequenceId } },
+    },
+    time: [iso ?? day, year1 ?? year2 ?? year, clock, zone].filter(Boolean).join(" "),
+    end,
+  };
+}
+
+interface DevicePrefix {
+  /** It has a part that only Cisco devices write. */
+  isCisco: boolean;
+  host?: string | undefined;
+  sequenceId?: string;
+  /** The task of an AireOS controller. */
+  task?: string;
+}
+
+/** Reads the fields that a device puts before the time, each ending in a colon. Undefined: the text is something else. */
+function devicePrefix(text: string): DevicePrefix | undefined {
+  const prefix: DevicePrefix = { isCisco: false };
+  if (text === "") return prefix;
+  const fields = text.split(/: +|:$|(?<=^\d*):(?![\da-f]*:[\da-f:])/);
+  if (fields.pop() !== "") return undefined;
+  for (const field of fields) {
+    const node = XR_NODE.exec(field);
+    if (/^\d+$/.test(field)) prefix.sequenceId = field;
+    else if (field.startsWith("*")) prefix.task = field.slice(1);
+    else if (node !== null) prefix.host ??= node[1];
+    else if (IS_HOST.test(field) && prefix.host === undefined) {
+      prefix.host = field;
+      continue;
+    } else if (field !== "") return undefined;
+    prefix.isCisco = true;
+  }
+  return prefix;
+}
+
+/** Takes a year and a zone, in either order, off the text that follows the clock. */
+function timeSuffixes(
+  text: string,
+  {
+    hasYear,
+    hasZone,
+    isCisco,
+  }: { readonly hasYear: boolean; readonly hasZone: boolean; readonly isCisco: boolean },
+): { readonly year: string | undefined; readonly zone: string | undefined; readonly rest: string } {
+  let year: string | undefined;
+  let zone: string | undefined;
+  for (let rest = text; ; ) {
+    const [written = "", offset, word = offset ?? ""] = TIME_SUFFIX.exec(rest) ?? [];
+    const after = rest.slice(written.length);
+    // The operator of a Cisco device chooses the name of its zone freely.
+    const isOwnName = isCisco
+      ? /^[a-z]/i.test(word) && after.startsWith(":")
+      : /^[A-Z]{2,5}$/.test(word) && after.startsWith(":") && COLON_AND_MNEMONIC.test(after);
+    if (!hasYear && year === undefined && IS_YEAR.test(word)) year = word;
+    else if (!hasZone && zone === undefined && (isOwnName || isZoneName(word))) zone = word;
+    else return { year, zone, rest };
+    rest = after;
+  }
+}
+
+/** Nothing tells a host from the first word of a text here, unless a Cisco counter and a mnemonic enclose it. */
 function withoutTime(head: string, from: number): Header {
-  const [counted = "", sequenceId] = CISCO_COUNTER.exec(head) ?? [];
+  const [counter = "", sequenceId] = CISCO_COUNTER.exec(head) ?? [];
   if (sequenceId !== undefined) {
-    const { attributes, end } = tagged(head.slice(counted.length), from + counted.length);
-    return { attributes: { ...attributes, structuredData: { meta: { sequenceId } } }, time: undefined, end };
+    const [fields = "", host] = CISCO_UNTIMED.exec(head.slice(counter.length)) ?? [];
+    const { attributes, end } = tagged(head, { at: counter.length + fields.length, from });
+    const structuredData = { meta: { sequenceId } };
+    // The uptime has no field, so it stays in the text.
+    return {
+      attributes: { host, ...attributes, structuredData },
+      time: undefined,
+      end: fields === "" ? end : from + counter.length,
+    };
   }
   const [, date, clock] = FORTIGATE.exec(head) ?? [];
-  if (date === undefined) return { ...tagged(head, from), time: undefined };
+  if (date === undefined) return { ...tagged(head, { at: 0, from }), time: undefined };
   const host = / devname="?([^\s"]+)/.exec(head)?.[1];
   const zone = / tz="([+-]\d{4})"/.exec(head)?.[1] ?? "";
   return { attributes: { host }, time: `${date}T${clock}${zone}`, end: from };
 }
 
-function tagged(head: string, from: number): Omit<Header, "time"> {
-  const [tag = "", app, pid] = TAG.exec(head) ?? [];
-  // It stays in the text too: people search for it there.
-  const messageId = CISCO_MNEMONIC.exec(head.slice(tag.length))?.[1];
-  return { attributes: { app, pid, messageId }, end: from + tag.length };
+/** Reads the tag at `at` in `head`, which begins at `from` in the message. A level and a mnemonic stay in the text: people search for them there. */
+function tagged(
+  head: string,
+  { at, from }: { readonly at: number; readonly from: number },
+): Omit<Header, "time"> {
+  const [level = ""] = LEVEL.exec(head.slice(at)) ?? [];
+  const text = head.slice(at + level.length);
+  const [tag = "", app, pid] = CISCO_MNEMONIC.test(text) ? [] : (TAG.exec(text) ?? []);
+  const messageId = CISCO_MNEMONIC.exec(text.slice(tag.length))?.[1];
+  return { attributes: { app, pid, messageId }, end: from + at + (level === "" ? tag.length : 0) };
 }

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { entrySchema } from "../../../conf/collect-config.ts";
+import { jsonEnvelopes } from "../../../logagent/rules/json-envelope.ts";
 import { entryOf, ORIGIN, ship, values } from "./pipeline-bed.ts";
 
 const TIME = "2026-12-01T09:04:05.123Z";
@@ -116,4 +118,34 @@ test("fields that would do nothing, or give a name twice, are refused", () => {
     { schema: "ecs", fields: { "log.file": "a" } },
   ])
     assert.throws(() => entryOf(fields), { name: "ZodError" }, JSON.stringify(fields));
+});
+
+test("a message that names no host has its sender as host.name, unless that is this machine", () => {
+  const origin = {
+    ip: "a",
+    host: "collector",
+    path: "syslog:udp",
+    fileId: "f",
+    readAt: "2026-01-01T00:00:00Z",
+    fields: {},
+  };
+  for (const schema of ["ecs", "otel"]) {
+    const envelope =
+      jsonEnvelopes(entrySchema.parse({ path: "/a", topic: "t", schema }))?.(origin) ?? assert.fail();
+    const hostOf = (attributes: object) => {
+      const place = {
+        offset: 0,
+        mark: undefined,
+        stamp: undefined,
+        message: { time: undefined, attributes },
+      };
+      const record = JSON.parse(envelope(Buffer.from("a"), place));
+      return record.host?.name ?? record.resourceLogs[0].resource.attributes[0].value.stringValue;
+    };
+    assert.deepEqual(
+      [{ host: "sw1", peer: "10.0.0.9" }, { peer: "10.0.0.9" }, { peer: "127.0.0.1" }, {}].map(hostOf),
+      ["sw1", "10.0.0.9", "collector", "collector"],
+      schema,
+    );
+  }
 });

@@ -85,8 +85,8 @@ const CASES: readonly (readonly [string, string, object])[] = [
   ],
   [
     "a host in capitals",
-    "<13>Mar  9 09:08:07 CET sshd[1] a",
-    { ...AT_NINE, host: "CET", app: "sshd", pid: "1", text: "a" },
+    "<13>Mar  9 09:08:07 NAS sshd[1] a",
+    { ...AT_NINE, host: "NAS", app: "sshd", pid: "1", text: "a" },
   ],
   ["CEF", "<13>Mar  9 09:08:07 fw CEF:0|a|b", { ...AT_NINE, host: "fw", text: "CEF:0|a|b" }],
   [
@@ -182,4 +182,199 @@ test("MessageParts.of() looks for no header in the rest of a message", () => {
 test("MessageParts.of() takes __proto__ as a name like any other", () => {
   const { structuredData } = partsOf('<13>1 - - - - - [__proto__ __proto__="a"]');
   assert.equal(JSON.stringify(structuredData), '{"__proto__":{"__proto__":"a"}}');
+});
+
+/** After the PRI: the message, then its host, app, mnemonic and text. All were written at 09:08:07 UTC. */
+const DEVICES: readonly (readonly [string, string, ...(string | undefined)[]])[] = [
+  [
+    "NX-OS with its name",
+    "n1: 2026 Mar  9 09:08:07 UTC: %ETHPORT-5-IF_UP: a",
+    "n1",
+    undefined,
+    "ETHPORT-5-IF_UP",
+    "%ETHPORT-5-IF_UP: a",
+  ],
+  [
+    "IOS without counters",
+    "sw1: Mar  9 09:08:07: %LINK-3-UPDOWN: a",
+    "sw1",
+    undefined,
+    "LINK-3-UPDOWN",
+    "%LINK-3-UPDOWN: a",
+  ],
+  [
+    "IOS with an IPv4 address",
+    "73: 10.1.2.5: Mar  9 09:08:07: %LINK-3-UPDOWN: a",
+    "10.1.2.5",
+    undefined,
+    "LINK-3-UPDOWN",
+    "%LINK-3-UPDOWN: a",
+  ],
+  [
+    "IOS with an IPv6 address",
+    "73: 2001:db8::5: Mar  9 09:08:07: %LINK-3-UPDOWN: a",
+    "2001:db8::5",
+    undefined,
+    "LINK-3-UPDOWN",
+    "%LINK-3-UPDOWN: a",
+  ],
+  [
+    "IOS with a zone name of its own",
+    "73: sw1: .Mar  9 09:08:07 Lisbon: *%LWAPP-3-ERR: a",
+    "sw1",
+    undefined,
+    "LWAPP-3-ERR",
+    "*%LWAPP-3-ERR: a",
+  ],
+  ["IOS debug output with a zone", "73: Mar  9 10:08:07 CET: IP: a", undefined, "IP", undefined, "a"],
+  [
+    "IOS with a 12-hour clock",
+    "73: sw1: Mar  9 06:08:07 PM JST: %SYS-5-RESTART: a",
+    "sw1",
+    undefined,
+    "SYS-5-RESTART",
+    "%SYS-5-RESTART: a",
+  ],
+  [
+    "AireOS",
+    "wlc1: *spamApTask1: Mar 09 09:08:07: %CAPWAP-4-ERR: a",
+    "wlc1",
+    "spamApTask1",
+    "CAPWAP-4-ERR",
+    "%CAPWAP-4-ERR: a",
+  ],
+  [
+    "AireOS with #",
+    "wlc1: *SISF BT Process: Mar 09 09:08:07: #SISF-6-NEW: a",
+    "wlc1",
+    "SISF BT Process",
+    "SISF-6-NEW",
+    "#SISF-6-NEW: a",
+  ],
+  [
+    "IOS XR",
+    "72: xr1 RP/0/RSP0/CPU0:Mar  9 11:08:07 CEST: bgp[1051]: %ROUTING-BGP-5-MAXPFX : a",
+    "xr1",
+    "bgp",
+    "ROUTING-BGP-5-MAXPFX",
+    "%ROUTING-BGP-5-MAXPFX : a",
+  ],
+  [
+    "IOS XR without host and zone",
+    "72: LC/0/1/CPU0:Mar  9 09:08:07 : ifmgr[240]: %PKT_INFRA-LINK-3-UPDOWN : a",
+    undefined,
+    "ifmgr",
+    "PKT_INFRA-LINK-3-UPDOWN",
+    "%PKT_INFRA-LINK-3-UPDOWN : a",
+  ],
+  [
+    "ASA without a host",
+    "Mar 09 2026 09:08:07: %ASA-4-106023: a",
+    undefined,
+    undefined,
+    "ASA-4-106023",
+    "%ASA-4-106023: a",
+  ],
+  [
+    "Arista",
+    "Mar  9 09:08:07 leaf1 Ebra: %LINEPROTO-5-UPDOWN: a",
+    "leaf1",
+    "Ebra",
+    "LINEPROTO-5-UPDOWN",
+    "%LINEPROTO-5-UPDOWN: a",
+  ],
+  [
+    "Huawei",
+    "Mar  9 2026 17:08:07+08:00 ce1 %%01IFNET/4/LINK_STATE(l)[0]:a",
+    "ce1",
+    undefined,
+    undefined,
+    "%%01IFNET/4/LINK_STATE(l)[0]:a",
+  ],
+  [
+    "H3C",
+    "Mar  9 09:08:07:000 2026 h3c %%10SHELL/5/LOGIN: a",
+    "h3c",
+    undefined,
+    undefined,
+    "%%10SHELL/5/LOGIN: a",
+  ],
+  ["Sophos UTM", "2026:03:09-09:08:07 utm1 ulogd[7]: a", "utm1", "ulogd", undefined, "a"],
+  ["Meraki", "1 1773047287.000 MX84 flows src=10.0.0.1", "MX84", undefined, undefined, "flows src=10.0.0.1"],
+  [
+    "F5 with a level before the tag",
+    "Mar  9 09:08:07 f5 warning tmm[7]: a",
+    "f5",
+    "tmm",
+    undefined,
+    "warning tmm[7]: a",
+  ],
+  [
+    "Palo Alto",
+    "Mar  9 09:08:07 pa1 1,2026/03/09 09:08:07,0,SYSTEM",
+    "pa1",
+    undefined,
+    undefined,
+    "1,2026/03/09 09:08:07,0,SYSTEM",
+  ],
+  ["a zone before the host", "Mar  9 10:08:07 CET web1 sshd[1]: a", "web1", "sshd", undefined, "a"],
+  ["a zone and no host", "Mar  9 10:08:07 CET sshd[1] a", undefined, "sshd", undefined, "a"],
+  ["an ambiguous zone", "Mar  9 09:08:07 CST web1 sshd[1]: a", "web1", "sshd", undefined, "a"],
+  ["an offset before the host", "2026-03-09 04:08:07 -0500 web1 sshd[1]: a", "web1", "sshd", undefined, "a"],
+  [
+    "ctime with zone and year",
+    "Mon Mar  9 18:08:07 Asia/Tokyo 2026 web1 sshd[1]: a",
+    "web1",
+    "sshd",
+    undefined,
+    "a",
+  ],
+  [
+    "a level and no host",
+    "2026-03-09 09:08:07,000 INFO it starts",
+    undefined,
+    undefined,
+    undefined,
+    "INFO it starts",
+  ],
+  [
+    "a facility and a level",
+    "Mar  9 09:08:07 daemon.info dnsmasq[1]: a",
+    undefined,
+    "dnsmasq",
+    undefined,
+    "daemon.info dnsmasq[1]: a",
+  ],
+  ["a host that begins like a level", "Mar  9 09:08:07 info-1 sshd[1]: a", "info-1", "sshd", undefined, "a"],
+];
+
+for (const [name, message, ...expected] of DEVICES) {
+  test(`MessageParts.of() reads ${name}`, () => {
+    const { time, host, app, messageId, text } = partsOf(`<13>${message}`);
+    assert.deepEqual([time, host, app, messageId, text], [AT_NINE.time, ...expected]);
+  });
+}
+
+test("MessageParts.of() does not take a tag for a host because its text begins with a time", () => {
+  assert.deepEqual(partsOf("<13>backup: Mar  9 09:08:07 done"), {
+    ...UNTIMED,
+    app: "backup",
+    text: "Mar  9 09:08:07 done",
+  });
+  assert.deepEqual(partsOf("<13>it ran Mar  9 09:08:07 today"), {
+    ...UNTIMED,
+    text: "it ran Mar  9 09:08:07 today",
+  });
+});
+
+test("MessageParts.of() finds the host and mnemonic of IOS with its uptime as the time", () => {
+  for (const [text, expected] of [
+    ["sw1: 1w2d: ", "sw1"],
+    ["sw1: ", "sw1"],
+    ["00:20:10: ", undefined],
+    ["000069: 3d04h: ", undefined],
+  ]) {
+    const { host, messageId } = partsOf(`<13>82: ${text}%SYS-5-CONFIG_I: a`);
+    assert.deepEqual([host, messageId], [expected, "SYS-5-CONFIG_I"], text);
+  }
 });
