@@ -1,3 +1,4 @@
+import { redactValue } from "../base/redact.ts";
 import { type FieldIssue, fieldName, isSecretField, shownValue } from "./field-issues.ts";
 
 /**
@@ -9,7 +10,8 @@ export function controlCharacters(value: unknown, path: readonly PropertyKey[] =
     if (!/\p{Cc}/u.test(value) || isSecretField(path)) return [];
     const expected =
       "text without control characters: in double quotes a backslash is written twice, in single quotes once";
-    return [{ path, sentence: `field "${fieldName(path)}" is ${shownValue(value)}, expected ${expected}` }];
+    const shown = shownValue(redactValue(value));
+    return [{ path, sentence: `field "${fieldName(path)}" is ${shown}, expected ${expected}` }];
   }
   if (Array.isArray(value)) return value.flatMap((item, index) => controlCharacters(item, [...path, index]));
   if (typeof value !== "object" || value === null) return [];

@@ -1,3 +1,4 @@
+import { redactName } from "../base/redact.ts";
 import { agentConfigSchema } from "./agent-config.ts";
 import { isSecretField } from "./field-issues.ts";
 import { folderAsWritten } from "./folder-as-written.ts";
@@ -40,7 +41,7 @@ export function readOverrides(env: Readonly<Record<string, string | undefined>>)
     if (text === undefined || !variable.startsWith(PREFIX) || OTHER_VARIABLES.has(variable)) continue;
     const field = fields.get(variable);
     if (field === undefined) {
-      unknown.push(variable);
+      unknown.push(redactName(variable));
       continue;
     }
     if (isSecretField(field.path) && isQuoted(text)) quoted.push(variable);

@@ -1,6 +1,7 @@
 import type { z } from "zod";
+import { redactName, redactValue } from "../base/redact.ts";
 import { missingBlank } from "./missing-blank.ts";
-import { nearestHint } from "./nearest.ts";
+import { isOneSlipAway, nearestHint } from "./nearest.ts";
 import { ourWordFor } from "./other-names.ts";
 import { fieldNamesAt } from "./schema-fields.ts";
 import { numberHint, unitOfField } from "./spelled-number.ts";
@@ -20,28 +21,54 @@ export type Parsed<Value> =
   | { readonly kind: "valid"; readonly value: Value }
   | { readonly kind: "invalid"; readonly issues: readonly FieldIssue[] };
 
-/**
- * `input` by the schema, or the schema's complaints in our words: zod's own speak of its types, not of the fields. `otherNames`: fields
- * that would have chosen another schema, and that a typo may stand for.
- */
+export interface ParseFieldsOptions {
+  /** Fields that would have chosen another schema, and that a typo may stand for. */
+  readonly otherNames?: readonly string[];
+  /** The input holds credentials. A typo can move one into any key or value, so messages redact both. */
+  readonly hasSecrets?: boolean;
+}
+
+/** `input` by the schema, or the schema's complaints in our words: zod's own speak of its types, not of the fields. */
 export function parseFields<Value>(
   schema: z.ZodType<Value>,
   input: unknown,
-  otherNames: readonly string[] = [],
+  { otherNames = [], hasSecrets = false }: ParseFieldsOptions = {},
 ): Parsed<Value> {
   const result = schema.safeParse(input);
   if (result.success) return { kind: "valid", value: result.data };
   const issues = result.error.issues.flatMap((issue): FieldIssue[] => {
     if (issue.code === "unrecognized_keys") {
       const known = [...fieldNamesAt(schema, issue.path), ...(issue.path.length === 0 ? otherNames : [])];
-      return issue.keys.map((key) => ({
-        path: [...issue.path, key],
-        sentence: `unknown field "${fieldName([...issue.path, key])}"${nearestHint(key, known)}`,
-      }));
+      return issue.keys.map((key) => {
+        const path = [...issue.path, key];
+        const name = hasSecrets ? shownKey(key, { value: valueAt(input, path), known }) : key;
+        return {
+          path,
+          sentence: `unknown field "${fieldName([...issue.path, name])}"${keyHint(name, known)}`,
+        };
+      });
     }
-    return [{ path: issue.path, sentence: sentenceOf(issue, input) }];
+    return [{ path: issue.path, sentence: sentenceOf(issue, { input, hasSecrets }) }];
   });
   return { kind: "invalid", issues };
+}
+
+/**
+ * An unknown key of a file that holds credentials. YAML reads both `{password:hunter2}` and the end of `{password: hun,ter2}` as a key
+ * without a value, so such a key is shown only if it begins with a known name, or with a typo of one.
+ */
+export function shownKey(
+  key: string,
+  { value, known }: { readonly value: unknown; readonly known: readonly string[] },
+): string {
+  const [word = ""] = /^[\w.-]*/.exec(key) ?? [];
+  if (value !== null || known.some((name) => isOneSlipAway(name, word))) return redactName(key);
+  return "***";
+}
+
+function keyHint(key: string, known: readonly string[]): string {
+  const slip = missingBlank(key);
+  return slip === undefined ? nearestHint(key, known) : `: ${slip}`;
 }
 
 /** `sink.brokers[1]`; the empty path is "the value". */
@@ -61,9 +88,14 @@ export function shownValue(value: unknown): string {
   return text.length > SHOWN_VALUE_CHARACTERS_MAX ? `${text.slice(0, SHOWN_VALUE_CHARACTERS_MAX)}…` : text;
 }
 
-function sentenceOf(issue: z.core.$ZodIssue, input: unknown): string {
-  const actual = valueAt(input, issue.path);
-  const subject = issue.path.length === 0 ? "the value" : `field "${fieldName(issue.path)}"`;
+function sentenceOf(
+  issue: z.core.$ZodIssue,
+  { input, hasSecrets }: { readonly input: unknown; readonly hasSecrets: boolean },
+): string {
+  const written = valueAt(input, issue.path);
+  const actual = hasSecrets && typeof written === "string" ? redactValue(written) : written;
+  const path = hasSecrets ? shownPath(issue.path, written) : issue.path;
+  const subject = path.length === 0 ? "the value" : `field "${fieldName(path)}"`;
   if (actual === undefined) return `${subject} is missing, expected ${expected(issue)}`;
   if (isSecretField(issue.path)) return `${subject} is not usable, expected ${expected(issue)}`;
   const isTextForObject = typeof actual === "string" && isObjectWanted(issue);
@@ -72,11 +104,21 @@ function sentenceOf(issue: z.core.$ZodIssue, input: unknown): string {
   const slip = isTextForObject ? missingBlank(actual) : undefined;
   // What stands there may be a password.
   if (slip !== undefined) return `${subject} is one word, expected ${expected(issue)}: ${slip}`;
+  // No pattern can tell a bare password from another word.
+  const mayBeSecret = isTextForObject || (path[0] === "variables" && typeof actual === "string");
+  if (hasSecrets && mayBeSecret) return `${subject} is a string, expected ${expected(issue)}`;
   const hint = spellingHint(issue, actual);
   return `${subject} is ${shownValue(actual)}, expected ${expected(issue)}${hint === undefined ? "" : `: write ${hint}`}`;
 }
 
-/** Whether a field holds what no message may show. */
+/** The names of variables are keys that the user chooses, so {@link shownKey} applies to them. */
+function shownPath(path: readonly PropertyKey[], value: unknown): readonly PropertyKey[] {
+  const [section, name] = path;
+  if (section !== "variables" || typeof name !== "string") return path;
+  return [section, shownKey(name, { value, known: [] })];
+}
+
+/** Whether a field is a password. */
 export function isSecretField(path: readonly PropertyKey[]): boolean {
   return /password|secret/i.test(String(path.at(-1) ?? ""));
 }
@@ -108,7 +150,8 @@ function objectAround(path: readonly PropertyKey[], text: string): string | unde
 function hostWithPort(value: unknown): string | undefined {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return undefined;
   const [[host, port] = [], ...others] = Object.entries(value);
-  return typeof port === "number" && others.length === 0 ? `"${host}:${port}"` : undefined;
+  const isPort = typeof port === "number" && port <= 65_535 && !isSecretField([host ?? ""]);
+  return isPort && others.length === 0 ? `"${redactValue(`${host}:${port}`)}"` : undefined;
 }
 
 function isObjectWanted(issue: z.core.$ZodIssue): boolean {

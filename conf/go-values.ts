@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { redactValue } from "../base/redact.ts";
 import { parseGoDuration } from "./go-duration.ts";
 import { numberHint, readNumber, type Unit } from "./spelled-number.ts";
 import { readBoolean } from "./spelled-value.ts";
@@ -58,19 +59,20 @@ export function listOf(text: string): readonly string[] {
 /** What is wrong with a URL of etcd's kind (etcd client/pkg/types NewURLs); undefined when nothing is. */
 function urlProblem(text: string): string | undefined {
   const match = /^([a-zA-Z][a-zA-Z0-9+.-]*):\/\/([^/?#]*)([/?#].*)?$/.exec(text);
-  if (match === null) return `a URL such as http://127.0.0.1:2379, not "${text}"`;
+  const shown = redactValue(text);
+  if (match === null) return `a URL such as http://127.0.0.1:2379, not "${shown}"`;
   const [, scheme = "", hostPort = "", path = ""] = match;
   if (!["http", "https", "unix", "unixs"].includes(scheme)) {
-    return `a URL with the scheme http, https, unix or unixs, not "${scheme}" as in "${text}"`;
+    return `a URL with the scheme http, https, unix or unixs, not "${scheme}" as in "${shown}"`;
   }
   if (scheme.startsWith("unix")) return undefined;
   if (
     !/^(\[[0-9a-fA-F:.%]+\]|[^:[\]@\s]+):\d{1,5}$/.test(hostPort) ||
     Number(hostPort.split(":").at(-1)) > 65_535
   ) {
-    return `a URL with host and port, such as http://127.0.0.1:2379, not "${text}"`;
+    return `a URL with host and port, such as http://127.0.0.1:2379, not "${shown}"`;
   }
-  return path === "" ? undefined : `a URL without a path, not "${text}"`;
+  return path === "" ? undefined : `a URL without a path, not "${shown}"`;
 }
 
 function parsed<Value>(

@@ -5,9 +5,10 @@ import { ownPathSlips, withAbsolutePaths } from "./agent-paths.ts";
 import { controlCharacters } from "./control-characters.ts";
 import { decodeText } from "./decode-text.ts";
 import { type Override, readOverrides } from "./env-overrides.ts";
-import { type FieldIssue, parseFields, shownValue } from "./field-issues.ts";
+import { type FieldIssue, parseFields } from "./field-issues.ts";
 import { fileProblem } from "./file-problem.ts";
 import { prefixOfTemplate } from "./fleet/keys.ts";
+import { misplacedCredentials } from "./misplaced-credentials.ts";
 import { missingBlank } from "./missing-blank.ts";
 import { allowSlips } from "./path-slips.ts";
 import { fieldNamesAt, leafFields } from "./schema-fields.ts";
@@ -52,12 +53,15 @@ export function parseAgentConfig(
   if ("problem" in yaml) throw badFile(file.path, [yaml.problem]);
   const { overrides, unknown, quoted } = readOverrides(env);
   const written = asMeant(toObject(file.path, yaml));
-  const parsed = parseFields(agentConfigSchema, withOverrides(written, overrides));
+  const input = withOverrides(written, overrides);
+  const parsed = parseFields(agentConfigSchema, input, { hasSecrets: true });
   const badFields = (issues: readonly FieldIssue[]) =>
     badFile(
       file.path,
       issues.map((issue) => `${placeOf(issue, yaml, overrides)}: ${issue.sentence}`),
     );
+  const misplaced = misplacedCredentials(input);
+  if (misplaced.length > 0) throw badFields(misplaced);
   if (parsed.kind === "invalid") throw badFields(parsed.issues);
   const config = withAbsolutePaths(parsed.value, file.path);
   const issues = [...controlCharacters(written), ...groupsWithoutPlace(config), ...check(config)];
@@ -103,7 +107,9 @@ function toObject(path: string, { value, placeOf: place }: YamlText): Record<str
   if (typeof object === "object" && !Array.isArray(object)) return object as Record<string, unknown>;
   const slip = typeof value === "string" ? missingBlank(value) : undefined;
   if (slip !== undefined) throw badFile(path, [`${place([])}: ${slip}`]);
-  throw badFile(path, [`the file holds ${shownValue(value)}, expected fields such as "store:" and "sink:"`]);
+  // It may be the wrong file, such as one that holds only a password.
+  const found = Array.isArray(value) ? "a list" : "a single value";
+  throw badFile(path, [`the file holds ${found}, expected fields such as "store:" and "sink:"`]);
 }
 
 /**

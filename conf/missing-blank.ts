@@ -1,6 +1,6 @@
-/** `type:file`, `type = file` and `-item`, which are each one word in YAML. */
+/** `type:file`, `type = file` and `-item`, which are each one word in YAML. `aHVudGVyMg==` is base64, and must not be echoed. */
 export function missingBlank(line: string): string | undefined {
-  const [, name, sign] = /^\s*(?:-\s+)*([A-Za-z][\w-]*)(:(?![\s:]|\/\/|$)|\s*=)/.exec(line) ?? [];
+  const [, name, sign] = /^\s*(?:-\s+)*([A-Za-z][\w-]*)(:(?![\s:]|\/\/|$)|\s*=(?!=*$))/.exec(line) ?? [];
   if (name !== undefined) {
     return sign === ":"
       ? `"${name}:" has no blank behind it: write "${name}: " and the value`

@@ -32,7 +32,7 @@ function parseKind(written: unknown): Parsed<Entry> {
     case "syslog":
       return withPath(parseFields(syslogEntrySchema, written), ({ syslog }) => syslogPath(syslog));
     case undefined:
-      return parseFields(entrySchema, written, MESSAGE_SOURCES);
+      return parseFields(entrySchema, written, { otherNames: MESSAGE_SOURCES });
   }
 }
 

@@ -1,4 +1,5 @@
 import type { z } from "zod";
+import { redactValue } from "../base/redact.ts";
 import type { ConfigWarning } from "./load-store-config.ts";
 import { GRPC_PROXY_FLAGS_WITHOUT_EFFECT, gatewayFlagsSchema, grpcProxyFlagsSchema } from "./proxy-flags.ts";
 import {
@@ -73,7 +74,7 @@ function parse<Flags>(schema: z.ZodType<Flags>, given: GivenValues): Flags {
   if (result.success) return result.data;
   const problems = result.error.issues.map(({ path, message }) => {
     const name = String(path[0]);
-    return `Cannot use --${name} "${String(given.get(name)?.value)}": expected ${message}`;
+    return `Cannot use --${name} "${redactValue(String(given.get(name)?.value))}": expected ${message}`;
   });
   throw new UsageError(problems.join("\n"));
 }

@@ -1,6 +1,8 @@
 import { CodedError } from "../base/errors.ts";
+import { redactName, redactValue } from "../base/redact.ts";
 import { DISCOVERY_SECTION, discoverySectionValues } from "./discovery-flags.ts";
 import { BOOLEAN_FLAGS, FLAGS_WITHOUT_EFFECT, OLD_CONFIG_KEYS } from "./etcd-flags.ts";
+import { shownKey } from "./field-issues.ts";
 import { folderAsWritten } from "./folder-as-written.ts";
 import { missingBlank } from "./missing-blank.ts";
 import { nearestHint } from "./nearest.ts";
@@ -53,12 +55,21 @@ export function readFlags(
 ): GivenValues {
   const given = new Map<string, GivenValue>();
   const rest = [...argv];
+  let previous = "";
   for (let argument = rest.shift(); argument !== undefined; argument = rest.shift()) {
     const match = /^--?([^-=][^=]*)(?:=([\s\S]*))?$/.exec(argument);
-    if (match === null) throw new UsageError(`Cannot read command line: "${argument}" is not a valid flag`);
+    if (match === null) {
+      // An unquoted password with a space in it arrives as two arguments.
+      const shown = /password|user|token/.test(previous)
+        ? `the argument after the value of --${previous}`
+        : `"${redactValue(argument)}"`;
+      throw new UsageError(`Cannot read command line: ${shown} is not a valid flag`);
+    }
     const name = match[1] === "h" ? "help" : (match[1] ?? "");
     if (!names.known.has(name)) {
-      throw new UsageError(`Cannot read command line: unknown flag --${name}${hint(name, [...names.known])}`);
+      throw new UsageError(
+        `Cannot read command line: unknown flag --${redactName(name)}${hint(name, [...names.known])}`,
+      );
     }
     let value = match[2];
     if (value === undefined && names.booleans.has(name)) value = "true";
@@ -66,6 +77,7 @@ export function readFlags(
     if (value === undefined) throw new UsageError(`Cannot read command line: flag --${name} needs a value`);
     if (names.lists?.has(name) && given.has(name)) value = `${given.get(name)?.value},${value}`;
     given.set(name, { value: meantBy(name, value, withoutLineEnd(value)), origin: `--${name}` });
+    previous = name;
   }
   return given;
 }
@@ -84,7 +96,7 @@ export function readEnvironment(environment: Readonly<Record<string, string | un
     const name = variable.slice("ETCD_".length).toLowerCase().replaceAll("_", "-");
     if (known.has(name) && name !== "version" && name !== "help")
       given.set(name, { value: meantBy(name, written, value), origin: variable });
-    else unknown.push(variable);
+    else unknown.push(redactName(variable));
   }
   return { given, unknown };
 }
@@ -106,7 +118,8 @@ export function readConfigDocument(document: unknown, path: string): GivenValues
   for (const [key, value] of Object.entries(document)) {
     const isSection = Object.hasOwn(TLS_SECTIONS, key) || key === DISCOVERY_SECTION;
     if (!(known.has(key) || isSection || Object.hasOwn(OLD_CONFIG_KEYS, key)) || key in COMMAND_FLAGS) {
-      throw new UsageError(`Cannot use config file ${path}: unknown key "${key}"${hint(key)}`);
+      const shown = shownKey(key, { value, known: KNOWN_FLAGS });
+      throw new UsageError(`Cannot use config file ${path}: unknown key "${shown}"${hint(key)}`);
     }
     if (isSection) for (const [name, one] of readSection(value, { section: key, path })) given.set(name, one);
     else if (value !== null) given.set(key, givenInFile(value, `key "${key}" of ${path}`));
@@ -127,7 +140,9 @@ function readSection(
   if (section === DISCOVERY_SECTION) {
     for (const { path: key, flag, value } of discoverySectionValues(content)) {
       if (flag === undefined)
-        throw new UsageError(`Cannot use config file ${path}: unknown key "${key}" in "${section}"`);
+        throw new UsageError(
+          `Cannot use config file ${path}: unknown key "${shownKey(key, { value, known: [] })}" in "${section}"`,
+        );
       given.set(flag, givenInFile(value, `key "${section}.${key}" of ${path}`));
     }
     return given;
@@ -135,7 +150,7 @@ function readSection(
   for (const [key, value] of Object.entries(content)) {
     if (!Object.hasOwn(flags, key))
       throw new UsageError(
-        `Cannot use config file ${path}: unknown key "${key}" in "${section}"${nearestHint(key, Object.keys(flags))}`,
+        `Cannot use config file ${path}: unknown key "${shownKey(key, { value, known: Object.keys(flags) })}" in "${section}"${nearestHint(key, Object.keys(flags))}`,
       );
     const flag = flags[key];
     if (flag !== undefined && value !== null)

@@ -1,4 +1,5 @@
 import type { LogLevel } from "../base/log.ts";
+import { redactValue } from "../base/redact.ts";
 import type { TlsSettings } from "../base/tls-settings.ts";
 import { advertisedConsoleUrl, consolePlaces } from "./console-urls.ts";
 import { type Discovery, discoverySettings } from "./discovery-settings.ts";
@@ -102,7 +103,7 @@ function parse(given: GivenValues): StoreFlags {
   const problems = result.error.issues.map(({ path, message }) => {
     const name = String(path[0]);
     const { value, origin } = given.get(name) ?? { value: undefined, origin: `--${name}` };
-    return `Cannot use ${origin} "${String(value)}": expected ${message}`;
+    return `Cannot use ${origin} "${redactValue(String(value))}": expected ${message}`;
   });
   throw new UsageError(problems.join("\n"));
 }

@@ -37,7 +37,7 @@ export function mergedVariables(config: {
 }): readonly string[] {
   return Object.entries(config.variables)
     .filter(([, text]) => /[;\s]\s*[A-Za-z_]\w*=/.test(text))
-    .map(([name, text]) => `Variable ${name} is ${JSON.stringify(text)}: several are separated by commas`);
+    .map(([name]) => `Variable ${name} has another name=value in its value: several are separated by commas`);
 }
 
 /** A map of names to texts, or, as an environment variable has it, `name=text,name=text`. */

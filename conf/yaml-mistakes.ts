@@ -27,6 +27,7 @@ const INVISIBLE =
 const ALIAS =
   '* at the beginning of a value is YAML\'s sign for an alias: put the value in quotes, as in "*.log"';
 
+const TAG = "! at the beginning of a value is YAML's sign for a tag: put the value in quotes";
 const TAB = "a tab does not count as indentation: type blanks instead";
 /** What the parser says when a line does not begin where it seems to. */
 const LAYOUT_ERRORS: readonly YAMLParseError["code"][] = [
@@ -44,8 +45,7 @@ export function unknownTag(document: Document.Parsed, text: string): YamlMistake
       code === "TAG_RESOLVE_FAILED" && /^!(?!!)/.test(text.slice(offset, offset + 2)),
   );
   if (warning === undefined) return undefined;
-  const sentence = "! at the beginning of a value is YAML's sign for a tag: put the value in quotes";
-  return { offset: warning.pos[0], sentence };
+  return { offset: warning.pos[0], sentence: TAG };
 }
 
 /** The first name that its section has already. */
@@ -133,8 +133,11 @@ export function yamlMistake(error: YAMLParseError, text: string, document: Docum
     case "MULTILINE_IMPLICIT_KEY":
     case "BLOCK_AS_IMPLICIT_KEY":
       return lineMistake(error, text, document);
+    case "TAG_RESOLVE_FAILED":
+      return at(TAG);
     default:
-      return at(error.message);
+      // The parser's own message may quote the text.
+      return at(`syntax error (${error.code}): put values with special characters in quotes`);
   }
 }
 

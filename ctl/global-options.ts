@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import type { StoreClientOptions } from "../store/client/client.ts";
+import { parseEndpoint } from "../store/client/endpoint.ts";
 import { tellMistypedVariables, valueOfVariable, variableOf } from "./environment.ts";
 import { addOpposites } from "./flags.ts";
 import { formatDuration, parseCount, parseDuration } from "./go-text.ts";
@@ -129,12 +130,15 @@ export async function clientOptions(options: GlobalOptions, side: StoreSide): Pr
   };
 }
 
-/** The endpoints of a flag, as the user wrote them. */
+/** The endpoints of a flag, as the user wrote them. Throws CodedError "EINVAL" if one has credentials in it. */
 export function endpointList(text: string): string[] {
-  return text
+  const endpoints = text
     .split(",")
     .map((endpoint) => endpoint.trim())
     .filter((endpoint) => endpoint !== "");
+  // `endpoint health` would print an invalid endpoint in its results.
+  for (const endpoint of endpoints) if (endpoint.includes("@")) parseEndpoint(endpoint);
+  return endpoints;
 }
 
 /** Any flag about TLS turns it on, for each endpoint that does not begin with `http://`. */

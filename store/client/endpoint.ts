@@ -1,4 +1,5 @@
 import { CodedError } from "../../base/errors.ts";
+import { redactValue } from "../../base/redact.ts";
 
 /** Where a member of the store listens for clients. */
 export interface Endpoint {
@@ -37,6 +38,7 @@ export function parseEndpoint(text: string, { tlsByDefault = false }: EndpointDe
   if (!known.includes(scheme.toLowerCase())) {
     throw invalid(text, `scheme "${scheme}", expected http, https, unix or unixs`);
   }
+  if (rest.includes("@")) throw invalid(text, "it has credentials in it, expected only host:port");
   const parts = /^(\[[0-9a-f:.%]+\]|[^:/[\]\s]+):(\d+)\/?$/i.exec(rest);
   const [, host, port] = parts ?? [];
   if (host === undefined) throw invalid(text, "expected host:port, http://host:port or https://host:port");
@@ -46,5 +48,5 @@ export function parseEndpoint(text: string, { tlsByDefault = false }: EndpointDe
 }
 
 function invalid(text: string, problem: string): CodedError<"EINVAL"> {
-  return new CodedError("EINVAL", `Cannot use store endpoint "${text}": ${problem}`);
+  return new CodedError("EINVAL", `Cannot use store endpoint "${redactValue(text)}": ${problem}`);
 }

@@ -42,7 +42,9 @@ suite("parseAgentConfig() and what people type:", () => {
   test("variables that became one, for want of a comma, are warned of", () => {
     const { config, warnings } = parse("", { LOGAGENT_VARIABLES: "env=prod;region=eu" });
     assert.deepEqual(config.variables, { env: "prod;region=eu" });
-    assert.deepEqual(warnings, ['Variable env is "prod;region=eu": several are separated by commas']);
+    assert.deepEqual(warnings, [
+      "Variable env has another name=value in its value: several are separated by commas",
+    ]);
     assert.deepEqual(parse("", { LOGAGENT_VARIABLES: "a=b c, d=e=f" }).warnings, []);
   });
 

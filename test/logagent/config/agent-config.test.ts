@@ -37,7 +37,7 @@ suite("parseAgentConfig()", () => {
     ],
     ["what is not YAML", "sink: [\nb", {}, "line 2, column 1: not YAML: "],
     ["a list", "- a\n", {}, 'the file holds a list, expected fields such as "store:" and "sink:"'],
-    ["a word", "hello\n", {}, 'the file holds "hello", expected fields such as "store:" and "sink:"'],
+    ["a word", "hello\n", {}, 'the file holds a single value, expected fields such as "store:" and "sink:"'],
     [
       "an unknown field",
       "ip: auto\nsnik:\n  type: file\n",

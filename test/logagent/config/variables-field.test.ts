@@ -25,8 +25,8 @@ suite("variables of the agent's config", () => {
   const refused: [what: string, text: string, sentence: string][] = [
     ["no text", "{env: [a]}", 'field "variables.env" is a list, expected text'],
     ["a list", "[a]", `field "variables" is a list, expected ${AN_OBJECT}`],
-    ["a word", "prod", `field "variables" is "prod", expected ${AN_OBJECT}`],
-    ["a name with a hyphen", "{a-b: c}", 'field "variables.a-b" is "c", expected a name of 1 to 64'],
+    ["a word", "prod", `field "variables" is a string, expected ${AN_OBJECT}`],
+    ["a name with a hyphen", "{a-b: c}", 'field "variables.a-b" is a string, expected a name of 1 to 64'],
     ["the name of a built-in one", "{Hostname: c}", "expected a name other than hostname and ip"],
     ["names that differ by case", "{Env: a, env: b}", 'expected another name than "Env", for case does not'],
     [
