@@ -1,9 +1,20 @@
-/** With escapes for what would move a terminal's cursor, end a line or stay unseen. Blanks stay: a diff must show them. */
+/**
+ * Characters that control a terminal, end a line, reorder text or are invisible: C0 and C1 controls, format characters (bidi overrides,
+ * zero-width characters, tags), line and paragraph separators, and two noncharacters.
+ */
+export const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\ufffe\uffff]/gu;
+
+/** Untrusted text as a single line, with `\uXXXX` for each unprintable character. Spaces stay: a diff must show them. */
 export function printable(text: string): string {
-  return text.replace(
-    /[\p{Cc}\p{Zl}\p{Zp}\u200b-\u200f\u202a-\u202e\u2066-\u2069\ufeff\ufffe\uffff]/gu,
-    (char) => {
-      return `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`;
-    },
+  return text.replace(UNPRINTABLE, (character) =>
+    character
+      .split("")
+      .map((unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`)
+      .join(""),
   );
+}
+
+/** As {@link printable}, but keeps line feeds and tabs. Escape a name that is part of a line first, or it can forge a row. */
+export function printableLines(text: string): string {
+  return text.replace(/[^\n\t]+/g, (part) => printable(part));
 }

@@ -1,4 +1,5 @@
-import { stripVTControlCharacters, styleText } from "node:util";
+import { styleText } from "node:util";
+import { printable } from "./printable.ts";
 
 type Style = Parameters<typeof styleText>[0];
 
@@ -37,11 +38,11 @@ export function readableLine(json: string, options: { readonly hasColors: boolea
     paint("gray", clockTime(new Date(time))),
     paint(style, word.padEnd(LEVEL_WIDTH)),
     ...(daemon === undefined ? [] : [paint("gray", daemon)]),
-    level >= 40 ? paint("bold", harmless(msg)) : harmless(msg),
+    level >= 40 ? paint("bold", printable(msg)) : printable(msg),
     ...Object.entries(fields).map(([name, value]) => `${paint("cyan", `${name}=`)}${shown(value)}`),
   ];
-  const lines = stack === undefined ? [] : harmless(stack).split("\n");
-  return `${[parts.join(" "), ...lines.map((line) => `    ${line.trim()}`)].join("\n")}\n`;
+  const lines = stack === undefined ? [] : stack.split("\n");
+  return `${[parts.join(" "), ...lines.map((line) => `    ${printable(line.trim())}`)].join("\n")}\n`;
 }
 
 function clockTime(time: Date): string {
@@ -52,9 +53,5 @@ function clockTime(time: Date): string {
 
 function shown(value: unknown): string {
   if (typeof value === "string" && PLAIN.test(value)) return value;
-  return harmless(JSON.stringify(value));
-}
-
-function harmless(text: string): string {
-  return stripVTControlCharacters(text).replace(/[^\P{Cc}\n]/gu, "\u{FFFD}");
+  return printable(JSON.stringify(value));
 }

@@ -1,5 +1,7 @@
 import { Command, Help, type Option } from "commander";
+import { redactOptionError } from "../base/redact.ts";
 import { versionText } from "./commands/version.ts";
+import { escapedMessage } from "./escaped-io.ts";
 import { addGlobalOptions } from "./global-options.ts";
 import type { Io } from "./io.ts";
 import type { Session } from "./session.ts";
@@ -50,8 +52,8 @@ export function createProgram(io: Io): Command {
     .exitOverride()
     .configureOutput({
       writeOut: (text) => io.out(text),
-      writeErr: (text) => io.err(text),
-      outputError: (text, write) => write(text.replace(/^error: /, "Error: ")),
+      writeErr: (text) => io.err(escapedMessage(text)),
+      outputError: (text, write) => write(redactOptionError(text).replace(/^error: /, "Error: ")),
     });
   program.version(versionText().trimEnd(), "--version", "print the version, as `version` does");
   program.configureHelp({ optionDescription });

@@ -1,3 +1,4 @@
+import { printable } from "../base/printable.ts";
 import type { Io } from "./io.ts";
 
 export type ScreenIo = Pick<Io, "out" | "isTerminal" | "screenSize"> & Partial<Pick<Io, "env">>;
@@ -32,11 +33,13 @@ export class Screen {
   /** Replaces what was drawn before. What does not fit is cut, because the cursor could not find its way back over it. */
   draw(lines: readonly string[]): void {
     const { rows, columns } = this;
-    const fitting = lines.slice(0, rows).map((line) => cut(line, columns));
+    const fitting = lines.slice(0, rows).map((line) => cut(printable(line), columns));
     if (fitting.join("\n") === this.#shown.join("\n")) return;
     const up = this.#shown.length === 0 ? "" : `\x1b[${this.#shown.length}F`;
     // A terminal may draw a character two columns wide: wrapping is off for the time of this one write.
-    this.#io.out(`${up}\x1b[?7l${fitting.map((line) => `\x1b[2K${line}\n`).join("")}\x1b[?7h\x1b[J`);
+    const frame = `${up}\x1b[?7l${fitting.map((line) => `\x1b[2K${line}\n`).join("")}\x1b[?7h\x1b[J`;
+    // As bytes, because control characters in a string are escaped.
+    this.#io.out(Buffer.from(frame));
     this.#shown = fitting;
   }
 }

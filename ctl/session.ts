@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import type { StoreClient, StoreClientOptions } from "../store/client/client.ts";
+import { escapedIo } from "./escaped-io.ts";
 import { findEndpoints } from "./find-endpoints.ts";
 import { fieldsFormat } from "./format/fields.ts";
 import { FORMATS, type Format, type FormatName, type FormatOptions } from "./format/format.ts";
@@ -11,6 +12,9 @@ import type { Io } from "./io.ts";
 import { askPassword } from "./password.ts";
 import { SharedInput } from "./shared-input.ts";
 import { UsageError } from "./usage-error.ts";
+
+/** Formats for programs. They do their own quoting. */
+const DATA_FORMATS: readonly string[] = ["json", "fields", "protobuf"] satisfies FormatName[];
 
 /** What the verbs of one run share: the options of the whole program, the client and the way results are written. */
 export class Session implements Disposable {
@@ -36,7 +40,7 @@ export class Session implements Disposable {
 
   constructor(program: Command, io: Io) {
     this.#program = program;
-    this.io = io;
+    this.io = escapedIo(io, () => DATA_FORMATS.includes(this.#options?.writeOut ?? ""));
     this.input = new SharedInput(io);
   }
 

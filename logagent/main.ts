@@ -1,6 +1,8 @@
 import { Command, CommanderError } from "commander";
-import { errorMessage } from "../base/errors.ts";
+import { printableLines } from "../base/printable.ts";
+import { redactOptionError } from "../base/redact.ts";
 import { packageVersion } from "../base/version.ts";
+import { printError } from "./commands/terminal.ts";
 import { allowCompilers, keepHeapSmall } from "./memory/heap.ts";
 
 /** Only the command that is asked for is loaded. */
@@ -28,14 +30,17 @@ const EXIT = { done: 0, failed: 1, usage: 2 } as const;
  */
 export async function main(argv: readonly string[]): Promise<number> {
   const program = await createProgram(argv[0] ?? "");
-  for (const command of [program, ...program.commands]) command.exitOverride();
+  for (const command of [program, ...program.commands])
+    command
+      .exitOverride()
+      .configureOutput({ outputError: (text, write) => write(printableLines(redactOptionError(text))) });
   try {
     await program.parseAsync(withoutHelpOfUnknown(program, argv), { from: "user" });
     return EXIT.done;
   } catch (error) {
     // Commander has said what it has to say by now; help and version end here too.
     if (error instanceof CommanderError) return isHelp(error, argv) ? EXIT.done : EXIT.usage;
-    process.stderr.write(`${errorMessage(error)}\n`);
+    printError(error);
     return EXIT.failed;
   }
 }

@@ -3,7 +3,9 @@ import { sleepUnlessAborted, systemClock } from "../base/clock.ts";
 import { CodedError, errorMessage } from "../base/errors.ts";
 import { createLogger, type Logger } from "../base/log.ts";
 import { nodeDisk } from "../base/node-disk.ts";
+import { printableLines } from "../base/printable.ts";
 import { systemRandom } from "../base/random.ts";
+import { redactUrls } from "../base/redact.ts";
 import { onStopRequest } from "../base/stop-requests.ts";
 import type { Notifier } from "../base/systemd/notifier.ts";
 import { openNotifier } from "../base/systemd/open-notifier.ts";
@@ -36,7 +38,7 @@ export async function main(argv: string[]): Promise<number> {
     command = loadStoreConfig(argv, process.env);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
-    process.stderr.write(`logstore: ${error.message}\n`);
+    process.stderr.write(`logstore: ${printableLines(redactUrls(error.message))}\n`);
     return 2;
   }
   switch (command.kind) {
@@ -98,7 +100,7 @@ async function run({ settings, warnings }: Run): Promise<number> {
     await end;
   } catch (error) {
     if (error instanceof CodedError) {
-      logger.fatal({ code: error.code, reason: error.message }, "cannot run");
+      logger.fatal({ code: error.code, reason: redactUrls(error.message) }, "cannot run");
       return 1;
     }
     if (error !== stopping.signal.reason) throw error;

@@ -1,3 +1,4 @@
+import { printable } from "../../base/printable.ts";
 import { lostBytes } from "../checkpoint/loss.ts";
 import { lossText } from "../checkpoint/lost-entries.ts";
 import type { Audit, AuditRow } from "./audit.ts";
@@ -34,7 +35,7 @@ function portText({ entry, held, lost, lossesUnknown, losses }: PortAccount): st
   });
   if (losses.length > lines.length)
     lines.push(`  and ${losses.length - lines.length} more: -o json has all\n`);
-  return `${entry}: ${held} bytes wait in its buffer, ${lost} bytes lost, ${lossesUnknown} losses of unknown extent${where}\n${lines.join("")}`;
+  return `${printable(entry)}: ${held} bytes wait in its buffer, ${lost} bytes lost, ${lossesUnknown} losses of unknown extent${where}\n${lines.join("")}`;
 }
 
 /** A line for the entry, and one for each of its losses, the newest first. */
@@ -43,7 +44,7 @@ function journalText({ entry, ackedTo, losses }: JournalAccount): string {
   const records = losses.records.map(
     (loss) => `  ${new Date(loss.noticedAtMs).toISOString()}  ${lossText(loss)}\n`,
   );
-  return `${entry}: ${acked}, ${losses.entries} entries lost, ${losses.unknown} losses of unknown extent\n${records.join("")}`;
+  return `${printable(entry)}: ${acked}, ${losses.entries} entries lost, ${losses.unknown} losses of unknown extent\n${records.join("")}`;
 }
 
 /** The table: a row for each content of a file, one for those long gone, and the totals. */
@@ -72,7 +73,7 @@ function filesText({ rows, removed, totals, unaccounted }: Audit): string {
 type Figures = Omit<AuditRow, "path" | "entry" | "topic" | "state">;
 
 function cellsOf(row: AuditRow): string[] {
-  return figures(row.path, row, row.state);
+  return figures(printable(row.path), row, row.state);
 }
 
 function figures(name: string, row: Figures, state: string): string[] {

@@ -1,5 +1,5 @@
 import { Command, Option } from "commander";
-import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
+import { errorCode, errorMessage } from "../../base/errors.ts";
 import { isFolderLocked } from "../../base/folder-lock.ts";
 import type { AgentConfig } from "../../conf/agent-config.ts";
 import { isFileEntry } from "../../conf/collect-config.ts";
@@ -16,6 +16,7 @@ import { howToShip, unclearProblem } from "../source/scanning/unclear-files.ts";
 import { withConfig } from "./config-option.ts";
 import { readAgent } from "./dry-run.ts";
 import { loadConfig } from "./load-config.ts";
+import { MultilineError, printLines, printNote } from "./terminal.ts";
 
 interface AuditFlags {
   readonly config: string;
@@ -46,12 +47,13 @@ async function run({ config: path, output }: AuditFlags): Promise<void> {
   const places = await findPlaces(written.checkpoints.records, new FolderIndex(mounts));
   const accounts = audit(written, { places, hasAgent });
   const result = { ...accounts, problems: [...accounts.problems, ...(await unshippedFiles(config))] };
-  process.stdout.write(output === "json" ? json(written, result) : `${auditText(result)}${asOf(written)}\n`);
+  if (output === "json") process.stdout.write(json(written, result));
+  else printLines(`${auditText(result)}${asOf(written)}`.split("\n"));
   const { problems } = result;
   if (problems.length === 0) return;
   const shown = problems.slice(0, PROBLEMS_SHOWN_MAX);
   if (problems.length > shown.length) shown.push(`and ${problems.length - shown.length} more`);
-  throw new CodedError("EAUDIT", `It does not add up:\n${shown.join("\n")}`);
+  throw new MultilineError("EAUDIT", ["It does not add up:", ...shown]);
 }
 
 /** Sentences on rotated files that have no account, because no agent has shipped them. */
@@ -70,9 +72,7 @@ async function unshippedFiles(config: AgentConfig): Promise<readonly string[]> {
     }
   } catch (error) {
     if (errorCode(error) === undefined) throw error;
-    process.stderr.write(
-      `warning: the folders of the logs were not searched for missed files: ${errorMessage(error)}\n`,
-    );
+    printNote(`warning: the folders of the logs were not searched for missed files: ${errorMessage(error)}`);
   }
   return sentences;
 }

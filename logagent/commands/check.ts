@@ -15,6 +15,7 @@ import { literalNameProblem } from "../source/disk/literal-name.ts";
 import { MountTable } from "../source/disk/mount-table.ts";
 import { withConfig } from "./config-option.ts";
 import { loadConfig } from "./load-config.ts";
+import { printLines, printNote } from "./terminal.ts";
 
 interface CheckOptions {
   readonly config: string;
@@ -34,8 +35,8 @@ async function check(options: CheckOptions): Promise<void> {
   await readPemFiles(config, options.config);
   const { mechanism, tokenFile } = config.sink.sasl;
   if (mechanism === "oauthbearer" && tokenFile !== undefined) await readTokenFile(tokenFile);
-  for (const warning of warnings) process.stderr.write(`${warning}\n`);
-  process.stdout.write(`${options.config}: valid\n`);
+  for (const warning of warnings) printNote(warning);
+  printLines([`${options.config}: valid`]);
   if (options.collect === undefined) return;
   const list = await readCollect(options.collect, config);
   for (const slip of [
@@ -43,8 +44,8 @@ async function check(options: CheckOptions): Promise<void> {
     ...literalNames(list, config),
     ...portsWithoutCertificate(list, config),
   ])
-    process.stderr.write(`${options.collect}: warning: ${slip}\n`);
-  process.stdout.write(`${options.collect}: valid, ${summary(list, config)}\n`);
+    printNote(`${options.collect}: warning: ${slip}`);
+  printLines([`${options.collect}: valid, ${summary(list, config)}`]);
 }
 
 /** Those that `run` would read. */
@@ -65,8 +66,8 @@ async function readPemFiles({ store, sink, syslog }: AgentConfig, file: string):
     const { cert, key } = await readNamedTlsFiles(paths, unreadable(name));
     if ((cert === undefined) === (key === undefined)) continue;
     const [there, missing] = cert === undefined ? ["key", "cert"] : ["cert", "key"];
-    process.stderr.write(
-      `${file}: warning: ${name}.${there} is set without ${name}.${missing}: no certificate is shown to the other side\n`,
+    printNote(
+      `${file}: warning: ${name}.${there} is set without ${name}.${missing}: no certificate is shown to the other side`,
     );
   }
 }

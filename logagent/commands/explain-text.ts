@@ -1,6 +1,7 @@
 import { closeSync } from "node:fs";
 import { dirname, relative } from "node:path";
 import { isCompressedName } from "../../base/generation-name.ts";
+import { printable } from "../../base/printable.ts";
 import type { FileEntry } from "../../conf/collect-config.ts";
 import type { CheckpointRecord } from "../checkpoint/record.ts";
 import { topicOfFile } from "../rules/file-texts.ts";
@@ -62,11 +63,11 @@ export function rowsOf(
   return [...generations, ...others.values()];
 }
 
-export function laneText(entry: FileEntry, lane: string, rows: readonly ExplainedFile[]): string {
+export function laneLines(entry: FileEntry, lane: string, rows: readonly ExplainedFile[]): readonly string[] {
   const nameOf = (path: string | undefined) => (path === undefined ? "-" : relative(dirname(lane), path));
   const cells = rows
     .filter((row) => row.lane === lane)
-    .map(({ path, kind, shipped, action, why }) => [nameOf(path), kind, shipped, action, why]);
+    .map(({ path, kind, shipped, action, why }) => [printable(nameOf(path)), kind, shipped, action, why]);
   const heading = ["FILE", "IS", "BYTES SHIPPED", "PLAN", "WHY"];
   const table = [heading, ...cells];
   const widths = heading.map((_, column) =>
@@ -81,7 +82,7 @@ export function laneText(entry: FileEntry, lane: string, rows: readonly Explaine
   return [
     `${lane} goes to topic ${topicOfFile(entry, lane)}, by the entry ${entry.path}. Its files, the oldest first:`,
     ...lines,
-  ].join("\n");
+  ];
 }
 
 /** A lane keeps no order among the files that are shipped. They are shown before the others. */

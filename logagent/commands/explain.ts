@@ -16,8 +16,12 @@ import type { AgentOnDisk } from "./dry-run.ts";
 import { readAgent } from "./dry-run.ts";
 import { originNotes, whyOff } from "./entry-origins.ts";
 import { isAboutMessages, journalBlocks, messageBlocks } from "./explain-messages.ts";
-import { laneText, rowsOf } from "./explain-text.ts";
+import { laneLines, rowsOf } from "./explain-text.ts";
 import { loadConfig } from "./load-config.ts";
+import { printLines } from "./terminal.ts";
+
+/** One line, or the lines of a table. */
+type Paragraph = string | readonly string[];
 
 /** `logagent explain PATH`: the plan for the files of one log, as an agent that started now would make it. */
 export function explainCommand(): Command {
@@ -36,11 +40,11 @@ async function explain(typed: string, flags: { readonly config: string }): Promi
     throw new CodedError("ENOCONFIG", `Cannot explain ${path}: ${why}`);
   }
   const blocks = isAboutMessages(typed) ? messageBlocks(typed, agent) : await fileBlocks(path, agent);
-  process.stdout.write(`${blocks.join("\n\n")}\n`);
+  printLines(blocks.flatMap((block, index) => (index === 0 ? block : [""].concat(block))));
 }
 
-async function fileBlocks(path: string, agent: AgentOnDisk): Promise<readonly string[]> {
-  const blocks = [...journalBlocks(path, agent)];
+async function fileBlocks(path: string, agent: AgentOnDisk): Promise<readonly Paragraph[]> {
+  const blocks: Paragraph[] = [...journalBlocks(path, agent)];
   for (const entry of entriesNear(path, agent)) {
     const inspection = await inspect(entry, agent.deps);
     const rows = rowsOf(inspection, agent.deps);
@@ -49,7 +53,7 @@ async function fileBlocks(path: string, agent: AgentOnDisk): Promise<readonly st
         .filter((row) => path === entry.path || row.lane === path || isSameFileAs(row.path, path))
         .map(({ lane }) => lane),
     );
-    for (const lane of lanes) blocks.push(laneText(entry, lane, rows));
+    for (const lane of lanes) blocks.push(laneLines(entry, lane, rows));
     const isOwner = agent.deps.claims.ownerOf(path) === entry.path;
     if (isOwner && lanes.size === 0)
       blocks.push(`${path} belongs to the entry ${entry.path}, which finds no file there.`);

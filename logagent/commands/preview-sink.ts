@@ -1,11 +1,14 @@
 import { once } from "node:events";
 import type { Writable } from "node:stream";
+import { printable, printableLines } from "../../base/printable.ts";
 import type { Delivery, Sink, TopicStatus } from "../sink/port.ts";
 
 const LF = Buffer.from("\n");
 
 export interface PreviewOptions {
   readonly output: Writable;
+  /** `output` is a terminal, so control characters are escaped. A pipe gets the exact bytes. */
+  readonly isTerminal: boolean;
   /** For records of which more may come. */
   readonly notes: Writable;
   /** `<path>:<offset>` and a tab before each line. */
@@ -30,12 +33,13 @@ export class PreviewSink implements Sink {
   async deliver(delivery: Delivery, options: { readonly signal: AbortSignal }): Promise<void> {
     options.signal.throwIfAborted();
     const { spans, file } = delivery;
-    const { output, offsets, linesMax, onEnough } = this.#options;
+    const { output, isTerminal, offsets, linesMax, onEnough } = this.#options;
     const positions = spans.positions ?? spans.starts;
     const parts: Buffer[] = [];
+    const path = isTerminal ? printable(file.path) : file.path;
     for (let i = 0; i < spans.count && this.lines < linesMax; i++) {
       const start = spans.starts[i] as number;
-      const place = offsets ? `${file.path}:${spans.base + (positions[i] as number)}\t` : "";
+      const place = offsets ? `${path}:${spans.base + (positions[i] as number)}\t` : "";
       const record = Buffer.concat([Buffer.from(place), spans.bytes.subarray(start, spans.ends[i]), LF]);
       // One that another one follows is complete.
       const complete = this.#last ?? record;
@@ -45,7 +49,9 @@ export class PreviewSink implements Sink {
       this.lines += 1;
     }
     // Copied: the chunk belongs to the reader again as soon as this resolves.
-    if (!output.write(Buffer.concat(parts))) await once(output, "drain", { signal: options.signal });
+    const bytes = Buffer.concat(parts);
+    if (!output.write(isTerminal ? printableLines(bytes.toString()) : bytes))
+      await once(output, "drain", { signal: options.signal });
     file.acked(spans.from, spans.to, spans.count);
     if (this.lines >= linesMax) onEnough();
   }
@@ -54,7 +60,7 @@ export class PreviewSink implements Sink {
   async showEnd(ship: () => Promise<void>): Promise<void> {
     this.#last = Buffer.alloc(0);
     await ship();
-    this.#options.notes.write(this.#last);
+    this.#options.notes.write(printableLines(this.#last.toString()));
     this.#last = undefined;
   }
 

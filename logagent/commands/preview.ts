@@ -20,6 +20,7 @@ import { dryDeps } from "./dry-run.ts";
 import { isAboutMessages } from "./explain-messages.ts";
 import { loadConfig } from "./load-config.ts";
 import { PreviewSink } from "./preview-sink.ts";
+import { printNote } from "./terminal.ts";
 
 interface PreviewFlags {
   readonly from: FileEntry["from"];
@@ -70,6 +71,7 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
   });
   const sink = new PreviewSink({
     output: process.stdout,
+    isTerminal: process.stdout.isTTY === true,
     notes: process.stderr,
     offsets: flags.offsets ?? false,
     linesMax: flags.lines ?? Number.POSITIVE_INFINITY,
@@ -140,8 +142,8 @@ async function showHeld(
     if (held <= 0 || file.hasUnread || signal.aborted) continue;
     const [what, whose] =
       context.entry.multiline === undefined ? ["newline", "their line"] : ["record", "theirs"];
-    process.stderr.write(
-      `${file.generation.lane}: ${held} bytes behind the last ${what} are held until ${whose} is complete\n`,
+    printNote(
+      `${file.generation.lane}: ${held} bytes behind the last ${what} are held until ${whose} is complete`,
     );
     await sink.showEnd(() => source.shipWhole(file));
   }
@@ -150,7 +152,7 @@ async function showHeld(
 /** What a person may wonder about goes to stderr; throws when nothing could be read. */
 function report(source: TailSource, context: SourceContext, sink: PreviewSink): void {
   const problems = context.problems.list();
-  for (const problem of problems) process.stderr.write(`${problem.message}\n`);
+  for (const problem of problems) printNote(problem.message);
   if (source.openFiles === 0) {
     throw new CodedError(
       "ENOFILE",
@@ -168,11 +170,10 @@ function reportRules(
   }: Pick<TaskStatus, "linesCut" | "linesTruncated" | "linesDropped">,
   { entry, sink }: { readonly entry: Pick<FileEntry, "maxLineBytes">; readonly sink: PreviewSink },
 ): void {
-  if (linesCut > 0)
-    process.stderr.write(`${linesCut} cuts in lines longer than ${entry.maxLineBytes} bytes\n`);
-  if (linesTruncated > 0) process.stderr.write(`${linesTruncated} lines truncated\n`);
-  if (linesDropped > 0) process.stderr.write(`${linesDropped} records left out by include and exclude\n`);
-  process.stderr.write(`${sink.lines} lines\n`);
+  if (linesCut > 0) printNote(`${linesCut} cuts in lines longer than ${entry.maxLineBytes} bytes`);
+  if (linesTruncated > 0) printNote(`${linesTruncated} lines truncated`);
+  if (linesDropped > 0) printNote(`${linesDropped} records left out by include and exclude`);
+  printNote(`${sink.lines} lines`);
 }
 
 function previewedEntry(path: string, flags: PreviewFlags, variables: Variables): FileEntry | JournalEntry {
@@ -183,7 +184,7 @@ function previewedEntry(path: string, flags: PreviewFlags, variables: Variables)
     throw refused("a preview opens no port. Try the rules on a file with some messages");
   if (isOfMessages ? path !== "journal" : "journal" in further)
     throw refused(`for the journal write: logagent preview journal --entry '{"journal": {"units": […]}}'`);
-  if (off === true) process.stderr.write("The entry is off. This is what it would ship if it were on.\n");
+  if (off === true) printNote("The entry is off. This is what it would ship if it were on.");
   const parsed = parseEntry({
     ...(isOfMessages ? { journal: {}, ...further } : { ...further, path: resolve(path) }),
     topic: "preview",

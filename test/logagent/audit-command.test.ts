@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { appendFileSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { eventually, runBin, temporaryFolder } from "../support/process.ts";
+import { onTerminal } from "../ctl/on-terminal.ts";
+import { binOf, eventually, runBin, temporaryFolder } from "../support/process.ts";
 import { openClient, putConfig, type SceneAgent, startAgent, startLogstore } from "../support/scene.ts";
 
 interface Printed {
@@ -24,6 +25,34 @@ async function printed(agent: SceneAgent): Promise<Printed> {
 }
 
 suite("logagent audit", () => {
+  test("audit, explain and preview escape file names for people, and keep data exact", async () => {
+    await using store = await startLogstore();
+    const out = temporaryFolder("out");
+    await using agent = await startAgent({ endpoint: store.endpoint, sink: { type: "file", path: out } });
+    await using client = openClient(store.endpoint);
+    const file = path.join(agent.logs, "a\x1b[31m\x9b\u202e\nFORGED.log");
+    const escaped = String.raw`a\u001b[31m\u009b\u202e\u000aFORGED.log`;
+    const line = "\x1b]0;title\x07\tone\n";
+    writeFileSync(file, line);
+    await putConfig(client, agent, [{ path: `${agent.logs}/*.log`, topic: "t" }]);
+    await eventually(async () => assert.equal((await printed(agent)).totals.acked, line.length));
+    await agent.running().stop();
+
+    const preview = ["preview", `${agent.logs}/*.log`, "--offsets"];
+    assert.equal((await runBin("logagent", preview)).stdout, `${file}:0\t${line}`);
+    const shown = await onTerminal([process.execPath, binOf("logagent"), ...preview], []);
+    assert.ok(shown.output.includes(`${escaped}:0\t\\u001b]0;title\\u0007\tone`), shown.output);
+    const explained = await runBin("logagent", ["explain", "--config", agent.configFile, file]);
+    assert.ok((await audit(agent, "-o", "json")).stdout.includes(JSON.stringify(file)));
+    truncateSync(file, 2);
+    const { stdout: table, stderr: problems } = await audit(agent);
+    const missing = await runBin("logagent", ["check", "--config", `${file}.yaml`]);
+    for (const text of [explained.stdout, table, problems, missing.stderr]) {
+      assert.ok(text.includes(escaped), text);
+      assert.doesNotMatch(text, /[^\P{C}\n]|^FORGED/mu);
+    }
+  });
+
   test("adds up beside an agent, after a kill and after its end; says why when it does not", async () => {
     await using store = await startLogstore();
     const out = temporaryFolder("out");

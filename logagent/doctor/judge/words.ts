@@ -1,6 +1,6 @@
+import { UNPRINTABLE } from "../../../base/printable.ts";
+
 const PLAIN_WORD = /^[\w@%+=:,./-]+$/;
-/** What would move a terminal's cursor, end a line or stay unseen. */
-const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 
 /** `512 B`, `1.5 GiB` */
 export function sizeText(bytes: number): string {
