@@ -28,6 +28,8 @@ x-store: &store
     ETCD_INITIAL_CLUSTER_TOKEN: logagent-demo
     ETCD_AUTO_COMPACTION_MODE: periodic
     ETCD_AUTO_COMPACTION_RETENTION: 1h
+    # If you turn the console on, open it with the link in /var/lib/logstore/console-link.
+    ETCD_CONSOLE_REQUIRE_SECRET: "true"
   # Of this member: it answers a linearizable read, which takes a leader.
   healthcheck:
     test: ["CMD", "logctl", "endpoint", "health"]

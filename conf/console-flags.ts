@@ -1,4 +1,4 @@
-import { goText, urlList } from "./go-values.ts";
+import { goBoolean, goText, urlList } from "./go-values.ts";
 
 /** The flags of `logstore` for its console. They are a part of its schema (store-config.ts). */
 export const CONSOLE_FLAGS = {
@@ -10,5 +10,10 @@ export const CONSOLE_FLAGS = {
   "advertise-console-url": goText
     .default("")
     .describe("Where agents reach the console to send a live tail. Default: where it listens."),
+  "console-require-secret": goBoolean
+    .default(false)
+    .describe(
+      "While the store has no users, the console opens only with the secret link in the file console-link of the data directory.",
+    ),
   "console-prefix": goText.default("/logagent").describe("Where the console finds the agents' keys."),
 };

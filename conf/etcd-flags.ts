@@ -61,6 +61,7 @@ export const OLD_CONFIG_KEYS: Readonly<Record<string, string | undefined>> = {
 export const BOOLEAN_FLAGS: ReadonlySet<string> = new Set([
   "auto-tls",
   "client-cert-auth",
+  "console-require-secret",
   "discovery-insecure-skip-tls-verify",
   "discovery-insecure-transport",
   "enable-distributed-tracing",

@@ -16,6 +16,12 @@ export function addConsole(program: Command, session: Session): void {
       "--cert only opens connections; each person logs in, and no secret is printed",
       false,
     )
+    .option(
+      "--require-secret",
+      "while the store has no users, let in only those who open the secret link, also on this machine",
+      false,
+    )
+    .option("--link-file <file>", "write the secret link to this file, and do not print it")
     .addOption(new Option("--of-store <log-level>").hideHelp());
   addOpposites(command);
   addPrefixOption(command).action(async (flags) =>

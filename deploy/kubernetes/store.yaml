@@ -116,6 +116,8 @@ spec:
             - name: ETCD_INITIAL_CLUSTER_STATE
               valueFrom:
                 configMapKeyRef: { name: logstore-join, key: state, optional: true }
+            # Protects a console that you turn on, if you also turn off --client-cert-auth.
+            - { name: ETCD_CONSOLE_REQUIRE_SECRET, value: "true" }
             # For `kubectl exec logstore-0 -- logctl …`.
             - name: ETCDCTL_ENDPOINTS
               value: https://logstore-0.logstore:2379,https://logstore-1.logstore:2379,https://logstore-2.logstore:2379

@@ -28,9 +28,9 @@ export function hostFiles(name: ProgramName, { source }: { readonly source: stri
   ];
 }
 
-/** The example of a cluster, with each variable as a comment. */
+/** The example of a cluster, with each variable as a comment, except the one that protects the console. */
 export function storeConfig(): string {
-  return read("../systemd/logstore.env.example").replaceAll(/^(?=ETCD_)/gm, "#");
+  return read("../systemd/logstore.env.example").replaceAll(/^(?=ETCD_(?!CONSOLE_REQUIRE_SECRET=))/gm, "#");
 }
 
 /** A script is scripts/common.sh and then scripts/FORMAT-HOOK.sh, where there is one. `$name` is the program's name. */

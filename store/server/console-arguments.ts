@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import { hostPortText, isLoopback } from "../../base/host-port.ts";
 import { splitSocketAddress } from "../../base/socket-address.ts";
 import type { TlsSettings } from "../../base/tls-settings.ts";
@@ -21,6 +22,10 @@ export function consoleArguments(settings: StoreSettings, bound: readonly BoundA
     "listen-key": own?.key.path,
     "advertise-url": flags["advertise-console-url"] || advertisedUrl(settings),
     prefix: flags["console-prefix"],
+    ...(flags["console-require-secret"] && {
+      "require-secret": true,
+      "link-file": resolve(settings.dataFolder, "console-link"),
+    }),
     endpoints: endpoint.url,
     cacert: endpoint.isSecure ? tls?.authorities?.path : undefined,
     // Nobody can verify the certificates that the other members have made for themselves.

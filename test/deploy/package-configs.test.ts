@@ -15,9 +15,9 @@ test("the package's agent.yaml has only the defaults, and is valid with its exam
   assert.deepEqual(warnings, []);
 });
 
-test("the package's logstore.env sets nothing, and its examples make a member of a cluster", () => {
+test("the package's logstore.env only protects the console, and its examples make a member of a cluster", () => {
   const text = storeConfig();
-  assert.deepEqual(variablesOf(text), {});
+  assert.deepEqual(variablesOf(text), { ETCD_CONSOLE_REQUIRE_SECRET: "true" });
   const command = loadStoreConfig(
     ["--data-dir=/var/lib/logstore"],
     variablesOf(text.replaceAll(/^#(?=ETCD_)/gm, "")),

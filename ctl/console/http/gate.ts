@@ -18,6 +18,8 @@ export interface GateOptions extends UsersOptions {
   readonly certificateName?: string | undefined;
   /** That certificate only opens connections, and nobody gets its rights. */
   readonly loginsOnly?: boolean | undefined;
+  /** While the store has no users, a local request needs the secret too. A proxy need not leave any sign of itself. */
+  readonly requireSecret?: boolean | undefined;
 }
 
 /** Whose request it is. The user is held until this is disposed of. */
@@ -37,7 +39,8 @@ const WORDS = {
   login: "Log in with a user of the store.",
   wrong: "The name or the password is wrong.",
   secret:
-    "This console has credentials of its own. Open the address that logctl console has printed, with its secret.",
+    "This console opens only with its secret link. logctl console prints the link, and logstore writes it to the file " +
+    "console-link in its data directory. Each start makes a new one.",
   ownRefused: "The store refuses the credentials that logctl console was started with.",
   plain:
     "A login needs TLS, and this connection has none. Open the console by https://, or on its own machine by 127.0.0.1.",
@@ -52,7 +55,7 @@ const WORDS = {
 
 /** Decides who gets in, and as whom. */
 export class Gate {
-  /** Who knows it gets the console's own credentials. Undefined: there are none to give. */
+  /** Who knows it gets the console's own credentials, or access to a store without users. Undefined: there is no secret link. */
   readonly secret: string | undefined;
   readonly #options: GateOptions;
   readonly #users: Users;
@@ -62,7 +65,8 @@ export class Gate {
 
   constructor(users: Users, options: GateOptions) {
     const hasOwn = options.store.credentials !== undefined || options.certificateName !== undefined;
-    this.secret = hasOwn && !options.loginsOnly ? newSecret() : undefined;
+    const hasLink = hasOwn ? !options.loginsOnly : options.requireSecret;
+    this.secret = hasLink ? newSecret() : undefined;
     this.#options = options;
     this.#users = users;
     this.#brake = new LoginBrake(options.clock);
@@ -107,8 +111,10 @@ export class Gate {
     }
     const user = this.#users.of(identity);
     using _held = user.hold();
-    if (!(await user.stillCounts()))
+    if (!(await user.stillCounts())) {
+      if (identity === NOBODY) throw new Refusal("login", WORDS.login);
       throw new Refusal("refused", "user" in login ? WORDS.wrong : WORDS.ownRefused);
+    }
     this.#options.log.info({ address, user: user.name }, "logged in");
     return sessionCookie(request.headers, { id: this.#users.sessions.begin(user), hasTls });
   }
@@ -125,7 +131,8 @@ export class Gate {
     if (store.credentials !== undefined) throw new Refusal("secret", WORDS.secret);
     const hasCertificate = certificateName !== undefined;
     // Only the store can say that it has no users. Who gets in here needs no such word: it has no rights to lend.
-    if (!hasCertificate && requester.isLocal && (await nobody.stillCounts())) return;
+    const isTrusted = requester.isLocal && !hasCertificate && this.secret === undefined;
+    if (isTrusted && (await nobody.stillCounts())) return;
     if (await hasUsers(nobody, hasCertificate)) {
       this.#hasUsersUntilMs = clock.monotonicMs() + CHECK_EVERY_MS;
       throw loginWanted(requester);
@@ -159,7 +166,8 @@ export class Gate {
       store: { credentials },
       certificateName,
     } = this.#options;
-    if (credentials === undefined) return { name: certificateName, credentials };
+    if (credentials === undefined)
+      return certificateName === undefined ? NOBODY : { name: certificateName, credentials };
     return { name: "user" in credentials ? credentials.user : undefined, credentials };
   }
 }

@@ -17,12 +17,14 @@ export interface Requester {
 
 export interface Arrival {
   readonly headers: IncomingHttpHeaders;
+  readonly httpVersion: string;
   readonly socket: { readonly remoteAddress?: string | undefined; readonly encrypted?: boolean };
 }
 
-const PROXY_HEADERS = ["forwarded", "x-forwarded-for", "x-forwarded-host", "x-real-ip"];
+/** Their presence counts, never their value: a client can forge that. */
+const PROXY_HEADER = /^(?:via|forwarded|x-forwarded-.*|x-real-ip)$/;
 
-export function requesterOf({ headers, socket }: Arrival): Requester {
+export function requesterOf({ headers, httpVersion, socket }: Arrival): Requester {
   const peer = (socket.remoteAddress ?? "").replace(/^::ffff:/, "");
   const isNear = isLoopback(peer);
   const origin = URL.parse(headers.origin ?? "");
@@ -31,9 +33,11 @@ export function requesterOf({ headers, socket }: Arrival): Requester {
   const isCalledLocal =
     hasLoopbackName(URL.parse(`http://${headers.host}`)) && (origin === null || hasLoopbackName(origin));
   const isPlainOnNetwork = scheme === "http:" && !isCalledLocal;
+  // No browser speaks HTTP/1.0. A bare `proxy_pass` of nginx does, and adds no header.
+  const isProxied = httpVersion === "1.0" || Object.keys(headers).some((name) => PROXY_HEADER.test(name));
   return {
     address: (isNear && listOf(headers["x-forwarded-for"]).at(-1)) || peer,
-    isLocal: isNear && isCalledLocal && !PROXY_HEADERS.some((name) => name in headers),
+    isLocal: isNear && isCalledLocal && !isProxied,
     hasTls: socket.encrypted === true || scheme === "https:",
     isPrivate: (socket.encrypted === true || isNear) && !isPlainOnNetwork,
     isForeign: isForeign(headers),

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { ensurePage } from "../../../deploy/build-page.js";
@@ -42,6 +42,30 @@ test("logstore's console comes back after a crash, ends with a store that is kil
   await eventually(() => assert.rejects(caller.send(""), { code: "ECONNREFUSED" }), PATIENT);
 });
 
+test("logstore --console-require-secret lets in only the link from its data directory, until it has users", async () => {
+  const [endpoint, url] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+  const folder = temporaryFolder("store");
+  const flags = [`--data-dir=${folder}`, "--console-require-secret", `--listen-console-urls=${url}`];
+  await using store = await spawnBin("logstore", storeFlags(endpoint, ...flags), READY);
+  const [address, secret = ""] = readFileSync(`${folder}/console-link`, "utf8").trim().split("#secret=");
+  assert.equal(address, `${url}/`);
+  assert.equal(statSync(`${folder}/console-link`).mode & 0o777, 0o600);
+  assert.ok(!store.output().includes(secret));
+
+  const caller = new Caller(url);
+  assert.equal((await caller.refusal()).code, "secret");
+  assert.equal((await caller.post("login", { secret: "guess" })).code, "secret");
+  assert.equal((await caller.post("login", { secret })).status, 200);
+  assert.equal((await caller.refusal({ "x-forwarded-proto": "https" })).code, "open");
+
+  for (const line of ["user add root:pw", "user grant-role root root", "auth enable"])
+    await logctl(line.split(" "), { endpoint });
+  await eventually(async () => assert.equal((await caller.refusal()).code, "login"), PATIENT);
+  assert.equal((await caller.post("login", { secret })).code, "login");
+  await caller.post("login", { user: "root", password: "pw" });
+  assert.equal((await caller.refusal()).code, "open");
+});
+
 test("logstore with --client-cert-auth lends its certificate to nobody", async () => {
   const certificates = new Certificates(temporaryFolder("tls"));
   // The worst case: the member's own certificate names the user root.
@@ -50,7 +74,7 @@ test("logstore with --client-cert-auth lends its certificate to nobody", async (
   const tls = [`--cert-file=${cert}`, `--key-file=${key}`, `--trusted-ca-file=${ca}`, "--client-cert-auth"];
   await using store = await spawnBin(
     "logstore",
-    storeFlags(endpoint, ...tls, `--listen-console-urls=${url}`),
+    storeFlags(endpoint, ...tls, "--console-require-secret", `--listen-console-urls=${url}`),
     READY,
   );
   assert.doesNotMatch(store.output(), /secret/);

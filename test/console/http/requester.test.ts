@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { requesterOf } from "../../../ctl/console/http/requester.ts";
 
 const NEAR = { remoteAddress: "::ffff:127.0.0.1" };
+const httpVersion = "1.1";
 const FAR = { remoteAddress: "192.0.2.1" };
 
 test("requesterOf() tells who is on this machine, who is overheard, and who is sent by another site", () => {
@@ -25,13 +26,29 @@ test("requesterOf() tells who is on this machine, who is overheard, and who is s
     [{ ...FAR, encrypted: true }, { "sec-fetch-site": "same-site" }, "hasTls isPrivate isForeign"],
   ] as const;
   for (const [socket, headers, expected] of cases) {
-    const marks = Object.entries(requesterOf({ socket, headers })).filter(([, value]) => value === true);
+    const marks = Object.entries(requesterOf({ socket, headers, httpVersion })).filter(
+      ([, value]) => value === true,
+    );
     assert.equal(marks.map(([name]) => name).join(" "), expected, JSON.stringify([socket, headers]));
   }
 });
 
+test("requesterOf() takes every sign of a proxy for a remote request", () => {
+  const host = "127.0.0.1:2382";
+  const names = ["via", "forwarded", "x-real-ip", "x-forwarded-for", "x-forwarded-proto", "x-forwarded-port"];
+  for (const name of names) {
+    for (const value of ["", "127.0.0.1"])
+      assert.equal(
+        requesterOf({ socket: NEAR, httpVersion, headers: { host, [name]: value } }).isLocal,
+        false,
+        name,
+      );
+  }
+  assert.equal(requesterOf({ socket: NEAR, httpVersion: "1.0", headers: { host } }).isLocal, false);
+});
+
 test("requesterOf() believes only a proxy on this machine, and only the address that it has added", () => {
   const headers = { "x-forwarded-for": "10.0.0.1, 10.0.0.2" };
-  assert.equal(requesterOf({ socket: NEAR, headers }).address, "10.0.0.2");
-  assert.equal(requesterOf({ socket: FAR, headers }).address, "192.0.2.1");
+  assert.equal(requesterOf({ socket: NEAR, headers, httpVersion }).address, "10.0.0.2");
+  assert.equal(requesterOf({ socket: FAR, headers, httpVersion }).address, "192.0.2.1");
 });
