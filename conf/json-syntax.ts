@@ -1,4 +1,5 @@
 import { misfitAt, withQuotesHint } from "./json-mistakes.ts";
+import { NESTING_MAX, TOO_DEEP } from "./nesting.ts";
 import { readingsOfGrouped } from "./spelled-number.ts";
 
 /** The first thing that keeps a text from being JSON, and where. */
@@ -36,7 +37,7 @@ const COMMA_TOO_MANY = ": the comma before it is one too many";
 
 /**
  * Says where a text stops being JSON: `JSON.parse` gives no position for many errors. It also takes the last of two fields
- * with one name, where one of them must be a mistake, and 10.000 for 10. Without recursion, so that brackets by the thousand are no trouble.
+ * with one name, where one of them must be a mistake, and 10.000 for 10. And it has no limit on nesting.
  */
 export function findJsonError(text: string): JsonError | undefined {
   const frames: Frame[] = [];
@@ -97,6 +98,7 @@ function advance(frames: Frame[], wanted: Wanted, token: string): Step {
 }
 
 function open(frames: Frame[], token: "[" | "{"): Step {
+  if (frames.length === NESTING_MAX) return { wanted: "nothing", error: TOO_DEEP };
   frames.push({ kind: token === "[" ? "list" : "object", names: new Set() });
   return { wanted: token === "[" ? "value-or-end" : "name-or-end" };
 }

@@ -7,11 +7,12 @@ import {
   LineCounter,
   type Node,
   type ParsedNode,
-  parseDocument,
   type Scalar,
   visit,
 } from "yaml";
 import { errorMessage } from "../base/errors.ts";
+import { isTooDeep, TOO_DEEP } from "./nesting.ts";
+import { parseYamlDocument } from "./yaml-document.ts";
 import {
   groupedNumber,
   nameTwice,
@@ -56,13 +57,8 @@ export function readYaml(
     const { line, col } = lines.linePos(offset);
     return { problem: `line ${line}, column ${col}: ${sentence}` };
   };
-  // The library would compare each name of a section with each other one.
-  const document = parseDocument(text, {
-    lineCounter: lines,
-    prettyErrors: false,
-    stringKeys: true,
-    uniqueKeys: false,
-  });
+  const document = parseYamlDocument(text, lines);
+  if ("sentence" in document) return placed(document.offset, document.sentence);
   const [error] = document.errors;
   const twice = nameTwice(document);
   if (twice !== undefined && (error === undefined || twice.offset < error.pos[0]))
@@ -84,6 +80,8 @@ export function readYaml(
         ? { value: document.toJS({ maxAliasCount: 100 }) }
         : expandedValue(document.contents, { valuesMax });
     if ("sentence" in read) return placed(read.offset, read.sentence);
+    // Aliases can nest deeper than the text does.
+    if (isTooDeep(read.value)) return { problem: TOO_DEEP };
     return {
       value: read.value,
       placeOf: (path) => placeOf(document, lines, path),
