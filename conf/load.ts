@@ -7,7 +7,7 @@ import { decodeText } from "./decode-text.ts";
 import { type Override, readOverrides } from "./env-overrides.ts";
 import { type FieldIssue, parseFields } from "./field-issues.ts";
 import { fileProblem } from "./file-problem.ts";
-import { prefixOfTemplate } from "./fleet/keys.ts";
+import { prefixOfTemplate, reservedIdentity } from "./fleet/keys.ts";
 import { misplacedCredentials } from "./misplaced-credentials.ts";
 import { missingBlank } from "./missing-blank.ts";
 import { allowSlips } from "./path-slips.ts";
@@ -66,12 +66,14 @@ export function parseAgentConfig(
   const config = withAbsolutePaths(parsed.value, file.path);
   const issues = [...controlCharacters(written), ...groupsWithoutPlace(config), ...check(config)];
   if (issues.length > 0) throw badFields(issues);
+  const reserved = reservedIdentity(config.ip);
   return {
     config,
     warnings: [
       ...unknown.map((name) => `Variable ${name} is ignored: no option has it`),
       ...quoted.map((name) => `Variable ${name} has quotes around its value, and they are part of it`),
       ...sharedIdentity(config),
+      ...(reserved === undefined ? [] : [`Choose another ip: ${reserved}`]),
       ...allowSlips(config),
       ...ownPathSlips(config),
       ...mergedVariables(config),

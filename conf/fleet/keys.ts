@@ -7,6 +7,15 @@ export const GROUPS_NAME = "groups";
 /** Behind a key: where a rollout keeps the key's next value. */
 const STAGED_SUFFIX = ".next";
 
+/**
+ * Why a new host cannot have this identity; undefined if it can. A host's keys are below `<prefix>/<identity>/`, and `groups` is the
+ * only other name at that level. An agent that already has this identity keeps working.
+ */
+export function reservedIdentity(ip: string): string | undefined {
+  if (ip !== GROUPS_NAME) return undefined;
+  return `the identity "${ip}" is reserved: its keys would be among those of the groups, and its login could change their lists`;
+}
+
 /** The keys of one agent, and the prefix ("/logagent") of its fleet. */
 export interface HostKeys {
   readonly prefix: string;

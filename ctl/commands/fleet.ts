@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import path from "node:path";
 import type { Command } from "commander";
 import { stringify } from "yaml";
-import { hostKeys } from "../../conf/fleet/keys.ts";
+import { hostKeys, reservedIdentity } from "../../conf/fleet/keys.ts";
 import { parseEndpoint } from "../../store/client/endpoint.ts";
 import { type Enrolled, enroll } from "../enroll/enroll.ts";
 import { flagWithNo } from "../flags.ts";
@@ -74,6 +74,8 @@ function check({ ip, name, noPassword, newPassword }: EnrollFlags, { formatName 
       `--ip ${JSON.stringify(ip)} is no identity, expected the agent's address, or a name of a-z A-Z 0-9 . _ : -`,
     );
   }
+  const reserved = reservedIdentity(ip);
+  if (reserved !== undefined) throw new UsageError(`${reserved}. Give the agent another ip`);
   if (name === "" || name === "root")
     throw new UsageError(`--name "${name}" is no name for an agent's user, expected one of its own`);
   if (noPassword && newPassword)

@@ -2,6 +2,7 @@
 
 import { counted } from "../../base/counted.ts";
 import { shownValue } from "../../conf/field-issues.ts";
+import { reservedIdentity } from "../../conf/fleet/keys.ts";
 import { namedHosts } from "../words.ts";
 import type { Findings } from "./check-changes.ts";
 import type { AffectedHost, Effects } from "./effects.ts";
@@ -19,6 +20,7 @@ export function hostFindings({ affected, total, unknown, hostsWithLists }: Effec
   const isWipe = wiped.length > Math.max(PRUNED_HOSTS_FREE, hostsWithLists / 2);
   return {
     refusals: [
+      ...unknown.flatMap((ip) => reservedIdentity(ip) ?? []),
       ...shared(judged, ({ refusals }) => refusals.map((reason) => `would refuse: ${reason}`)),
       ...about(isWipe ? wiped.map(({ ip }) => ip) : [], WIPE),
     ],
