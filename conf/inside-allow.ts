@@ -45,9 +45,15 @@ export function journalInsideAllow(allow: Allowed): EntryCheck<JournalEntry> {
   };
 }
 
+/** `logctl plan` checks each entry by itself, against the same `allow`. */
+const compiled = new WeakMap<Allowed["patterns"], readonly (readonly Level[])[]>();
+
 /** Is all that a pattern matches allowed? */
 function coverOf({ patterns }: Allowed): (pattern: string) => boolean | GlobError {
-  const allowed = patterns.flatMap((pattern) => compileGlob(pattern, { dot: true })).map(levelsOf);
+  const allowed =
+    compiled.get(patterns) ??
+    patterns.flatMap((pattern) => compileGlob(pattern, { dot: true })).map(levelsOf);
+  compiled.set(patterns, allowed);
   return (pattern) => {
     try {
       return compileGlob(pattern).every((glob) => allowed.some((outer) => covers(outer, levelsOf(glob))));
@@ -82,18 +88,21 @@ function levelsOf(glob: Glob): readonly Level[] {
   return glob.segments.map((segment, index) => ({ segment, text: isAligned ? texts[index] : undefined }));
 }
 
-/** Is every path that `inner` matches matched by `outer`? May say no where the answer is yes, never the reverse. */
-function covers(outer: readonly Level[], inner: readonly Level[], outerAt = 0, innerAt = 0): boolean {
-  const wide = outer[outerAt];
-  const narrow = inner[innerAt];
-  if (wide === undefined) return narrow === undefined;
-  if (wide.segment.kind === "any-depth") {
-    if (outerAt === outer.length - 1) return true;
-    const skipsNone = covers(outer, inner, outerAt + 1, innerAt);
-    return skipsNone || (narrow !== undefined && covers(outer, inner, outerAt, innerAt + 1));
+/**
+ * Is every path that `inner` matches matched by `outer`? May say no where the answer is yes, never the reverse. Only the last `**` is
+ * backtracked, so the time is at most outer × inner: `allow` and variables may come from an untrusted status.
+ */
+function covers(outer: readonly Level[], inner: readonly Level[]): boolean {
+  let [at, next] = [0, 0];
+  let star: { readonly at: number; next: number } | undefined;
+  for (let narrow = inner[next]; narrow !== undefined; narrow = inner[next]) {
+    const wide = outer[at];
+    if (wide?.segment.kind === "any-depth") star = { at: ++at, next };
+    else if (wide !== undefined && coversLevel(wide, narrow)) [at, next] = [at + 1, next + 1];
+    else if (star === undefined) return false;
+    else [at, next] = [star.at, ++star.next];
   }
-  if (narrow === undefined || !coversLevel(wide, narrow)) return false;
-  return covers(outer, inner, outerAt + 1, innerAt + 1);
+  return outer.slice(at).every(({ segment }) => segment.kind === "any-depth");
 }
 
 function coversLevel(wide: Level, narrow: Level): boolean {

@@ -9,7 +9,13 @@ export const GROUPS_MAX = 32;
 
 const EXPECTED_NAME = "a name of up to 63 of a-z A-Z 0-9 . _ - that begins with a letter or a digit";
 
-export const groupNameField = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, EXPECTED_NAME);
+const GROUP_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
+
+export const groupNameField = z.string().regex(GROUP_NAME, EXPECTED_NAME);
+
+export function isGroupName(name: string): boolean {
+  return GROUP_NAME.test(name);
+}
 
 /**
  * The value of an agent's key `groups`: a JSON list of names, or the names with commas or blanks between them.

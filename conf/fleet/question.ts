@@ -5,6 +5,7 @@
 
 import { z } from "zod";
 import { jsonOf } from "../../base/json-of.ts";
+import { untrustedValue } from "./untrusted-json.ts";
 
 /** Entries in one question. */
 export const QUESTION_ENTRIES_MAX = 50;
@@ -45,7 +46,7 @@ export function readQuestion(value: Uint8Array): Question | undefined {
 
 /** Undefined: as for {@link readQuestion}. */
 export function readAnswer(value: Uint8Array): Answer | undefined {
-  return answerSchema.safeParse(boundedJson(value)).data;
+  return untrustedValue(answerSchema, value);
 }
 
 /** Anybody may have put anything there. */

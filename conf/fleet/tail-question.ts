@@ -6,6 +6,7 @@
 import { z } from "zod";
 import { jsonOf } from "../../base/json-of.ts";
 import { boundedJson } from "./question.ts";
+import { UNTRUSTED_ITEMS_MAX, untrustedValue } from "./untrusted-json.ts";
 
 /** What one look may take of a task. The rest is skipped, and counted. */
 export const TAIL_LIMITS = { linesPerSecond: 100, bytesPerSecond: 128 * 1024, lineBytes: 8 * 1024 } as const;
@@ -45,7 +46,7 @@ const lineSchema = z.object({
   moreBytes: count.optional(),
 });
 
-const rowSchema = z.array(z.union([lineSchema, z.object({ skipped: count })]));
+const rowSchema = z.array(z.union([lineSchema, z.object({ skipped: count })])).max(UNTRUSTED_ITEMS_MAX);
 
 export type TailRequest = Readonly<z.output<typeof requestSchema>>;
 export type TailAnswer = Readonly<z.output<typeof answerSchema>>;
@@ -69,7 +70,7 @@ export function readTailQuestion(value: Uint8Array): TailRequest | undefined {
 
 /** Undefined: as for {@link readTailQuestion}. */
 export function readTailAnswer(value: Uint8Array): TailAnswer | undefined {
-  return answerSchema.safeParse(boundedJson(value)).data;
+  return untrustedValue(answerSchema, value);
 }
 
 /** The body of the agent's request is rows of JSON, each with a newline behind it. Undefined: this is no such row. */

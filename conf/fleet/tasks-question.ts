@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { problemFields } from "../reported-problems.ts";
 import { boundedJson } from "./question.ts";
+import { untrustedValue } from "./untrusted-json.ts";
 
 export const TASKS_QUESTION = JSON.stringify({ tasks: {} });
 /** An answer stays in the store's history until that is compacted. The least bad tasks are left out first. */
@@ -77,5 +78,5 @@ export function isTasksQuestion(value: Uint8Array): boolean {
 
 /** Undefined: the value is something else, or too large. */
 export function readTasksAnswer(value: Uint8Array): TasksAnswer | undefined {
-  return answerSchema.safeParse(boundedJson(value)).data;
+  return untrustedValue(answerSchema, value);
 }

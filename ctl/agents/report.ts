@@ -49,6 +49,9 @@ export interface AgentReport {
   readonly list?: "gone" | "hidden";
 }
 
+/** Duplicates that are shown for one identity. Its login may write any number of such keys. */
+const RIVALS_MAX = 100;
+
 /** The keys of one identity. */
 interface Folder {
   hasSettings: boolean;
@@ -90,9 +93,9 @@ export function identityReports(
     if (kind === undefined) continue;
     const folder = folders.get(id) ?? { hasSettings: false, status: undefined, rivals: [] };
     folders.set(id, folder);
-    if (kind === "rival") folder.rivals.push(kv);
-    else if (kind === "status") folder.status = kv;
-    else folder.hasSettings = true;
+    if (kind === "status") folder.status = kv;
+    else if (kind === "setting") folder.hasSettings = true;
+    else if (folder.rivals.length < RIVALS_MAX) folder.rivals.push(kv);
   }
   const listless = fleet.areGroupsHidden ? () => undefined : listlessGroups(fleet);
   const context = { fleet, nowMs, listless, lists: sharedLists(fleet) };

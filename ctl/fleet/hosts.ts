@@ -1,19 +1,22 @@
 /** The hosts of a fleet, and whether each runs what the keys say. */
 
 import { z } from "zod";
-import { errorMessage } from "../../base/errors.ts";
 import { type AgentStatus, agentStatusSchema } from "../../conf/agent-status.ts";
 import { type HostLists, hostLists, type Snapshot } from "../../conf/fleet/host-lists.ts";
 import { hostKeys, settingOfKey } from "../../conf/fleet/keys.ts";
+import { readUntrusted } from "../../conf/fleet/untrusted-json.ts";
 import type { KeyValue } from "../../store/client/types.ts";
 import { STATUS_KEY } from "./agent-key.ts";
 import type { FleetKeys } from "./fleet-keys.ts";
+import { statusProblem } from "./status-problem.ts";
 
 /** An identity that has a key of its own in the store. */
 export interface FleetHost {
   readonly ip: string;
   /** Undefined: it is away, or its status cannot be read. */
   readonly status: AgentStatus | undefined;
+  /** Why its status cannot be read. Only {@link fleetHosts} tells. */
+  readonly unreadable?: string;
 }
 
 /** What became of the keys of a host, as the agent tells. */
@@ -36,7 +39,7 @@ export function fleetHosts({ prefix, keys }: Omit<FleetKeys, "revision">): reado
     const [ip = "", name, ...rest] = key.slice(prefix.length + 1).split("/");
     if (name !== STATUS_KEY || rest.length > 0 || ip === "") continue;
     const status = readStatus(kv);
-    hosts.set(ip, { ip, status: "unreadable" in status ? undefined : status });
+    hosts.set(ip, "unreadable" in status ? { ip, status: undefined, ...status } : { ip, status });
   }
   return [...hosts.values()];
 }
@@ -88,7 +91,7 @@ export function outcomeOf({ status }: FleetHost, wanted: HostLists): ConfigOutco
 /** Who follows a fleet asks for the same values again and again. */
 const statuses = new WeakMap<KeyValue, ReturnType<typeof readStatus>>();
 
-/** The status in a key, or why there is none in it. */
+/** The status in a key, or why there is none in it. A status is untrusted input, and this is the one place that validates it. */
 export function readStatus(kv: KeyValue): AgentStatus | { readonly unreadable: string } {
   const known = statuses.get(kv);
   if (known !== undefined) return known;
@@ -110,14 +113,10 @@ let statusesParsed = 0;
 function parseStatus(value: Buffer): ReturnType<typeof readStatus> {
   statusesParsed += 1;
   if (statusesParsed === COMPILE_AFTER_STATUSES) statusSchema = z.compile(agentStatusSchema);
-  try {
-    const parsed = statusSchema.safeParse(JSON.parse(value.toString("utf8")));
-    if (parsed.success) return withSharedFields(parsed.data);
-    const issue = parsed.error.issues[0];
-    return { unreadable: `${issue?.path.join(".")}: ${issue?.message}` };
-  } catch (error) {
-    return { unreadable: errorMessage(error) };
-  }
+  const read = readUntrusted(statusSchema, value);
+  if ("problem" in read) return { unreadable: read.problem };
+  const problem = statusProblem(read.value);
+  return problem === undefined ? withSharedFields(read.value) : { unreadable: problem };
 }
 
 let lastFields: string[] = [];

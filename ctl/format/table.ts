@@ -1,3 +1,4 @@
+import { printable } from "../../base/printable.ts";
 import type { Format, FormatOptions } from "./format.ts";
 import { hashRows, healthRows, memberRows, type Rows, statusRows } from "./rows.ts";
 
@@ -13,7 +14,8 @@ export function tableFormat(options: FormatOptions): Partial<Format> {
 }
 
 /** A table in etcdctl's looks: headings in capitals and centred, cells to the right, no lines between rows. */
-export function drawTable({ header, rows }: Rows): string {
+export function drawTable({ header, rows: raw }: Rows): string {
+  const rows = raw.map((row) => row.map((cell) => printable(cell)));
   const heads = header.map((head) => head.toUpperCase().replaceAll("_", " "));
   const widths = heads.map((head, column) =>
     Math.max(width(head), ...rows.map((row) => width(row[column] ?? ""))),

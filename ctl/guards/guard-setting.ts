@@ -97,11 +97,16 @@ async function judge(guarded: Guarded, put: Put & Place): Promise<void> {
 }
 
 async function readStatusBeside(
-  { client, session: { signal } }: Guarded,
+  guarded: Guarded,
   key: string,
 ): Promise<{ readonly isThere: boolean; readonly status: AgentStatus | undefined }> {
-  const { kv } = await client.get(statusKeyOf(key), { signal });
+  const { client, session } = guarded;
+  const { kv } = await client.get(statusKeyOf(key), { signal: session.signal });
   const read = kv && readStatus(kv);
+  if (read !== undefined && "unreadable" in read)
+    warn(guarded, [
+      printable(`not checked against the agent, because ${statusKeyOf(key)} is invalid: ${read.unreadable}`),
+    ]);
   return { isThere: kv !== undefined, status: read === undefined || "unreadable" in read ? undefined : read };
 }
 

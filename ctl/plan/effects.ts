@@ -32,6 +32,8 @@ export interface Effects {
   readonly affected: readonly AffectedHost[];
   /** Hosts that the file names, and that have no key in the store. */
   readonly unknown: readonly string[];
+  /** Hosts with an invalid status. The change is not checked against their rules. */
+  readonly unreadable: readonly FleetHost[];
   /** Hosts that have a list today, of their own or of a group. */
   readonly hostsWithLists: number;
 }
@@ -79,7 +81,8 @@ export function effectsOf(
       isPruned: keys.some((key) => pruned.has(key)),
     });
   }
-  return { reach, total, affected, unknown, hostsWithLists };
+  const unreadable = known.filter((host) => host.unreadable !== undefined);
+  return { reach, total, affected, unknown, unreadable, hostsWithLists };
 }
 
 export function noReach(): Reach {

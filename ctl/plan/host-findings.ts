@@ -12,7 +12,7 @@ const SENTENCES_MAX = 20;
 /** `--prune` may leave so many hosts without entries, however small the fleet is. Beyond that it may empty half of it. */
 export const PRUNED_HOSTS_FREE = 10;
 
-export function hostFindings({ affected, total, unknown, hostsWithLists }: Effects): Findings {
+export function hostFindings({ affected, total, unknown, unreadable, hostsWithLists }: Effects): Findings {
   // The mistake in a list is told once, with its line.
   const judged = affected.filter(({ hasBadKey }) => !hasBadKey);
   const emptied = judged.filter(({ verdict }) => verdict.entriesBefore > 0 && verdict.entriesAfter === 0);
@@ -26,6 +26,10 @@ export function hostFindings({ affected, total, unknown, hostsWithLists }: Effec
     ],
     warnings: [
       ...about(unknown, "of the file: no agent has been heard of there. Look for a typo"),
+      ...about(
+        unreadable.map(({ ip }) => ip),
+        `cannot be checked, because the status is invalid (${unreadable[0]?.ip}: ${unreadable[0]?.unreadable})`,
+      ),
       ...about(total.tooOld, "will not follow groups until the agent is updated, or its login may read them"),
       ...about(isWipe ? [] : emptied.map(({ ip }) => ip), "would be left without any entry"),
       ...shared(judged, ({ oldRefusals }) =>

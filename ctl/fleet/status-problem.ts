@@ -1,0 +1,58 @@
+import { compileGlob, GlobError } from "../../base/glob.ts";
+import {
+  type AgentStatus,
+  STATUS_ACCEPTS_BYTES_MAX,
+  STATUS_VARIABLE_CHARACTERS_MAX,
+  type StatusAccepts,
+} from "../../conf/agent-status.ts";
+import { GROUPS_MAX, isGroupName } from "../../conf/fleet/group-names.ts";
+
+/** The host's own list, the groups of its file and of its key, and `all`. Each may cost a read of the store. */
+const SOURCES_MAX = 2 * GROUPS_MAX + 2;
+
+/** Validates the fields of a status that readers interpret: times, key names and patterns. Returns a clause for the first invalid one. */
+export function statusProblem(status: AgentStatus): string | undefined {
+  const { startedAt, asOf = startedAt, losses = [], groups = [], flags, accepts } = status;
+  const { sources = [] } = status.config;
+  if (!isTime(startedAt)) return "startedAt: it is not a time";
+  if (!isTime(asOf)) return "asOf: it is not a time";
+  if (!losses.every(({ at }) => isTime(at))) return "losses: at is not a time";
+  if (losses.some(({ from, to }) => to !== "unknown" && to < from))
+    return "losses: a range ends before it begins";
+  if (groups.length > GROUPS_MAX || !groups.every(isGroupName))
+    return `groups: expected at most ${GROUPS_MAX} names of groups`;
+  if (
+    sources.length > SOURCES_MAX ||
+    !sources.every(({ group }) => group === undefined || isGroupName(group))
+  )
+    return `config.sources: expected at most ${SOURCES_MAX} lists, with valid names of groups`;
+  // Readers look flags up in plain objects.
+  if (flags.some((flag) => flag in Object.prototype)) return "flags: one is not a flag";
+  return accepts && acceptsProblem(accepts);
+}
+
+function isTime(text: string): boolean {
+  return /^\d{4}-/.test(text) && !Number.isNaN(Date.parse(text));
+}
+
+/** Most hosts of a fleet have the same `allow`. */
+let lastValidAllow = "";
+
+function acceptsProblem(accepts: StatusAccepts): string | undefined {
+  if (JSON.stringify(accepts).length > STATUS_ACCEPTS_BYTES_MAX)
+    return `accepts: it has more than ${STATUS_ACCEPTS_BYTES_MAX} bytes`;
+  if (Object.values(accepts.variables).some((value) => (value?.length ?? 0) > STATUS_VARIABLE_CHARACTERS_MAX))
+    return `accepts.variables: a value has more than ${STATUS_VARIABLE_CHARACTERS_MAX} characters`;
+  const allow = JSON.stringify(accepts.allow);
+  if (allow === lastValidAllow) return undefined;
+  for (const [index, pattern] of accepts.allow.entries()) {
+    try {
+      compileGlob(pattern, { dot: true });
+    } catch (error) {
+      if (!(error instanceof GlobError)) throw error;
+      return `accepts.allow[${index}]: ${error.why}`;
+    }
+  }
+  lastValidAllow = allow;
+  return undefined;
+}
