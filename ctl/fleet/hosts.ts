@@ -5,6 +5,7 @@ import { type AgentStatus, agentStatusSchema } from "../../conf/agent-status.ts"
 import { type HostLists, hostLists, type Snapshot } from "../../conf/fleet/host-lists.ts";
 import { hostKeys, settingOfKey } from "../../conf/fleet/keys.ts";
 import { readUntrusted } from "../../conf/fleet/untrusted-json.ts";
+import type { Variables } from "../../conf/variables-in-text.ts";
 import type { KeyValue } from "../../store/client/types.ts";
 import { STATUS_KEY } from "./agent-key.ts";
 import type { FleetKeys } from "./fleet-keys.ts";
@@ -49,6 +50,17 @@ export function fleetHost({ prefix, keys }: Omit<FleetKeys, "revision">, ip: str
   const kv = keys.get(`${prefix}/${ip}/${STATUS_KEY}`);
   const status = kv && readStatus(kv);
   return { ip, status: status === undefined || "unreadable" in status ? undefined : status };
+}
+
+/** The agent's variables, without those whose values its status hides. */
+export function shownVariables(status: AgentStatus | undefined): Variables {
+  const all = Object.entries(status?.accepts?.variables ?? {});
+  return new Map(all.flatMap(([name, value]) => (value === null ? [] : [[name, value] as const])));
+}
+
+/** The agent's `machineName`, or else its hostname. In a container, `instance.host` is the container's name. */
+export function machineNameOf(status: AgentStatus | undefined): string | undefined {
+  return status?.accepts?.variables.hostname ?? status?.instance?.host;
 }
 
 /** False for an agent that is too old, or may not read groups. One that is away is taken for a new one. */

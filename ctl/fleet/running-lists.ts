@@ -9,7 +9,7 @@ import { readEntries } from "../../conf/parse-collect-config.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ClientError, isDenied } from "../../store/client/client-error.ts";
 import type { KnownKeys } from "./fleet-keys.ts";
-import { type FleetHost, listsOf } from "./hosts.ts";
+import { type FleetHost, listsOf, shownVariables } from "./hosts.ts";
 
 /** Where a list lies, or lay. */
 export type ListPlace = Omit<ListSource, "value">;
@@ -54,13 +54,9 @@ export async function readRunningLists(
 
 /** One list of them, as the agent with this status makes it. Throws CodedError "EBADCONFIG" for a value that is no list. */
 export function mergedFor(status: AgentStatus | undefined, lists: readonly ListSource[]): MergedList {
-  const shown = Object.entries(status?.accepts?.variables ?? {});
-  const variables = new Map(
-    shown.flatMap(([name, value]) => (value === null ? [] : [[name, value] as const])),
-  );
   return mergeLists(
     lists.map(({ group, value }) => ({ group, entries: readEntries(value, group) })),
-    variables,
+    shownVariables(status),
   );
 }
 

@@ -1,6 +1,8 @@
 /** What the list of the fleet says of one host. */
+
 import { isToActOn } from "../../agents/findings.ts";
 import type { AgentReport } from "../../agents/report.ts";
+import { machineNameOf } from "../../fleet/hosts.ts";
 import { healthOf, lagOf } from "../host/health.ts";
 import { inPageWords } from "../host/page-words.ts";
 import type { HostRow } from "../protocol/fleet.ts";
@@ -18,7 +20,7 @@ export function hostRow(agent: AgentReport): HostRow {
   return {
     key: state === "duplicate" ? `${id}/${status?.instance?.id}` : id,
     id,
-    name: status?.instance?.host,
+    name: machineNameOf(status),
     health,
     groups,
     why: reason === undefined ? remarkOn(agent) : clipped(reason.problem),

@@ -3,15 +3,18 @@
 import { z } from "zod";
 import { TASK_FILES_MAX, type TaskFigures } from "../../../conf/fleet/tasks-question.ts";
 import { severityRank } from "../../../conf/problems.ts";
+import { fillIn } from "../../../conf/variables-in-text.ts";
 import { isDerivedPath } from "../../../conf/written-entry.ts";
 import { agentTasks } from "../../agents/agent-tasks.ts";
 import { type Finding, missingFiles, taskFindings, worstFirst } from "../../agents/findings.ts";
 import type { AgentReport } from "../../agents/report.ts";
 import type { ExplainedEntry } from "../../explain/explanation.ts";
+import { shownVariables } from "../../fleet/hosts.ts";
 import { formatBytes } from "../../go-text.ts";
 import type { HostTask } from "../protocol/host.ts";
 import { heldByRate, LAG_MS_MAX, slowDestination } from "./health.ts";
 import type { Asked } from "./keep-asking.ts";
+import { taskPaths } from "./task-paths.ts";
 
 const NO_FILE = "waiting for file";
 
@@ -42,12 +45,18 @@ export function knownTasks(
   { status }: AgentReport,
   { entries, asked }: { readonly entries: readonly ExplainedEntry[] | undefined; readonly asked: Asked },
 ): KnownTask[] {
-  const listed = entries?.map(({ path, group, entry }) => ({ path, group, ...writtenOf(entry) }));
+  const answered = asked.kind === "answered" ? asked.answer.tasks : [];
+  const variables = shownVariables(status);
+  const reported = [...(status?.worst ?? []), ...answered].map(({ path }) => path);
+  const paths = taskPaths(entries ?? [], { variables, reported });
+  const listed = entries?.map(({ path, group, entry }, index) => {
+    const { topic, rateLimit } = writtenOf(entry);
+    return { path: paths[index] ?? path, group, topic: fillIn(topic, variables), rateLimit };
+  });
   const byPath = new Map(listed?.map((entry) => [entry.path, entry]));
   const told = new Map<string, Figures>(
     listed?.map(({ path, topic }) => [path, { path, topic, state: "", problems: [] }]),
   );
-  const answered = asked.kind === "answered" ? asked.answer.tasks : [];
   const ofStatus = agentTasks(
     status,
     listed?.map(({ path, topic }) => ({ path, topic })),

@@ -5,6 +5,7 @@ import { problem } from "../../../conf/problems.ts";
 import { definitionFor, type Finding, finding, worstFirst } from "../../agents/findings.ts";
 import type { AgentReport } from "../../agents/report.ts";
 import type { Explanation } from "../../explain/explanation.ts";
+import { machineNameOf } from "../../fleet/hosts.ts";
 import type { HostAgent, HostFinding, HostView, ListName } from "../protocol/host.ts";
 import { healthOf, lagOf } from "./health.ts";
 import { explainsLag, type KnownTask, knownTasks } from "./host-tasks.ts";
@@ -69,10 +70,10 @@ function agentOf(
   tasks: readonly KnownTask[],
   asked: Asked,
 ): HostAgent {
-  const { instance, version, startedAt, totals } = status;
+  const { version, startedAt, totals } = status;
   const { bytesBehind, oldestUnackedAgeMs, bytesLost, files } = totals;
   const agent = {
-    hostname: instance?.host,
+    hostname: machineNameOf(status),
     version,
     startedAt,
     bytesBehind,
