@@ -92,7 +92,7 @@ async function status({ session, ports }: Run, { owner }: Flags): Promise<void> 
   if (owner !== undefined && (await rolloutOf(ports, owner)) === undefined) {
     const { moments } = await readMoments(ports, owner);
     const last = moments.findLast((moment) => moment.outcome !== "by hand");
-    const own = { state: undefined, steerer: undefined, hosts: undefined, last };
+    const own = { state: undefined, steerer: undefined, observed: undefined, last };
     return session.io.out(
       session.formatName === "json" ? statusJson(own) : statusText(own, ownerName(owner)),
     );

@@ -2,8 +2,7 @@ import { keyOfSetting, settingOfKey } from "../../../conf/fleet/keys.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { FleetKeys } from "../../fleet/fleet-keys.ts";
 import { mayTouch } from "../../fleet/live-keys.ts";
-import { hostsByState } from "../../rollout/gates/hosts-by-state.ts";
-import { Lookout } from "../../rollout/gates/lookout.ts";
+import { Observer, shownHosts } from "../../rollout/gates/observer.ts";
 import { type History, readEdits, readHistory } from "../../rollout/history/history.ts";
 import type { Ports } from "../../rollout/keys/ports.ts";
 import { type Edit, type RolloutState, rolloutKeys } from "../../rollout/keys/records.ts";
@@ -11,14 +10,14 @@ import { readStanding, type Standing } from "../../rollout/keys/seat.ts";
 import type { ChangeMessage, Rollout, Target } from "../protocol/change.ts";
 import { differenceLines } from "./differences.ts";
 import { historyOf } from "./moments.ts";
-import { noteOf } from "./rollout-words.ts";
+import { noteOf, withPageTimes } from "./rollout-words.ts";
 import { settingOf, someHosts } from "./target.ts";
 
 interface Running {
   readonly id: string;
   readonly edits: readonly Edit[];
   readonly difference: readonly string[];
-  readonly lookout: Lookout;
+  readonly observer: Observer;
 }
 
 /** The running rollout and the history, for one page. It reads them again when a watch says that they have changed. */
@@ -110,8 +109,9 @@ export class Ledger {
       const { id } = state.change;
       const edits = await readEdits(this.#ports, state.change);
       const difference = differenceLines(this.#ports.prefix, edits);
-      this.#running = { id, edits, difference, lookout: new Lookout(id, edits) };
+      this.#running = { id, edits, difference, observer: new Observer(this.#ports, { id, edits }) };
     }
+    if (state?.phase === "stepping") await this.#running?.observer.readBaseline(state);
     return this.#running;
   }
 
@@ -122,10 +122,8 @@ export class Ledger {
     if (state === undefined) return undefined;
     const { change, phase, pace, reaches, paused } = state;
     const key = this.#target && keyOfSetting(fleet.prefix, settingOf(this.#target));
-    const hosts =
-      phase === "stepping"
-        ? hostsByState(running.lookout.look(fleet, { reaches, nowMs: 0 }).hosts)
-        : undefined;
+    const observed = phase === "stepping" ? running.observer.observe(state, fleet) : undefined;
+    const hosts = observed && shownHosts(observed);
     return {
       id: change.id,
       user: change.user,
@@ -141,10 +139,12 @@ export class Ledger {
       pausedBy: paused?.user ?? null,
       steerer: steerer?.user ?? null,
       isOpen: phase === "staging" || phase === "stepping",
+      failures: observed?.failures.map(({ why }) => withPageTimes(why)) ?? [],
       hosts:
         hosts === undefined
           ? null
           : {
+              failing: someHosts(hosts.failing),
               applied: someHosts(hosts.applied),
               waiting: someHosts(hosts.waiting),
               refused: someHosts(hosts.refused),

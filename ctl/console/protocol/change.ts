@@ -93,7 +93,12 @@ export interface Rollout {
   readonly steerer: string | null;
   /** It can still be paused and taken back. */
   readonly isOpen: boolean;
-  readonly hosts: Record<"applied" | "waiting" | "refused" | "notReached" | "atTheEnd", Hosts> | null;
+  readonly hosts: Record<
+    "failing" | "applied" | "waiting" | "refused" | "notReached" | "atTheEnd",
+    Hosts
+  > | null;
+  /** A sentence for each gate that fails now, whether or not a process drives the rollout. */
+  readonly failures: readonly string[];
 }
 
 export interface Moment {

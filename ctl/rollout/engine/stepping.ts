@@ -3,16 +3,16 @@
 import { someOf } from "../../../base/some-of.ts";
 import { switchKey } from "../../../conf/fleet/keys.ts";
 import { readSwitch } from "../../../conf/fleet/staging.ts";
-import { ignoreRefusal } from "../../../store/client/client-error.ts";
 import type { FleetKeys } from "../../fleet/fleet-keys.ts";
 import { readFleetKeys } from "../../fleet/fleet-keys.ts";
 import { LiveKeys } from "../../fleet/live-keys.ts";
 import { toleratedTrouble } from "../gates/gates.ts";
 import { Lookout } from "../gates/lookout.ts";
 import { type Move, nextMove, reachText, type Subject, type Timers } from "../gates/next-move.ts";
+import { readFleetAt } from "../gates/observer.ts";
 import { readEdits } from "../history/history.ts";
 import { settlingBegins, stepBegins, sweepingBegins } from "../keys/phase-writes.ts";
-import { type PatientPorts, type Ports, timeNow } from "../keys/ports.ts";
+import { type PatientPorts, timeNow } from "../keys/ports.ts";
 import type { Pace, RolloutState } from "../keys/records.ts";
 import type { Seat } from "../keys/seat.ts";
 
@@ -156,13 +156,4 @@ function switchDisturbance(
 /** A watch that has come so far has seen each put of these keys. */
 function newestIn({ keys }: FleetKeys): number {
   return keys.values().reduce((newest, { modRevision }) => Math.max(newest, modRevision), 0);
-}
-
-/** Undefined: the revision is compacted. */
-async function readFleetAt(ports: Ports, revision: number): Promise<FleetKeys | undefined> {
-  const range: Ports["client"]["range"] = async (key, options) => {
-    const result = await ports.client.range(key, { ...options, revision });
-    return { ...result, header: { ...result.header, revision } };
-  };
-  return readFleetKeys({ ...ports, client: { ...ports.client, range } }).catch(ignoreRefusal);
 }

@@ -88,6 +88,14 @@ export function failedGates(hosts: readonly Observed[], gates: Gates): readonly 
   return findings(hosts, gates).flatMap(({ excuse, ...failure }) => (excuse === undefined ? [failure] : []));
 }
 
+/** The reached hosts that make a gate fail. */
+export function failingHosts(hosts: readonly Observed[], gates: Gates): readonly string[] {
+  const failed = new Set(failedGates(hosts, gates).map(({ gate }) => gate));
+  const fails = (host: Observed) =>
+    GATES.some(({ name, trouble }) => failed.has(name) && trouble(host, gates) !== undefined);
+  return hosts.filter((host) => host.isReached && fails(host)).map(({ ip }) => ip);
+}
+
 /** Sentences about new trouble of reached hosts for which no gate fails. */
 export function toleratedTrouble(hosts: readonly Observed[], gates: Gates): readonly string[] {
   return findings(hosts, gates).flatMap(({ excuse, why }) =>

@@ -6,8 +6,7 @@ import { someOf } from "../../../base/some-of.ts";
 import { readFleetKeys } from "../../fleet/fleet-keys.ts";
 import { formatSeconds } from "../../go-text.ts";
 import { stepName } from "../engine/stepping.ts";
-import { type HostsByState, hostsByState } from "../gates/hosts-by-state.ts";
-import { Lookout } from "../gates/lookout.ts";
+import { type Observation, Observer, shownHosts } from "../gates/observer.ts";
 import { type Ending, readEdits, readRecords } from "../history/history.ts";
 import type { Ports } from "../keys/ports.ts";
 import type { RolloutState, Steerer } from "../keys/records.ts";
@@ -17,7 +16,7 @@ export interface RolloutStatus {
   readonly state: RolloutState | undefined;
   readonly steerer: Steerer | undefined;
   /** While it goes through its steps. */
-  readonly hosts: HostsByState | undefined;
+  readonly observed: Observation | undefined;
   /** The newest change that has ended. */
   readonly last: Ending | undefined;
 }
@@ -45,22 +44,26 @@ export const PHASES: Readonly<
 
 export async function readRolloutStatus(ports: Ports): Promise<RolloutStatus> {
   const { state, steerer } = await readStanding(ports);
-  const hosts = state?.phase === "stepping" ? await readHosts(ports, state) : undefined;
-  return { state, steerer, hosts, last: (await readRecords(ports)).at(-1) };
+  const observed = state?.phase === "stepping" ? await observe(ports, state) : undefined;
+  return { state, steerer, observed, last: (await readRecords(ports)).at(-1) };
 }
 
-export function statusText({ state, steerer, hosts, last }: RolloutStatus, whose?: string): string {
+export function statusText({ state, steerer, observed, last }: RolloutStatus, whose?: string): string {
   const lines =
     state === undefined
       ? [
           `No rollout${whose === undefined ? "" : ` of ${whose}`} is running.`,
           ...(last === undefined ? [] : lastLines(last)),
         ]
-      : [...stateLines(state), ...(hosts === undefined ? [] : hostLines(hosts)), steererLine(state, steerer)];
+      : [
+          ...stateLines(state),
+          ...(observed === undefined ? [] : hostLines(observed)),
+          steererLine(state, steerer),
+        ];
   return lines.map((line) => `${printable(line)}\n`).join("");
 }
 
-export function statusJson({ state, steerer, hosts, last }: RolloutStatus): string {
+export function statusJson({ state, steerer, observed, last }: RolloutStatus): string {
   const reach = state?.reaches.at(-1);
   const rollout = state && {
     ...changeFacts(state.change),
@@ -72,7 +75,9 @@ export function statusJson({ state, steerer, hosts, last }: RolloutStatus): stri
     gates: state.pace?.gates ?? null,
     paused: state.paused ?? null,
     steerer: steerer ?? null,
-    hosts: hosts ?? null,
+    hosts: observed?.hosts ?? null,
+    failingHosts: observed?.failing ?? [],
+    failedGates: observed?.failures ?? [],
     why: state.why ?? null,
   };
   const ended = last && {
@@ -84,10 +89,10 @@ export function statusJson({ state, steerer, hosts, last }: RolloutStatus): stri
   return `${JSON.stringify({ rollout: rollout ?? null, last: ended ?? null })}\n`;
 }
 
-async function readHosts(ports: Ports, { change, reaches }: RolloutState): Promise<HostsByState> {
-  const lookout = new Lookout(change.id, await readEdits(ports, change));
-  const { hosts } = lookout.look(await readFleetKeys(ports), { reaches, nowMs: 0 });
-  return hostsByState(hosts);
+async function observe(ports: Ports, state: RolloutState): Promise<Observation> {
+  const observer = new Observer(ports, { id: state.change.id, edits: await readEdits(ports, state.change) });
+  await observer.readBaseline(state);
+  return observer.observe(state, await readFleetKeys(ports));
 }
 
 function changeFacts({ id, at, user, what, message }: RolloutState["change"]) {
@@ -119,8 +124,10 @@ function stateLines({ change, phase, pace, reaches, paused, why }: RolloutState)
   ];
 }
 
-function hostLines({ applied, waiting, refused, notReached, atTheEnd }: HostsByState): readonly string[] {
+function hostLines(observed: Observation): readonly string[] {
+  const { failing, applied, waiting, refused, notReached, atTheEnd } = shownHosts(observed);
   return Object.entries({
+    failing,
     applied,
     waiting,
     refused,
@@ -128,7 +135,8 @@ function hostLines({ applied, waiting, refused, notReached, atTheEnd }: HostsByS
     "too old for steps": atTheEnd,
   })
     .filter(([, ips]) => ips.length > 0)
-    .map(([word, ips]) => `    ${counted(ips.length, "host")} ${word}: ${someOf(ips)}`);
+    .map(([word, ips]) => `    ${counted(ips.length, "host")} ${word}: ${someOf(ips)}`)
+    .concat(observed.failures.map(({ gate, why }) => `The gate "${gate}" fails: ${why}`));
 }
 
 function steererLine({ phase }: RolloutState, steerer: Steerer | undefined): string {

@@ -5,7 +5,7 @@ import path from "node:path";
 import { after, test } from "node:test";
 import type { Page } from "playwright-core";
 import { digestOf } from "../../../conf/fleet/staging.ts";
-import { eventually, runBin, temporaryFolder } from "../../support/process.ts";
+import { eventually, runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { Browser } from "../rig/browser.ts";
 import { PATIENT, Rig } from "../rig/rig.ts";
 import type { HostOptions } from "../rig/simulated-hosts.ts";
@@ -146,6 +146,56 @@ test("a rollout outlives its page and its console, and a page and a terminal ste
     .waitFor();
   await page.locator("main:focus").waitFor();
   assert.deepEqual(await listOf("api"), LIST);
+});
+
+test("after kill -9 of logctl, the page and rollout status show the failing canary", async () => {
+  await rig.put("groups/mail/collect_config", LIST);
+  await hosts.add(1, { status: () => ({ groups: ["mail"] }) });
+  const file = path.join(temporaryFolder("fleet"), "fleet.yaml");
+  writeFileSync(file, JSON.stringify({ groups: { mail: { collect: [{ ...LIST[0], topic: "typo" }] } } }));
+  const args = [
+    "--endpoints",
+    rig.store.endpoint,
+    "apply",
+    "-f",
+    file,
+    "--ask=0",
+    "--steps=50%",
+    "--bake=1h",
+  ];
+  await using driver = await spawnBin("logctl", args, { readyLine: "baking for" });
+  await driver.kill();
+  const status = async () => JSON.parse((await logctl("rollout", "status", "-w", "json")).stdout).rollout;
+  await eventually(async () => assert.equal((await status()).steerer, null), PATIENT);
+  const healthy = await status();
+  const [canary] = healthy.hosts.applied;
+  assert.deepEqual([healthy.failingHosts, healthy.failedGates], [[], []]);
+
+  // Only a comparison with the status from before the step shows that these errors are new.
+  await hosts.tell(canary, { totals: { sinkErrors: 50 } });
+  const failed = await status();
+  assert.deepEqual([failed.failingHosts, failed.failedGates[0].gate], [[canary], "sink"]);
+  assert.deepEqual(failed.hosts, healthy.hosts);
+  const { stdout } = await logctl("rollout", "status");
+  assert.match(stdout, /1 host failing: .*50 sink errors/s);
+  assert.doesNotMatch(stdout, /host applied/);
+  await using tab = await open("");
+  await shows(tab.page, /50 sink errors/);
+  assert.match(
+    String(await tab.page.locator(".share.bad").textContent()),
+    new RegExp(`fails a gate.*${canary}`),
+  );
+  assert.equal(await tab.page.locator(".share.good").count(), 0);
+  await tab.assertAccessible();
+  await tab.screenshots("change-abandoned");
+
+  await hosts.kill(canary);
+  const dead = await status();
+  assert.deepEqual(
+    [dead.failingHosts, dead.failedGates[0].gate, dead.hosts.notReached],
+    [[canary], "dead", []],
+  );
+  assert.equal((await logctl("rollout", "undo")).code, 0);
 });
 
 test("two operators never overwrite each other unseen, and a draft outlives a reload", async () => {

@@ -18,6 +18,7 @@ interface Share {
 }
 
 const STATES: readonly Share[] = [
+  { state: "failing", words: "fail a gate", ofOne: "fails a gate", tone: "bad" },
   { state: "applied", words: "run it", ofOne: "runs it", tone: "good" },
   { state: "refused", words: "refuse it", ofOne: "refuses it", tone: "bad" },
   { state: "waiting", words: "reached, not yet running it", tone: "busy" },
@@ -47,7 +48,7 @@ export function Progress({ rollout, history }: ChangeMessage) {
 }
 
 function RolloutCard(rollout: Rollout) {
-  const { what, user, at, reason, steps, begun, hosts, isOpen } = rollout;
+  const { what, user, at, reason, steps, begun, hosts, failures, isOpen } = rollout;
   return (
     <Card title={printable(`Rollout of ${what}`)}>
       <div class="rollout">
@@ -68,6 +69,13 @@ function RolloutCard(rollout: Rollout) {
             </ol>
           )}
           {hosts && <HostStates hosts={hosts} />}
+          {failures.length > 0 && (
+            <Notice tone="bad" title="The change fails a gate">
+              {failures.map((why) => (
+                <p key={why}>{printable(sentence(why))}</p>
+              ))}
+            </Notice>
+          )}
         </div>
         <div class="passage">
           {/* They stand first, so that no line that comes or goes moves them under the pointer. */}
