@@ -12,7 +12,7 @@ const SOURCES_MAX = 2 * GROUPS_MAX + 2;
 
 /** Validates the fields of a status that readers interpret: times, key names and patterns. Returns a clause for the first invalid one. */
 export function statusProblem(status: AgentStatus): string | undefined {
-  const { startedAt, asOf = startedAt, losses = [], groups = [], flags, accepts } = status;
+  const { startedAt, asOf = startedAt, losses = [], groups = [], accepts } = status;
   const { sources = [] } = status.config;
   if (!isTime(startedAt)) return "startedAt: it is not a time";
   if (!isTime(asOf)) return "asOf: it is not a time";
@@ -26,8 +26,6 @@ export function statusProblem(status: AgentStatus): string | undefined {
     !sources.every(({ group }) => group === undefined || isGroupName(group))
   )
     return `config.sources: expected at most ${SOURCES_MAX} lists, with valid names of groups`;
-  // Readers look flags up in plain objects.
-  if (flags.some((flag) => flag in Object.prototype)) return "flags: one is not a flag";
   return accepts && acceptsProblem(accepts);
 }
 

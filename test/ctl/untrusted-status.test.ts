@@ -30,6 +30,10 @@ const FULL = statusOf({
   linesPerSecond: 1,
   worst: [
     { path: "/var/log/a.log", topic: "a", entry: 1, state: "waiting", bytesBehind: 1, problems: ["p"] },
+    {
+      ...{ path: "/var/log/b.log", topic: "b", state: "running", bytesBehind: 0, problems: ["p"] },
+      problemDetails: [{ code: "topic-waiting", severity: "error", params: { topic: "b", count: 1 } }],
+    },
   ],
   losses: [LOSS],
   accepts: { allow: ["/var/log/**"], variables: { hostname: "web-1" }, sink: "file" },
