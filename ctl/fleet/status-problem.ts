@@ -1,14 +1,11 @@
 import { compileGlob, GlobError } from "../../base/glob.ts";
-import {
-  type AgentStatus,
-  STATUS_ACCEPTS_BYTES_MAX,
-  STATUS_VARIABLE_CHARACTERS_MAX,
-  type StatusAccepts,
-} from "../../conf/agent-status.ts";
+import { type AgentStatus, STATUS_ACCEPTS_BYTES_MAX, type StatusAccepts } from "../../conf/agent-status.ts";
 import { GROUPS_MAX, isGroupName } from "../../conf/fleet/group-names.ts";
 
 /** The host's own list, the groups of its file and of its key, and `all`. Each may cost a read of the store. */
 const SOURCES_MAX = 2 * GROUPS_MAX + 2;
+/** Linux's NAME_MAX. Matching a path takes time proportional to the pattern times the value. */
+const VARIABLE_CHARACTERS_MAX = 255;
 
 /** Validates the fields of a status that readers interpret: times, key names and patterns. Returns a clause for the first invalid one. */
 export function statusProblem(status: AgentStatus): string | undefined {
@@ -39,8 +36,8 @@ let lastValidAllow = "";
 function acceptsProblem(accepts: StatusAccepts): string | undefined {
   if (JSON.stringify(accepts).length > STATUS_ACCEPTS_BYTES_MAX)
     return `accepts: it has more than ${STATUS_ACCEPTS_BYTES_MAX} bytes`;
-  if (Object.values(accepts.variables).some((value) => (value?.length ?? 0) > STATUS_VARIABLE_CHARACTERS_MAX))
-    return `accepts.variables: a value has more than ${STATUS_VARIABLE_CHARACTERS_MAX} characters`;
+  if (Object.values(accepts.variables).some((value) => (value?.length ?? 0) > VARIABLE_CHARACTERS_MAX))
+    return `accepts.variables: a value has more than ${VARIABLE_CHARACTERS_MAX} characters`;
   const allow = JSON.stringify(accepts.allow);
   if (allow === lastValidAllow) return undefined;
   for (const [index, pattern] of accepts.allow.entries()) {

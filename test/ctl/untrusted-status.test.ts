@@ -66,7 +66,7 @@ test("readStatus() names the field that makes a status invalid", () => {
     [{ groups: ["../web"] }, /^groups: /],
     [{ config: { applied: 1, sources: Array(100).fill({ revision: 1 }) } }, /^config\.sources: /],
     [{ accepts: { allow: ["/var/log/["], variables: {} } }, /^accepts\.allow\[0\]: /],
-    [{ accepts: { allow: [], variables: { a: "x".repeat(101) } } }, /^accepts\.variables: /],
+    [{ accepts: { allow: [], variables: { a: "x".repeat(256) } } }, /^accepts\.variables: /],
   ] as const) {
     const status = read(more);
     assert.match("unreadable" in status ? status.unreadable : "valid", reason);
