@@ -153,7 +153,16 @@ test("after kill -9 of logctl, the page and rollout status show the failing cana
   await hosts.add(1, { status: () => ({ groups: ["mail"] }) });
   const file = path.join(temporaryFolder("fleet"), "fleet.yaml");
   writeFileSync(file, JSON.stringify({ groups: { mail: { collect: [{ ...LIST[0], topic: "typo" }] } } }));
-  const args = ["--endpoints", rig.store.endpoint, "apply", "-f", file, "--steps=50%", "--bake=1h"];
+  const args = [
+    "--endpoints",
+    rig.store.endpoint,
+    "apply",
+    "-f",
+    file,
+    "--overwrite",
+    "--steps=50%",
+    "--bake=1h",
+  ];
   await using driver = await spawnBin("logctl", args, { readyLine: "baking for" });
   await driver.kill();
   const status = async () => JSON.parse((await logctl("rollout", "status", "-w", "json")).stdout).rollout;

@@ -316,10 +316,10 @@ suite("findJsonError()", () => {
     fc.assert(fc.property(mutated, agrees), { numRuns: 2000 });
   });
 
-  test("takes brackets nested by the hundred thousand", () => {
+  test("refuses brackets nested by the hundred thousand, at the nesting limit", () => {
     const depth = 100_000;
-    assert.equal(findJsonError("[".repeat(depth) + "]".repeat(depth)), undefined);
-    assert.equal(findJsonError("[".repeat(depth))?.offset, depth);
+    assert.equal(findJsonError("[".repeat(depth) + "]".repeat(depth))?.offset, 64);
+    assert.equal(findJsonError("[".repeat(depth))?.offset, 64);
   });
 });
 
