@@ -30,7 +30,7 @@ export const PHASES: Readonly<
   },
   stepping: {
     now: "It has not taken its first step.",
-    next: "No gate is asked. logctl rollout resume goes on, and logctl rollout undo takes it back.",
+    next: "Nothing rolls it back if a gate fails. logctl rollout resume goes on, and logctl rollout undo takes it back.",
   },
   settling: {
     now: "It counts for all hosts. Its values are being moved into the plain keys.",
