@@ -99,7 +99,7 @@ function Standing({ pausedBy, steerer, note, stepAt }: Rollout) {
       ? ([
           "bad",
           "Nobody steers it",
-          "It stays where it is, and nothing watches the hosts. Resume it, or take it back.",
+          "It stays where it is, even if a gate fails. Resume it, or take it back.",
         ] as const)
       : pausedBy === null
         ? (["busy", "Running", note && sentence(note)] as const)
