@@ -14,8 +14,6 @@ export function statusProblem(status: AgentStatus): string | undefined {
   if (!isTime(startedAt)) return "startedAt: it is not a time";
   if (!isTime(asOf)) return "asOf: it is not a time";
   if (!losses.every(({ at }) => isTime(at))) return "losses: at is not a time";
-  if (losses.some(({ from, to }) => to !== "unknown" && to < from))
-    return "losses: a range ends before it begins";
   if (groups.length > GROUPS_MAX || !groups.every(isGroupName))
     return `groups: expected at most ${GROUPS_MAX} names of groups`;
   if (

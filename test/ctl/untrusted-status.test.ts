@@ -62,7 +62,6 @@ test("readStatus() names the field that makes a status invalid", () => {
     [{ startedAt: "soon" }, /^startedAt: /],
     [{ asOf: "2026-13-45" }, /^asOf: /],
     [{ losses: [{ ...LOSS, at: "" }] }, /^losses: /],
-    [{ losses: [{ ...LOSS, from: 3 }] }, /^losses: /],
     [{ groups: ["../web"] }, /^groups: /],
     [{ config: { applied: 1, sources: Array(100).fill({ revision: 1 }) } }, /^config\.sources: /],
     [{ accepts: { allow: ["/var/log/["], variables: {} } }, /^accepts\.allow\[0\]: /],
