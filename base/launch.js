@@ -4,23 +4,28 @@ import { fileURLToPath } from "node:url";
 
 /** The oldest Node that runs TypeScript as it is, without a flag or a warning. */
 const NODE_MIN = { major: 24, minor: 12 };
+/** @type {Readonly<Record<string, string>>} */
+const SYSTEM_NAMES = { darwin: "macOS", win32: "Windows" };
 
 /**
  * Starts one of the commands: its TypeScript in a clone, its built JavaScript in an installed package (where Node strips no
  * types). Plain JavaScript, so that a Node that is too old gets as far as saying so.
  *
- * @param {{ command: string, folder: string }} options the command's name, and the folder that holds its main.ts
+ * @param {{ command: string, folder: string, linuxOnly?: string[] }} options the command's name, the folder that holds its main.ts, and
+ *   the subcommands that need Linux
  * @returns {Promise<void>} the exit code is set when the command's main is done
  */
-export async function launch({ command, folder }) {
+export async function launch({ command, folder, linuxOnly = [] }) {
   const source = new URL(`../${folder}/main.ts`, import.meta.url);
   const built = new URL(`../dist/${folder}/main.cjs`, import.meta.url);
   const isClone = existsSync(fileURLToPath(source));
-  const problem = isOld(process.versions.node)
-    ? oldNode(command, isClone)
-    : isClone || existsSync(fileURLToPath(built))
-      ? undefined
-      : `${command} is not complete: npm builds it when it installs from git, and was told to run no scripts. Install it again without --ignore-scripts.`;
+  const problem =
+    wrongSystem(command, linuxOnly) ??
+    (isOld(process.versions.node)
+      ? oldNode(command, isClone)
+      : isClone || existsSync(fileURLToPath(built))
+        ? undefined
+        : `${command} is not complete: npm builds it when it installs from git, and was told to run no scripts. Install it again without --ignore-scripts.`);
   if (problem !== undefined) {
     process.stderr.write(`${problem}\n`);
     process.exitCode = 1;
@@ -29,6 +34,18 @@ export async function launch({ command, folder }) {
   /** @type {{ main: (argv: string[]) => Promise<number> }} */
   const { main } = isClone ? await import(source.href) : createRequire(built)(fileURLToPath(built));
   process.exitCode = await main(process.argv.slice(2));
+}
+
+/**
+ * @param {string} command
+ * @param {string[]} linuxOnly
+ */
+function wrongSystem(command, linuxOnly) {
+  const [subcommand = "", ...args] = process.argv.slice(2);
+  const onlyAsks = args.some((arg) => ["--help", "-h", "--version", "-V"].includes(arg));
+  if (process.platform === "linux" || !linuxOnly.includes(subcommand) || onlyAsks) return undefined;
+  const system = SYSTEM_NAMES[process.platform] ?? process.platform;
+  return `${command} ${subcommand} needs Linux, and this is ${system}: run it in a Linux container or virtual machine.`;
 }
 
 /** @param {string} version */

@@ -1,4 +1,5 @@
 #!/usr/bin/env node
 import { launch } from "../base/launch.js";
 
-await launch({ command: "logagent", folder: "logagent" });
+// These subcommands open every log file through /proc.
+await launch({ command: "logagent", folder: "logagent", linuxOnly: ["run", "preview"] });

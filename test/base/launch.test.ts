@@ -40,6 +40,35 @@ suite("launch()", () => {
     assert.match((await run(process.execPath, asked)).stderr, /: run `npx logctl` in the clone, .*\.\n$/);
   });
 
+  for (const [platform, system] of Object.entries({ darwin: "macOS", win32: "Windows" })) {
+    // Only the launcher sees the other system. Node and the native packages need the real one.
+    const pretend = `data:text/javascript,${encodeURIComponent(`
+      Object.defineProperty(process, "platform", {
+        get: () => (new Error().stack.split("\\n")[2].includes("/base/launch.js") ? "${platform}" : "linux"),
+      });
+    `)}`;
+    const runThere = (file: string, ...args: string[]) =>
+      run(process.execPath, ["--import", pretend, path.join(root, file), ...args]);
+
+    test(`the agent says on ${system} that it needs Linux, before it reads its config`, async () => {
+      for (const subcommand of ["run", "preview"]) {
+        const { code, stderr } = await runThere(COMMANDS.logagent, subcommand, "--config", "/no/such.yaml");
+        assert.equal(code, 1);
+        assert.match(
+          stderr,
+          new RegExp(`^logagent ${subcommand} needs Linux, and this is ${system}: .*\\n$`),
+        );
+      }
+    });
+
+    test(`check, help, version and logctl are not refused on ${system}`, async () => {
+      const check = ["check", "--config", path.join(root, "conf/examples/agent.yaml")];
+      for (const args of [check, ["--help"], ["--version"], ["run", "--help"]])
+        assert.equal((await runThere(COMMANDS.logagent, ...args)).code, 0, args.join(" "));
+      assert.equal((await runThere(COMMANDS.logctl, "version")).code, 0);
+    });
+  }
+
   test("says that a package is not built", async () => {
     const { code, stderr } = await run(process.execPath, [path.join(packageWithoutDist(), COMMANDS.logctl)]);
     assert.equal(code, 1);
