@@ -1,3 +1,4 @@
+import { dirname } from "node:path";
 import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
 import { compareInSeries, compareLastWrites } from "../lanes/age.ts";
 import type { Lanes } from "../lanes/lanes.ts";
@@ -104,7 +105,9 @@ export class Series {
   /** A file has ended if the next one began after its last write. Undefined: it has not. */
   endOf(file: TailedFile): "ended" | "ended in a ring" | undefined {
     const next = this.#nextOf(file);
-    if (next?.before === undefined || file.size === 0 || file.record.birthtimeNs === 0n) return undefined;
+    if (next?.before === undefined || file.record.birthtimeNs === 0n) return undefined;
+    // An empty file may be waiting for its first line, unless its container has been replaced.
+    if (file.size === 0 && !isRestartOf(file, next.file)) return undefined;
     if (beganAtMs(next.before) > beganAtMs(next) || !hasEndedBefore(file, next)) return undefined;
     // `app.log.1` may also be a copy. Then it was not written after `app.log`.
     const countsOn = APPENDED_NUMBER.test(next.file.generation.lane) && next.file.mtimeMs > file.mtimeMs;
@@ -136,6 +139,13 @@ export class Series {
   #isLastInLane({ generation }: TailedFile): boolean {
     return this.#lanes.of(generation).generations.at(-1) === generation;
   }
+}
+
+const KUBELET_LOG = /\/var\/log\/pods\/[^/]+\/[^/]+\/\d+\.log$/;
+
+/** The kubelet names a container's log by its restart count, and starts the next instance only after the previous one has exited. */
+function isRestartOf({ generation: { lane } }: TailedFile, next: TailedFile): boolean {
+  return KUBELET_LOG.test(lane) && dirname(lane) === dirname(next.generation.lane);
 }
 
 function areNeighbours(before: Member, { date, hasWeekday, number }: Member): boolean {
