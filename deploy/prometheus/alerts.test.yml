@@ -85,6 +85,60 @@ tests:
           - { labels: '{alertname="LogagentDeadLetters",instance="new"}', value: 1 }
       - { expr: *firing, eval_time: 26m, exp_samples: [] }
 
+  - name: a loss record of unknown extent fires, and hourly copytruncate rotations do not
+    interval: 1m
+    input_series:
+      - { series: 'up{job="logagent",instance="a"}', values: 1x200 }
+      - { series: 'process_start_time_seconds{job="logagent",instance="a"}', values: 0x200 }
+      - {
+          series: 'logagent_host_unknown_loss_records_total{job="logagent",instance="a"}',
+          values: 0x149 1x50,
+        }
+      - {
+          series: 'logagent_losses_of_unknown_extent_total{job="logagent",instance="a",entry="/a",topic="t"}',
+          values: 1x59 2x59 3x29 4x50,
+        }
+      - { series: 'process_start_time_seconds{job="logagent",instance="old"}', values: -86400x200 }
+      - {
+          series: 'logagent_losses_of_unknown_extent_total{job="logagent",instance="old",entry="/a",topic="t"}',
+          values: 24x59 25x59 26x80,
+        }
+    promql_expr_test:
+      - { expr: "count_over_time(ALERTS[150m])", eval_time: 149m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 150m
+        exp_samples:
+          - { labels: '{alertname="LogagentPossibleLoss",instance="a"}', value: 1 }
+      - { expr: *firing, eval_time: 166m, exp_samples: [] }
+
+  - name: a loss of unknown extent that is there at the first scrape after a restart fires
+    interval: 1m
+    input_series:
+      - { series: 'up{job="logagent",instance="same"}', values: 1x30 }
+      # The previous run had the same count, so the counter neither rises nor resets.
+      - { series: 'process_start_time_seconds{job="logagent",instance="same"}', values: -86400x9 590x20 }
+      - { series: 'logagent_host_unknown_loss_records_total{job="logagent",instance="same"}', values: 2x30 }
+      # A new pod has a new address, and so new series.
+      - { series: 'process_start_time_seconds{job="logagent",instance="new"}', values: _x10 590x20 }
+      - {
+          series: 'logagent_host_unknown_loss_records_total{job="logagent",instance="new"}',
+          values: _x10 1x20,
+        }
+      - { series: 'process_start_time_seconds{job="logagent",instance="old"}', values: _x10 590x20 }
+      - {
+          series: 'logagent_losses_of_unknown_extent_total{job="logagent",instance="old",entry="/a",topic="t"}',
+          values: _x10 1x20,
+        }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="LogagentPossibleLoss",instance="same"}', value: 1 }
+          - { labels: '{alertname="LogagentPossibleLoss",instance="new"}', value: 1 }
+          - { labels: '{alertname="LogagentPossibleLoss",instance="old"}', value: 1 }
+      - { expr: *firing, eval_time: 26m, exp_samples: [] }
+
   - name: one agent in ten that is down wakes nobody, and two do
     interval: 1m
     input_series:

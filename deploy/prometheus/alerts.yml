@@ -56,6 +56,31 @@ groups:
 
   - name: logagent-warning
     rules:
+      - alert: LogagentPossibleLoss
+        # Older agents have only a counter that also counts each copytruncate rotation. For them the alert fires only after
+        # a start, which is when an agent finds the files that were deleted while it was down.
+        expr: |
+          group by (job, instance) (
+            increase(logagent_host_unknown_loss_records_total[15m]) > 0
+            or (
+              (
+                logagent_host_unknown_loss_records_total > 0
+                or (
+                  logagent_losses_of_unknown_extent_total > 0
+                  unless on (job, instance) logagent_host_unknown_loss_records_total
+                )
+              )
+              and on (job, instance) time() - process_start_time_seconds{job=~".*logagent.*"} < 900
+            )
+          )
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} may have lost lines."
+          description: >-
+            A log was deleted or replaced before the agent saw its end, for example while the agent was down. Anything
+            from nothing to whole files is lost. Run "logagent audit" on the server: it names each file and the reason.
+          runbook: docs/operations/losses.md#lost-with-a-loss-record
+
       - alert: LogagentNotScraped
         expr: absent(up{job=~".*logagent.*"})
         for: 10m

@@ -51,6 +51,14 @@ const SUMS: readonly Figure[] = [
     of: (moment) => countsOf(moment).bytesLost,
   },
   {
+    name: "logagent_host_unknown_loss_records_total",
+    help: "Loss records of unknown extent, of all tasks since the start; an ordinary copytruncate rotation has none",
+    of: (moment) => {
+      const { lossesUnknown, copyTruncations } = countsOf(moment);
+      return lossesUnknown - copyTruncations;
+    },
+  },
+  {
     name: "logagent_host_dead_letters_total",
     help: "Lines that the destination refused for good, of all tasks since the start",
     of: (moment) => countsOf(moment).linesRejected,

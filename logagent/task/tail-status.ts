@@ -44,6 +44,7 @@ export function tailStatus(
     linesAcked,
     bytesLost,
     lossesUnknown,
+    copyTruncations: totals.copyTruncations,
     linesRejected,
     linesCut,
     linesTruncated,

@@ -7,6 +7,8 @@ export interface TailTotals {
   bytesLost: number;
   /** File changes that lost an unknown number of bytes. */
   lossesUnknown: number;
+  /** Those of `lossesUnknown` that are ordinary copytruncate rotations, which have no loss record. */
+  copyTruncations: number;
   /** Parts of lines longer than `maxLineBytes`. */
   linesCut: number;
   /** Lines that were shipped truncated, and the bytes that were cut off. */
@@ -24,6 +26,7 @@ export function newTotals(): TailTotals {
     linesRejected: 0,
     bytesLost: 0,
     lossesUnknown: 0,
+    copyTruncations: 0,
     linesCut: 0,
     linesTruncated: 0,
     bytesTruncated: 0,

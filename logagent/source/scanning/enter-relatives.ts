@@ -132,6 +132,7 @@ function noteTruncation(
   { totals, logger }: SourceContext,
 ): void {
   totals.lossesUnknown += 1;
+  totals.copyTruncations += 1;
   logger.info({ path: record.path, file: record.id, ...found }, "truncated file is read on in its copy");
 }
 

@@ -21,13 +21,21 @@ const running = (fields: Partial<AppliedConfig>): Partial<AgentView> => ({
 
 suite("hostMetricsText()", () => {
   test("adds up the tasks that run and those that have ended", () => {
-    const counts = { bytesAcked: 1000, linesAcked: 100, bytesLost: 10, linesRejected: 1 };
+    const counts = {
+      bytesAcked: 1000,
+      linesAcked: 100,
+      bytesLost: 10,
+      lossesUnknown: 5,
+      copyTruncations: 3,
+      linesRejected: 1,
+    };
     const tasks = () =>
       [500, 2500].map((oldestUnackedAgeMs) => taskStatus({ ...counts, bytesBehind: 4, oldestUnackedAgeMs }));
     assert.deepEqual(seriesOf(/^host_/, { tasks }, counts), [
       "host_bytes_acked_total 3000",
       "host_lines_acked_total 300",
       "host_bytes_lost_total 30",
+      "host_unknown_loss_records_total 6",
       "host_dead_letters_total 3",
       "host_sink_errors_total 0",
       "host_bytes_behind 8",

@@ -17,6 +17,7 @@ export function taskStatus(fields: Partial<TaskStatus> = {}): TaskStatus {
     linesAcked: 0,
     bytesLost: 0,
     lossesUnknown: 0,
+    copyTruncations: 0,
     bytesBehind: 0,
     oldestUnackedAgeMs: 0,
     openFiles: 1,
