@@ -31,11 +31,14 @@ export class PatternError extends CodedError<"EBADPATTERN"> {
  */
 export class LinearPattern {
   readonly text: string;
+  /** The size of the compiled pattern. One search costs at most this many steps per byte. */
+  readonly steps: number;
   readonly #engine: RE2JS;
 
   /** Use {@link compilePattern}. */
   constructor(text: string, engine: RE2JS) {
     this.text = text;
+    this.steps = engine.programSize();
     this.#engine = engine;
   }
 

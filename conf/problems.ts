@@ -341,6 +341,16 @@ const FILES = {
     message: fileError,
     advice: "raise openFilesMax and LimitNOFILE=",
   },
+  "cpu-limited": {
+    severity: "warning",
+    summary:
+      "An entry has spent nearly all its time in its rules for 15 seconds or more. Its lines are late, and other entries go on.",
+    message: () =>
+      "Limited by CPU: the entry's rules take nearly all its time, so its lines are shipped late",
+    advice:
+      "use fewer or simpler patterns, exclude lines that you don't need, lower maxLineBytes, or give the agent more CPU; it clears by itself once a backlog is shipped",
+    isFixedInConfig: true,
+  },
   "open-files-limit": {
     severity: "warning",
     summary: "More files have data than may be open at once, so they take turns.",

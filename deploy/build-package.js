@@ -8,7 +8,7 @@ import path from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { ensurePage, pageInside } from "./build-page.js";
-import { bundleOptions } from "./bundle-options.js";
+import { bundleOptions, WORKERS } from "./bundle-options.js";
 
 const root = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
 
@@ -36,10 +36,10 @@ if (!isInstall || process.env.npm_package_resolved) {
 async function bundle(program, dist) {
   const { build } = await import("rolldown");
   const options = bundleOptions(root, program);
-  await build({
-    ...options,
-    external: NOT_BUNDLED,
-    plugins: [pageInside(root)],
-    output: { ...options.output, dir: path.join(dist, program) },
-  });
+  const output = { ...options.output, dir: path.join(dist, program) };
+  await build({ ...options, external: NOT_BUNDLED, plugins: [pageInside(root)], output });
+  for (const worker of WORKERS[program] ?? []) {
+    const input = path.join(root, program, `${worker}.ts`);
+    await build({ ...options, input, external: NOT_BUNDLED, output: { ...output, codeSplitting: false } });
+  }
 }

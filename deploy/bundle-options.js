@@ -1,6 +1,13 @@
 import path from "node:path";
 
 /**
+ * The entry points of each program's worker threads. Each is bundled by itself, as NAME.cjs beside main.cjs.
+ *
+ * @type {Readonly<Record<string, readonly string[]>>}
+ */
+export const WORKERS = { logagent: ["rule-worker"] };
+
+/**
  * How rolldown bundles a program, for npm and for the packages alike. A start from source spends most of its time on finding and
  * loading hundreds of files. A bundle is main.cjs, and a module for each part that the program loads with `import()`. It is CommonJS,
  * because Node then loads less of its own modules. Names and lines stay, for who reads a stack trace. Comments go, because V8 keeps

@@ -6,6 +6,7 @@ import type { AgentConfig } from "../conf/agent-config.ts";
 import { isFileEntry } from "../conf/collect-config.ts";
 import type { CheckpointStore } from "./checkpoint/checkpoint-store.ts";
 import type { ExactlyOnceOnDemand } from "./exactly-once-on-demand.ts";
+import { allowCompilers } from "./memory/heap.ts";
 import { descriptorsOfProcess, openFilesLimit } from "./open-files-limit.ts";
 import { dataPath } from "./own/data-files.ts";
 import type { WrittenFiles } from "./own/written-files.ts";
@@ -17,7 +18,9 @@ import { DeletedFiles } from "./source/shared/deleted-files.ts";
 import type { FileClaims } from "./source/shared/file-claims.ts";
 import { LeftFiles } from "./source/shared/left-files.ts";
 import { OpenFiles } from "./source/shared/open-files.ts";
+import { RuleWorkers } from "./source/shared/rule-workers.ts";
 import type { ScanQueue } from "./source/shared/scan-queue.ts";
+import { startRuleWorker } from "./start-rule-worker.ts";
 import { startTask } from "./start-task.ts";
 import { SyslogOnDemand } from "./syslog-on-demand.ts";
 import { Pulse } from "./task/pulse.ts";
@@ -48,7 +51,22 @@ export function openSupervisor(
   const leftFiles = new LeftFiles({ checkpoints: parts.checkpoints, claims, openFiles, clock, logger });
   const allow = compileAllowList(config.allow);
   const { machineName } = config;
-  const deps = { ...rest, machineName, claims, openFiles, deletedFiles, leftFiles, allow, clock, logger };
+  const workers = new RuleWorkers({
+    startWorker: startRuleWorker,
+    startCompilers: () => allowCompilers(true),
+  });
+  const deps = {
+    ...rest,
+    workers,
+    machineName,
+    claims,
+    openFiles,
+    deletedFiles,
+    leftFiles,
+    allow,
+    clock,
+    logger,
+  };
   const pulse = new Pulse(deps);
   const folder = dataPath(config.dataDir, "syslogBuffers");
   const syslog = new SyslogOnDemand({ ...deps, ...config.syslog, folder, descriptors, disk, random });

@@ -2,7 +2,7 @@ import { createRequire, isBuiltin } from "node:module";
 import path from "node:path";
 import { type BuildOptions, build, type OutputChunk, type Plugin } from "rolldown";
 import { librariesOf, pageInside } from "../build-page.js";
-import { bundleOptions } from "../bundle-options.js";
+import { bundleOptions, WORKERS } from "../bundle-options.js";
 import { root } from "../part-cache.js";
 import { NATIVES } from "./natives.ts";
 import { type CommandName, SOURCES } from "./programs.ts";
@@ -34,6 +34,8 @@ export async function bundleCommand(
 ): Promise<Bundle> {
   const late = new Map<string, string>();
   if (command === "logctl") late.set("compiled-code", path.join(root, "ctl", "compiled-code.js"));
+  for (const worker of WORKERS[SOURCES[command]] ?? [])
+    late.set(worker, path.join(source, SOURCES[command], `${worker}.ts`));
   const pageSources: string[] = [];
   const plugins = [standIns(version), pageInside(source, pageSources), lateLibraries(late)];
   const options = bundleOptions(source, SOURCES[command]);
@@ -54,7 +56,8 @@ export async function bundleCommand(
 async function chunksOf(options: BuildOptions): Promise<OutputChunk[]> {
   const { output } = await build({
     ...options,
-    external: (id) => LEFT_OUT.includes(id) || /^\.\/(late-[\w-]+\.cjs|\w+\.node)$/.test(id),
+    external: (id) =>
+      id === "launcher" || LEFT_OUT.includes(id) || /^\.\/(late-[\w-]+\.cjs|\w+\.node)$/.test(id),
     makeAbsoluteExternalsRelative: false,
     // LMDB's own encoding of keys has an `eval`. The store has its keys as bytes.
     checks: { ...options.checks, eval: false },
@@ -65,7 +68,7 @@ async function chunksOf(options: BuildOptions): Promise<OutputChunk[]> {
   return output.filter((file) => file.type === "chunk");
 }
 
-/** Replaces the modules that look for files beside them: the loaders of native parts, the reader of package.json, and the way to logctl. */
+/** Replaces the modules that look for files beside them: the loaders of native parts, the reader of package.json, and the ways to logctl and to a worker. */
 function standIns(version: string): Plugin {
   return {
     name: "stand-ins",
@@ -76,6 +79,9 @@ function standIns(version: string): Plugin {
       if (file.endsWith("/store/server/logctl-command.ts"))
         return `import path from "node:path";
 export const logctlCommand = () => [path.join(__dirname, "..", "launch.cjs"), "logctl"];`;
+      // launch.cjs provides the module `launcher`.
+      if (file.endsWith("/logagent/start-rule-worker.ts"))
+        return `export const startRuleWorker = () => require("launcher").startWorker("./rule-worker.cjs");`;
       const native = Object.entries(NATIVES).find(([, { loader }]) => loader.test(file));
       return native?.[1].standIn(`require("./${native[0]}")`);
     },
@@ -101,7 +107,12 @@ function lateLibraries(late: Map<string, string>): Plugin {
 
 /** rolldown only warns of an import that it cannot find. On a server the program would fail, maybe weeks after its start. */
 function refuseImportsFromOutside(chunks: readonly OutputChunk[]): void {
-  const inside = new Set([...chunks.map((chunk) => chunk.fileName), ...Object.keys(NATIVES), ...LEFT_OUT]);
+  const inside = new Set([
+    ...chunks.map((chunk) => chunk.fileName),
+    ...Object.keys(NATIVES),
+    ...LEFT_OUT,
+    "launcher",
+  ]);
   for (const chunk of chunks)
     for (const id of [...chunk.imports, ...chunk.dynamicImports])
       if (!isBuiltin(id) && !inside.has(id.replace(/^\.\//, "")))

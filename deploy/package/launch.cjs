@@ -3,6 +3,8 @@
 // A bundle is text. Its first line is an index in JSON, and the CommonJS modules of the program follow. A module is read when the
 // program first asks for it, so what is not used costs no time and no memory. The bundle and the native parts are opened at the start,
 // and stay open. An update puts new files in their place, and the process that runs goes on with the old ones.
+//
+// A worker thread runs this same script, from memory, and reads its module through the descriptors of the main thread.
 "use strict";
 const fs = require("node:fs");
 const Module = require("node:module");
@@ -13,25 +15,40 @@ const path = require("node:path");
 
 const INDEX_BYTES_MAX = 32 * 1024;
 
-const [command = "", ...args] = process.argv.slice(2);
-const bundle = hold(`${command}.bundle`);
+/** @type {{ command: string, bundle: HeldFile, entry: string } | undefined} */
+const thread = __filename === "[worker eval]" ? require("node:worker_threads").workerData : undefined;
+const [command = "", ...args] = thread === undefined ? process.argv.slice(2) : [thread.command];
+const bundle = thread?.bundle ?? hold(`${command}.bundle`);
 const { index, indexBytes } = readIndex();
-const natives = new Map(index.natives.map((name) => [name, hold(name)]));
+const natives = new Map(thread === undefined ? index.natives.map((name) => [name, hold(name)]) : []);
 /** @type {Map<string, { exports: unknown }>} */
 const loaded = new Map();
 
-showName();
-restoreVariables();
-if (command === "logctl")
-  /** @type {{ keepCompiledCode(): void }} */ (load("./compiled-code.cjs")).keepCompiledCode();
-const { main } = /** @type {{ main(argv: string[]): Promise<number> }} */ (load("./main.cjs"));
-// A program that has nothing left to wait for, and has not ended, has failed.
-process.once("beforeExit", () => {
-  process.exitCode ??= 1;
-});
-void main(args).then((code) => {
-  process.exitCode = code;
-});
+if (thread === undefined) runCommand();
+else load(thread.entry);
+
+function runCommand() {
+  const script = fs.readFileSync(__filename, "utf8");
+  /** @param {string} entry */
+  const startWorker = (entry) =>
+    new (require("node:worker_threads").Worker)(script, {
+      eval: true,
+      workerData: { command, bundle, entry },
+    });
+  loaded.set("launcher", { exports: { startWorker } });
+  showName();
+  restoreVariables();
+  if (command === "logctl")
+    /** @type {{ keepCompiledCode(): void }} */ (load("./compiled-code.cjs")).keepCompiledCode();
+  const { main } = /** @type {{ main(argv: string[]): Promise<number> }} */ (load("./main.cjs"));
+  // A program that has nothing left to wait for, and has not ended, has failed.
+  process.once("beforeExit", () => {
+    process.exitCode ??= 1;
+  });
+  void main(args).then((code) => {
+    process.exitCode = code;
+  });
+}
 
 /**
  * The `require` of the bundle. It never looks for packages on the machine.

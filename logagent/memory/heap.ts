@@ -29,8 +29,12 @@ const ROOMY_HEAP_FLAGS = [
 /** A filter, unlike `--turbofan`, switches on no compiler that the operator has switched off, as with `--jitless`. */
 const COMPILER_FILTERS = ["--sparkplug-filter", "--maglev-filter", "--turbo-filter"];
 
+let areCompilersAllowed = true;
+
 /** V8's compilers take 10 MB once they have run, and save an idle agent nothing. Without them V8 interprets. */
 export function allowCompilers(isAllowed: boolean): void {
+  if (isAllowed === areCompilersAllowed) return;
+  areCompilersAllowed = isAllowed;
   for (const filter of COMPILER_FILTERS) setFlagsFromString(`${filter}=${isAllowed ? "*" : "~"}`);
 }
 

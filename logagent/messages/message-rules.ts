@@ -9,6 +9,7 @@ import { TRUNCATION_MARK } from "../rules/record-rules.ts";
 import { type Attributes, withTexts } from "../rules/schemas/attributes.ts";
 import type { RecordOrigin } from "../rules/schemas/schema.ts";
 import { TextRules } from "../rules/text-rules.ts";
+import { recordCost, UNLIMITED, type WorkBudget } from "../rules/work-budget.ts";
 import type { Message, MessageContent, MessageParser } from "./types.ts";
 
 /** Who ships the messages of an entry. */
@@ -32,10 +33,26 @@ export interface RuledMessage {
   readonly truncatedBytes: number;
 }
 
+/** A call of `apply`, for another thread. */
+export interface MessageJob {
+  readonly kind: "message";
+  readonly entry: Entry;
+  readonly origin: MessageOrigin;
+  readonly message: Message;
+  readonly readAt: string;
+}
+
+interface MessageRulesOptions<Read extends Message> {
+  readonly parser?: MessageParser<Read> | undefined;
+  readonly budget?: WorkBudget;
+}
+
 const LEFT_OUT: RuledMessage = { records: [], key: undefined, truncatedBytes: 0 };
 
 /** From a message to records. Filters and redaction see the whole message, before it is cut: no secret hides in a cut. */
 export class MessageRules<Read extends Message> {
+  /** False: the entry has no rule that looks at the text, so a message costs next to nothing. */
+  readonly isCostly: boolean;
   readonly #entry: Entry;
   readonly #origin: MessageOrigin;
   readonly #texts: TextRules;
@@ -43,17 +60,26 @@ export class MessageRules<Read extends Message> {
   readonly #keys: RecordKeys;
   readonly #keyOfAll: Buffer | undefined;
   readonly #envelopeFor: ReturnType<typeof jsonEnvelopes>;
+  readonly #budget: WorkBudget;
+  readonly #cost: ReturnType<typeof recordCost>;
   #last: { readonly fileId: string; readonly readAt: string; readonly envelope: JsonEnvelope } | undefined;
 
   /** Throws PatternError. */
-  constructor(entry: Entry, origin: MessageOrigin, parser?: MessageParser<Read>) {
+  constructor(
+    entry: Entry,
+    origin: MessageOrigin,
+    { parser, budget = UNLIMITED }: MessageRulesOptions<Read> = {},
+  ) {
     this.#entry = entry;
     this.#origin = origin;
-    this.#texts = new TextRules(entry);
+    this.#texts = new TextRules(entry, budget);
     this.#parser = parser;
     this.#keys = recordKeys(entry);
     this.#keyOfAll = keyOfAll(this.#keys, origin).keys;
     this.#envelopeFor = jsonEnvelopes(entry);
+    this.isCostly = this.#texts.filters || this.#texts.changes || this.usesAttributes;
+    this.#budget = this.isCostly ? budget : UNLIMITED;
+    this.#cost = recordCost(entry);
   }
 
   /** Does any rule look at the attributes? */
@@ -63,12 +89,17 @@ export class MessageRules<Read extends Message> {
 
   /** `readAt`: ISO 8601 in UTC. */
   apply(message: Read, readAt: string): RuledMessage {
+    this.#budget.spend(this.#cost(message.bytes.length));
     const decoded = this.#decoded(message.bytes);
     if (!this.#texts.isShipped(decoded)) return LEFT_OUT;
     const { bytes, time, attributes } = this.#contentOf(message, this.#texts.redacted(decoded));
     const text = asBuffer(bytes);
+    // Replacements can make a message much longer.
+    if (text.length > message.bytes.length) this.#budget.spend(this.#cost(text.length));
     const { pieces, truncatedBytes } = piecesOf(text, message.skippedBytes ?? 0, this.#entry);
     const records = pieces.map((piece, index): MessageRecord => {
+      // Each part repeats the attributes.
+      if (index > 0) this.#budget.spend(this.#cost(piece.length));
       const id = index === 0 ? message.source : `${message.source}-${index + 1}`;
       const isLast = index === pieces.length - 1;
       const part =
@@ -78,6 +109,12 @@ export class MessageRules<Read extends Message> {
       return { id, part, value: this.#envelope(id, readAt)?.(piece, place) ?? piece };
     });
     return { records, key: this.#keyOf(text, attributes), truncatedBytes };
+  }
+
+  /** The same as `apply(message, readAt)`, as data. */
+  job(message: Read, readAt: string): MessageJob {
+    const copy = { ...message, mark: undefined };
+    return { kind: "message", entry: this.#entry, origin: this.#origin, message: copy, readAt };
   }
 
   #decoded(bytes: Uint8Array): Uint8Array {

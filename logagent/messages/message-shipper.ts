@@ -11,6 +11,7 @@ import { Problems } from "../source/context/problems.ts";
 import { RefusedLines } from "../source/context/refused-lines.ts";
 import { newTotals, type TailTotals } from "../source/context/totals.ts";
 import { type Chunk, SMALL_CHUNK_BYTES } from "../source/shared/chunk-pool.ts";
+import { RuleScheduler } from "../source/shared/rule-scheduler.ts";
 import type { TaskStatus } from "../task/types.ts";
 import { MessageLedger, type Passed } from "./message-ledger.ts";
 import { MessageRules, type RuledMessage } from "./message-rules.ts";
@@ -51,6 +52,7 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
   readonly #entry: Entry;
   readonly #deps: MessageDeps;
   readonly #rules: MessageRules<Read>;
+  readonly #scheduler: RuleScheduler;
   readonly #rateLimit: RateLimit | undefined;
   readonly #ledger: MessageLedger<Mark>;
   readonly #refused: RefusedLines;
@@ -69,7 +71,9 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
     this.#deps = deps;
     this.logger = deps.logger.child({ entry: path, topic });
     this.problems = new Problems(this.logger, source);
-    this.#rules = new MessageRules(entry, { ip, host: deps.machineName ?? hostname(), path, fields }, parser);
+    this.#scheduler = new RuleScheduler(deps);
+    const origin = { ip, host: deps.machineName ?? hostname(), path, fields };
+    this.#rules = new MessageRules(entry, origin, { parser, budget: this.#scheduler.budget });
     this.#rateLimit = rateLimit === undefined ? undefined : new RateLimit(rateLimit);
     this.#refused = new RefusedLines({ entry, clock, logger: this.logger, problems: this.problems });
     this.#ledger = new MessageLedger({
@@ -124,7 +128,7 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
       topic,
       topics: [topic],
       state: this.signal.aborted ? "stopped" : source.isStarting ? "starting" : running,
-      problems: [...waiting, ...this.problems.list()],
+      problems: [...waiting, ...this.problems.list(), ...this.#scheduler.problems],
       ...(this.#rateLimit?.isHolding(nowMs) && { isHeldByRate: true }),
       ...NO_FILES,
       ...this.totals,
@@ -195,7 +199,9 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
     for (const message of messages) {
       let ruled: RuledMessage;
       try {
-        ruled = this.#rules.apply(message, readAt);
+        ruled = this.#rules.isCostly
+          ? await this.#schedule(message, readAt)
+          : this.#rules.apply(message, readAt);
       } catch (error) {
         // The messages before it do not wait with it.
         await this.#deliver(load);
@@ -211,9 +217,15 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
       }
       load.ruled.push(ruled);
       load.passed = { mark: message.mark, bytes: (load.passed?.bytes ?? 0) + message.bytes.length };
-      if (slice.isOver) await slice.giveTurn({ signal: this.signal });
+      if (!this.#rules.isCostly && slice.isOver) await slice.giveTurn({ signal: this.signal });
     }
     await this.#deliver(load);
+  }
+
+  #schedule(message: Read, readAt: string): Promise<RuledMessage> {
+    const rules = this.#rules;
+    const run = { inline: () => rules.apply(message, readAt), job: () => rules.job(message, readAt) };
+    return this.#scheduler.run(run, this);
   }
 
   async #deliver({ parcel, passed, ruled, readAtMs }: Load<Mark>): Promise<void> {

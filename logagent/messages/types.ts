@@ -7,7 +7,7 @@ export type { Attributes } from "../rules/schemas/attributes.ts";
 /** What a task of messages takes from the agent. */
 export type MessageDeps = Pick<
   TailDeps,
-  "ip" | "machineName" | "partitionBy" | "sink" | "chunks" | "clock" | "logger"
+  "ip" | "machineName" | "partitionBy" | "sink" | "chunks" | "workers" | "clock" | "logger"
 >;
 
 /** One whole message. It becomes one record, or several parts if it is longer than `maxLineBytes`. */

@@ -10,6 +10,17 @@ import { ContainerPipeline } from "./container-pipeline.ts";
 import { keyOfAll, type RecordKeys, recordKeys } from "./record-key.ts";
 import { movedParts, RecordRules, TRUNCATION_MARK } from "./record-rules.ts";
 import type { PipelineInput, PipelineOutput } from "./types.ts";
+import { multilineCost, UNLIMITED, type WorkBudget } from "./work-budget.ts";
+
+/** Framing can't stop in the middle of a run, so a run gets few lines if rules look at them or a container runtime wrote them. */
+const LINES_PER_RUN = { rules: 512, container: 1024 };
+
+/** A run of a pipeline, for another thread. */
+export interface LineJob {
+  readonly kind: "lines";
+  readonly entry: Entry;
+  readonly input: PipelineInput;
+}
 
 /**
  * From bytes to records, by the rules of an entry. It keeps nothing of a file: what it answers depends on the bytes from a record's start
@@ -22,18 +33,20 @@ export class LinePipeline {
   readonly isCostly: boolean;
   /** With room for fewer lines, some that belong together could never be told from those that do not. */
   readonly roomMin: number;
+  readonly #entry: Entry;
   readonly #framing: FramingRules;
   readonly #rules: RecordRules | undefined;
   readonly #recordKeys: RecordKeys;
   readonly #containers: ContainerPipeline | undefined;
 
   /** Throws PatternError. */
-  constructor(entry: Entry) {
+  constructor(entry: Entry, budget: WorkBudget = UNLIMITED) {
+    this.#entry = entry;
     this.#recordKeys = recordKeys(entry);
     const hasRules = hasRecordRules(entry) || this.#recordKeys.kind === "of each";
-    const rules = hasRules ? new RecordRules(entry, this.#recordKeys) : undefined;
+    const rules = hasRules ? new RecordRules(entry, this.#recordKeys, budget) : undefined;
     this.#rules = rules;
-    this.#framing = framingRules(entry, rules);
+    this.#framing = framingRules(entry, rules, budget);
     const { coding, lineBytesMax, multiline } = this.#framing;
     this.#containers = ContainerPipeline.for(entry, {
       framing: this.#framing,
@@ -62,6 +75,22 @@ export class LinePipeline {
     return this.#rules === undefined
       ? this.#asTheyAre(input, found, markBytes)
       : this.#ruled(input, this.#rules, found, markBytes);
+  }
+
+  /** The most lines of this file that one run should have room for. */
+  linesPerRun(path: string): number {
+    if (this.isCostly) return LINES_PER_RUN.rules;
+    const isContainer = (this.#containers?.formatOf(path) ?? "none") !== "none";
+    return isContainer ? LINES_PER_RUN.container : Number.POSITIVE_INFINITY;
+  }
+
+  /** The same as `run(input)`, as data. */
+  job(input: PipelineInput): LineJob {
+    return {
+      kind: "lines",
+      entry: this.#entry,
+      input: { ...input, bytes: input.bytes.subarray(0, input.end) },
+    };
   }
 
   /** Of the byte order mark at the start of the file, which is no part of the first line, though that counts from there. */
@@ -141,7 +170,8 @@ function withFirstAt0(starts: Uint32Array, count: number): Uint32Array {
   return positions;
 }
 
-function framingRules(entry: Entry, rules: RecordRules | undefined): FramingRules {
+function framingRules(entry: Entry, rules: RecordRules | undefined, budget: WorkBudget): FramingRules {
+  const cost = multilineCost(entry);
   const { encoding, maxLineBytes, longLines, multiline } = entry;
   return {
     coding: lineCoding(encoding),
@@ -151,7 +181,10 @@ function framingRules(entry: Entry, rules: RecordRules | undefined): FramingRule
       multiline === undefined
         ? undefined
         : { joiner: lineJoiner(multiline), linesMax: multiline.maxLines, bytesMax: multiline.maxBytes },
-    text: (bytes, start, end) => rules?.text(bytes, start, end) ?? bytes.subarray(start, end),
+    text: (bytes, start, end) => {
+      budget.spend(cost(end - start));
+      return rules?.text(bytes, start, end) ?? bytes.subarray(start, end);
+    },
   };
 }
 

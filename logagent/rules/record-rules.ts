@@ -5,6 +5,7 @@ import { keyOfAll, type RecordKeys } from "./record-key.ts";
 import { type RawRecords, RecordOutput } from "./record-output.ts";
 import type { RecordOrigin } from "./schemas/schema.ts";
 import { TextRules } from "./text-rules.ts";
+import { recordCost, type WorkBudget } from "./work-budget.ts";
 
 /** Stands behind what is left of a truncated line. */
 export const TRUNCATION_MARK = Buffer.from("[truncated]");
@@ -37,11 +38,15 @@ export class RecordRules {
   readonly #texts: TextRules;
   readonly #recordKeys: RecordKeys;
   readonly #envelopeFor: ReturnType<typeof jsonEnvelopes>;
+  readonly #budget: WorkBudget;
+  readonly #cost: ReturnType<typeof recordCost>;
 
   /** Throws PatternError. */
-  constructor(entry: Entry, recordKeys: RecordKeys) {
+  constructor(entry: Entry, recordKeys: RecordKeys, budget: WorkBudget) {
+    this.#budget = budget;
+    this.#cost = recordCost(entry);
     this.#entry = entry;
-    this.#texts = new TextRules(entry);
+    this.#texts = new TextRules(entry, budget);
     this.#envelopeFor = jsonEnvelopes(entry);
     this.#recordKeys = recordKeys;
   }
@@ -65,16 +70,22 @@ export class RecordRules {
     const output = new RecordOutput(records, { copies: this.#copies || markBytes > 0, envelope });
     const became = this.#texts.filters ? new Int32Array(count) : undefined;
     const keys: (Buffer | undefined)[] = [];
+    const budget = this.#budget;
+    budget.framed();
     let taken = 0;
-    for (; taken < count && !(output.isFull && (isEnd?.(taken) ?? true)); taken++) {
+    for (; taken < count; taken++) {
+      if (taken > 0 && (output.isFull || budget.isOver) && (isEnd?.(taken) ?? true)) break;
       const end = ends[taken]!;
       const start = taken === 0 ? starts[0]! + markBytes : starts[taken]!;
+      budget.spend(this.#cost(end - start));
       let record = this.text(bytes, start, end);
       if (became !== undefined) {
         became[taken] = this.#texts.isShipped(record) ? output.count : DROPPED;
         if (became[taken] === DROPPED) continue;
       }
       record = this.#texts.redacted(record);
+      // Replacements can make a record much longer than its line.
+      if (record.length > end - start) budget.spend(this.#cost(record.length));
       if (recordKeys.kind === "of each") keys.push(recordKeys.keyOf(record));
       if (truncated.has(taken)) record = Buffer.concat([record, TRUNCATION_MARK]);
       output.keep(taken, record, marks.get(taken));

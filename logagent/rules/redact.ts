@@ -1,5 +1,6 @@
 import { compilePattern, type LinearPattern } from "../../base/linear-pattern.ts";
 import type { Redaction } from "../../conf/line-rules.ts";
+import type { WorkBudget } from "./work-budget.ts";
 
 /**
  * Matches replaced in one record by one rule. A search may look at the whole rest of a record to find a match of one byte, so
@@ -7,12 +8,19 @@ import type { Redaction } from "../../conf/line-rules.ts";
  */
 export const MATCHES_MAX = 1000;
 
+interface Rule {
+  readonly pattern: LinearPattern;
+  readonly replacement: Buffer;
+}
+
 /** Replaces what matches. */
 export class Redactor {
-  readonly #rules: readonly { readonly pattern: LinearPattern; readonly replacement: Buffer }[];
+  readonly #rules: readonly Rule[];
+  readonly #budget: WorkBudget;
 
   /** Throws PatternError. */
-  constructor(rules: readonly Redaction[]) {
+  constructor(rules: readonly Redaction[], budget: WorkBudget) {
+    this.#budget = budget;
     this.#rules = rules.map(({ pattern, replacement }) => ({
       pattern: compilePattern(pattern),
       replacement: Buffer.from(replacement),
@@ -22,19 +30,22 @@ export class Redactor {
   /** By every rule, one after the other. Returns `record` itself when nothing matches. An empty match is none. */
   redact(record: Uint8Array): Uint8Array {
     let redacted = record;
-    for (const { pattern, replacement } of this.#rules) {
+    for (const rule of this.#rules) {
+      this.#budget.spend(redacted.length * rule.pattern.steps);
       // Without where it matches the answer comes far sooner.
-      if (pattern.test(redacted)) redacted = replaceMatches(redacted, pattern, replacement);
+      if (rule.pattern.test(redacted)) redacted = replaceMatches(redacted, rule, this.#budget);
     }
     return redacted;
   }
 }
 
-function replaceMatches(record: Uint8Array, pattern: LinearPattern, replacement: Buffer): Uint8Array {
+function replaceMatches(record: Uint8Array, { pattern, replacement }: Rule, budget: WorkBudget): Uint8Array {
   const pieces: Uint8Array[] = [];
   let keptTo = 0;
   let matches = 0;
   pattern.forEachMatch(record, MATCHES_MAX + 1, (from, to) => {
+    // The search for the next match may scan the whole rest.
+    budget.spend((record.length - to) * pattern.steps);
     matches += 1;
     const isLast = matches > MATCHES_MAX;
     if (from === to && !isLast) return;

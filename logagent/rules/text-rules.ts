@@ -2,6 +2,7 @@ import { compilePattern, type LinearPattern } from "../../base/linear-pattern.ts
 import type { Entry } from "../../conf/collect-config.ts";
 import { UTF_8 } from "../../conf/encodings.ts";
 import { Redactor } from "./redact.ts";
+import type { WorkBudget } from "./work-budget.ts";
 
 type Decoder = InstanceType<typeof TextDecoder>;
 
@@ -11,13 +12,15 @@ export class TextRules {
   readonly #include: readonly LinearPattern[];
   readonly #exclude: readonly LinearPattern[];
   readonly #redactor: Redactor | undefined;
+  readonly #budget: WorkBudget;
 
   /** Throws PatternError. */
-  constructor(entry: Entry) {
+  constructor(entry: Entry, budget: WorkBudget) {
+    this.#budget = budget;
     this.#decoder = lineDecoder(entry);
     this.#include = entry.include.map(compilePattern);
     this.#exclude = entry.exclude.map(compilePattern);
-    this.#redactor = entry.redact.length > 0 ? new Redactor(entry.redact) : undefined;
+    this.#redactor = entry.redact.length > 0 ? new Redactor(entry.redact, budget) : undefined;
   }
 
   /** May a text become other bytes than those that were read? */
@@ -36,13 +39,21 @@ export class TextRules {
   }
 
   isShipped(record: Uint8Array): boolean {
-    if (this.#exclude.some((pattern) => pattern.test(record))) return false;
-    return this.#include.length === 0 || this.#include.some((pattern) => pattern.test(record));
+    if (this.#matchesAny(this.#exclude, record)) return false;
+    return this.#include.length === 0 || this.#matchesAny(this.#include, record);
   }
 
   /** Returns `record` itself when nothing matches. */
   redacted(record: Uint8Array): Uint8Array {
     return this.#redactor?.redact(record) ?? record;
+  }
+
+  #matchesAny(patterns: readonly LinearPattern[], record: Uint8Array): boolean {
+    for (const pattern of patterns) {
+      this.#budget.spend(record.length * pattern.steps);
+      if (pattern.test(record)) return true;
+    }
+    return false;
   }
 }
 

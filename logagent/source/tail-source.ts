@@ -2,7 +2,7 @@ import { errorCode, errorMessage } from "../../base/errors.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
 import { isExactlyOnce } from "../../conf/delivery-field.ts";
 import type { FileProgress, RotatedFile } from "../../conf/fleet/tasks-question.ts";
-import { problem } from "../../conf/problems.ts";
+import { type Problem, problem } from "../../conf/problems.ts";
 import { FINAL_FLUSH } from "../framing/types.ts";
 import type { SourceContext } from "./context/source-context.ts";
 import type { FolderHints, Hint } from "./disk/folder-hints.ts";
@@ -76,6 +76,10 @@ export class TailSource {
 
   get rotated(): readonly RotatedFile[] {
     return rotatedOf(this.#held);
+  }
+
+  get cpuProblems(): readonly Problem[] {
+    return this.#shipping.scheduler.problems;
   }
 
   get isHeldByRate(): boolean {

@@ -22,7 +22,11 @@ export function tailStatus(
     return topic.kind === "waiting" ? [topic.problem] : [];
   });
   const waitingFiles = source.waitingFiles;
-  const problems = [...context.problems.list(), ...waitingProblem(waitingFiles, context)];
+  const problems = [
+    ...context.problems.list(),
+    ...waitingProblem(waitingFiles, context),
+    ...source.cpuProblems,
+  ];
   const { bytesRead, bytesAcked, linesAcked, bytesLost, lossesUnknown, linesRejected } = totals;
   const { linesCut, linesTruncated, bytesTruncated, linesDropped } = totals;
   return {

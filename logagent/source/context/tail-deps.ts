@@ -9,6 +9,7 @@ import type { DeletedFiles } from "../shared/deleted-files.ts";
 import type { FileClaims } from "../shared/file-claims.ts";
 import type { LeftFiles } from "../shared/left-files.ts";
 import type { OpenFiles } from "../shared/open-files.ts";
+import type { RuleWorkers } from "../shared/rule-workers.ts";
 import type { ScanQueue } from "../shared/scan-queue.ts";
 
 /** The moment at which a new entry was applied, if its task starts later. */
@@ -36,6 +37,8 @@ export interface TailDeps {
   readonly openFiles: OpenFiles;
   /** Limits the memory of read buffers. */
   readonly chunks: ChunkPool;
+  /** Runs rules that are too expensive for the event loop. Undefined: all rules run on this thread. */
+  readonly workers?: RuleWorkers | undefined;
   /** Limits the disk space of deleted files that are still open. */
   readonly deletedFiles: DeletedFiles;
   /** Passes deleted files to the next task. Undefined: no task ever takes over from another. */

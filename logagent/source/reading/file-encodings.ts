@@ -3,6 +3,7 @@ import { UTF_16 } from "../../../conf/encodings.ts";
 import { problem } from "../../../conf/problems.ts";
 import { encodingOfFile, HEAD_BYTES, otherEncoding, UTF_32 } from "../../framing/file-encoding.ts";
 import { LinePipeline } from "../../rules/line-pipeline.ts";
+import type { WorkBudget } from "../../rules/work-budget.ts";
 import type { Problems } from "../context/problems.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 import { readOnce } from "./read-chunk.ts";
@@ -16,16 +17,18 @@ export const ABOUT_ENCODING = "encoding of ";
 export class FileEncodings {
   readonly #entry: FileEntry;
   readonly #problems: Problems;
+  readonly #budget: WorkBudget;
   readonly #own: LinePipeline;
   /** By encoding. */
   readonly #others = new Map<string, LinePipeline>();
   readonly #told = new Set<string>();
 
   /** Throws PatternError. */
-  constructor(entry: FileEntry, problems: Problems) {
+  constructor(entry: FileEntry, problems: Problems, budget: WorkBudget) {
+    this.#budget = budget;
     this.#entry = entry;
     this.#problems = problems;
-    this.#own = new LinePipeline(entry);
+    this.#own = new LinePipeline(entry, budget);
   }
 
   /** The pipeline for the file's encoding, as far as that is known yet. */
@@ -61,7 +64,8 @@ export class FileEncodings {
 
   #pipelineIn(encoding: string): LinePipeline {
     if (encoding === this.#entry.encoding) return this.#own;
-    const pipeline = this.#others.get(encoding) ?? new LinePipeline({ ...this.#entry, encoding });
+    const pipeline =
+      this.#others.get(encoding) ?? new LinePipeline({ ...this.#entry, encoding }, this.#budget);
     this.#others.set(encoding, pipeline);
     return pipeline;
   }

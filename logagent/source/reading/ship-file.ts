@@ -1,4 +1,3 @@
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { invariant } from "../../../base/invariant.ts";
 import { untilAborted } from "../../../base/until-aborted.ts";
 import { type Flush, NO_FLUSH } from "../../framing/types.ts";
@@ -11,9 +10,6 @@ import { type Chunk, LARGE_CHUNK_BYTES, SMALL_CHUNK_BYTES } from "../shared/chun
 import type { ChunkRead } from "./read-chunk.ts";
 import { readChunk } from "./read-chunk.ts";
 import type { Shipping } from "./shipping.ts";
-
-/** Patterns check this many lines before the event loop gets a turn. */
-const LINES_PER_TURN = 512;
 
 export interface ShipOptions {
   readonly shipment: Shipment;
@@ -46,14 +42,19 @@ export async function shipFile(file: TailedFile, shipping: Shipping, options: Sh
       if (file.replacement !== undefined) return "replaced";
       await allowedByRate(shipping, signal);
       if (file.givesWaySinceMs !== undefined) return "stopped";
-      const chunk = await chunks.acquire(chunkBytes(file, { shipping, needsLarge }), { signal });
+      const bytes = chunkBytes(file, { shipping, needsLarge });
+      const quota = shipping.encodings.pipelineOf(file).isCostly ? shipping.chunkQuota : undefined;
+      if (quota?.tryAcquire(bytes) === false) await quota.acquire(bytes, { signal });
+      let chunk: Chunk | undefined;
       try {
+        chunk = await chunks.acquire(bytes, { signal });
         const end = await shipChunk(file, shipping, chunk, options);
         needsLarge = end === "line larger than chunk";
         if (end !== "more" && end !== "line larger than chunk") return end;
       } finally {
         options.shipment.chunkTo = 0;
-        chunks.release(chunk);
+        if (chunk !== undefined) chunks.release(chunk);
+        quota?.release(bytes);
       }
     }
   } catch (error) {
@@ -129,20 +130,21 @@ async function deliverLines(file: TailedFile, shipping: Shipping, work: ChunkToS
     modifiedAtMs,
     fields,
   };
+  const { scheduler } = shipping;
+  const linesMax = pipeline.linesPerRun(origin.path);
   do {
     const { offset, position } = file.cursor;
-    const { starts, ends } = roomFor(chunk, pipeline, shipping);
-    const output = pipeline.run({
-      bytes,
-      base,
-      from: offset - base,
-      position,
-      end,
-      flush,
-      starts,
-      ends,
-      origin,
-    });
+    // Without rules, only a backlog can fill a slice.
+    if (!pipeline.isCostly && base + end - offset > SMALL_CHUNK_BYTES && scheduler.isSliceOver)
+      await scheduler.nextSlice(shipment.abort);
+    const { starts, ends } = roomFor(chunk, { pipeline, linesMax }, shipping);
+    const input = { bytes, base, from: offset - base, position, end, flush, starts, ends, origin };
+    const output = pipeline.isCostly
+      ? await scheduler.run(
+          { inline: () => pipeline.run(input), job: () => pipeline.job(input) },
+          shipment.abort,
+        )
+      : pipeline.run(input);
     const { from, to } = output.spans;
     if (to === from) return;
     if (shipping.rateLimit !== undefined) {
@@ -151,7 +153,6 @@ async function deliverLines(file: TailedFile, shipping: Shipping, work: ChunkToS
     }
     await deliver(file, shipping, output, work);
     shipping.report.ruled(file, from, output);
-    if (pipeline.isCostly) await nextTurn();
   } while (shipping.rateLimit === undefined);
 }
 
@@ -179,16 +180,15 @@ async function allowedByRate({ rateLimit, context }: Shipping, signal: AbortSign
   }
 }
 
-/** Limits the lines of one delivery to the rate limit's allowance. It allows only a few if patterns check each line. */
+/** Limits the lines of one delivery to the rate limit's allowance. It allows at most `linesMax`. */
 function roomFor(
   { starts, ends }: Chunk,
-  pipeline: LinePipeline,
+  { pipeline, linesMax }: { readonly pipeline: LinePipeline; readonly linesMax: number },
   { rateLimit, context }: Shipping,
 ): Pick<Chunk, "starts" | "ends"> {
-  if (rateLimit === undefined && !pipeline.isCostly) return { starts, ends };
+  if (rateLimit === undefined && linesMax >= starts.length) return { starts, ends };
   const allowed = rateLimit?.allowance(context.deps.clock.monotonicMs()).lines ?? Number.POSITIVE_INFINITY;
-  const wanted = pipeline.isCostly ? Math.min(allowed, LINES_PER_TURN) : allowed;
-  const lines = Math.min(Math.max(wanted, pipeline.roomMin), starts.length);
+  const lines = Math.min(Math.max(Math.min(allowed, linesMax), pipeline.roomMin), starts.length);
   return { starts: starts.subarray(0, lines), ends: ends.subarray(0, lines) };
 }
 

@@ -1,3 +1,4 @@
+import type { ByteSemaphore } from "../../../base/byte-semaphore.ts";
 import { problem } from "../../../conf/problems.ts";
 import { textsOfFile, topicOfFile } from "../../rules/file-texts.ts";
 import type { RecordKeys } from "../../rules/record-key.ts";
@@ -27,9 +28,11 @@ export class TopicTurns {
   readonly #context: SourceContext;
   readonly #topics = new Map<string, Topic>();
   readonly #keys: RecordKeys;
+  readonly #chunkQuota: ByteSemaphore;
   #shipping = 0;
 
-  constructor(context: SourceContext) {
+  constructor(context: SourceContext, chunkQuota: ByteSemaphore) {
+    this.#chunkQuota = chunkQuota;
     this.#context = context;
     this.#keys = recordKeys(context.entry);
   }
@@ -96,7 +99,7 @@ export class TopicTurns {
   /** Aborts shipments that wait for a topic and hold chunks that others need. They are retried later. Call this once per poll. */
   abortStuck(nowMs: number): void {
     const { deps } = this.#context;
-    if (deps.chunks.waiting === 0) return;
+    if (deps.chunks.waiting + this.#chunkQuota.waiting === 0) return;
     for (const [name, topic] of this.#topics) {
       if (topic.shipping.size === 0) continue;
       const isKnown = deps.sink.topic(name).kind === "waiting";

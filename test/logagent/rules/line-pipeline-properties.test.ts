@@ -3,6 +3,8 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import type { Entry } from "../../../conf/collect-config.ts";
 import { FINAL_FLUSH } from "../../../logagent/framing/types.ts";
+import { UNLIMITED } from "../../../logagent/rules/work-budget.ts";
+import { runtimeLog } from "../container/runtime-log.ts";
 import type { ShippedRecord } from "./pipeline-bed.ts";
 import { type Reading, ship, smallEntry, utf8, values } from "./pipeline-bed.ts";
 
@@ -91,6 +93,38 @@ const sizesIn = (reads: Reading, size: number): Reading => ({
 });
 
 suite("LinePipeline, for any file and entry", () => {
+  const overBudget = { budget: { ...UNLIMITED, isOver: true } };
+
+  test("finds the same records if its time slice ends after each record", () => {
+    const property = fc.property(mayBeMarked, entry, fc.boolean(), (content, rules, isFinal) => {
+      const bytes = encode(content, rules);
+      const flush = isFinal ? { flush: FINAL_FLUSH } : {};
+      assert.deepEqual(ship(rules, bytes, { ...overBudget, ...flush }), ship(rules, bytes, flush));
+    });
+    fc.assert(property, { numRuns: 3000 });
+  });
+
+  test("finds the same records in a container's log if its time slice ends after each record", () => {
+    const write = fc.record({
+      stream: fc.constantFrom("stdout", "stderr"),
+      text: file,
+      atMs: fc.constant(0),
+    });
+    const runtime = fc.constantFrom("docker", "containerd", "conmon");
+    const property = fc.property(
+      fc.array(write, { maxLength: 5 }),
+      runtime,
+      entry,
+      (writes, runtime, fields) => {
+        const bytes = runtimeLog(writes, { runtime, bufferBytes: 32 });
+        const rules = { ...fields, encoding: "utf-8", container: "auto" } as const;
+        const flush = { flush: FINAL_FLUSH };
+        assert.deepEqual(ship(rules, bytes, { ...overBudget, ...flush }), ship(rules, bytes, flush));
+      },
+    );
+    fc.assert(property, { numRuns: 2000 });
+  });
+
   test("finds the same records however the file comes in", () => {
     const property = fc.property(
       mayBeMarked,

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { type Entry, entrySchema } from "../../../conf/collect-config.ts";
 import { type Flush, type LinePosition, NO_FLUSH, type PartMark } from "../../../logagent/framing/types.ts";
 import { LinePipeline } from "../../../logagent/rules/line-pipeline.ts";
+import type { WorkBudget } from "../../../logagent/rules/work-budget.ts";
 
 export const ORIGIN = {
   host: "web-1",
@@ -31,6 +32,7 @@ export interface Shipped {
 }
 
 export interface Reading {
+  readonly budget?: WorkBudget;
   /** Bytes of a buffer; never less than the pipeline asks for. */
   readonly capacity?: number;
   /** Lines found at a time. */
@@ -59,7 +61,7 @@ export const smallEntry = (
 
 /** Ships a file as the reader does: in buffers, from where the last records ended, and holds the pipeline to what it promises. */
 export function ship(entry: Entry, file: Buffer, reading: Reading = {}): Shipped {
-  const pipeline = new LinePipeline(entry);
+  const pipeline = new LinePipeline(entry, reading.budget);
   const { sizes = [], flush = NO_FLUSH } = reading;
   const capacity = Math.max(reading.capacity ?? file.length, pipeline.chunkBytesMin);
   // What is behind `end` is left from other files.

@@ -1,0 +1,38 @@
+// The entry point of a worker thread. It runs the jobs of `RuleWorkers`, and keeps no state between them.
+import { deserialize, serialize } from "node:v8";
+import { parentPort } from "node:worker_threads";
+import { systemClock as clock } from "../base/clock.ts";
+import { garbageCollector } from "./memory/heap.ts";
+import { type MessageJob, MessageRules } from "./messages/message-rules.ts";
+import { type LineJob, LinePipeline } from "./rules/line-pipeline.ts";
+import type { JobResult } from "./source/shared/rule-workers.ts";
+import { TimeBudget } from "./source/shared/time-budget.ts";
+import { type SyslogMessage, SyslogParser } from "./syslog/syslog-parser.ts";
+
+/** A job ends with the record at which this time is over, so that other entries get the thread and records are delivered. */
+const JOB_MS = 200;
+
+const collect = garbageCollector();
+const budget = new TimeBudget({ clock });
+
+parentPort?.on("message", (request: Uint8Array) => {
+  const startMs = clock.monotonicMs();
+  budget.start(startMs + JOB_MS);
+  const output = run(deserialize(request));
+  const result: JobResult<unknown> = { output, elapsedMs: clock.monotonicMs() - startMs };
+  parentPort?.postMessage(serialize(result));
+  // A job leaves megabytes of buffers but few objects, so V8 would collect late, and the agent's memory limit can't reach this heap.
+  collect({ type: "minor" });
+});
+
+function run(job: LineJob | MessageJob): unknown {
+  const { entry } = job;
+  if (job.kind === "lines") return new LinePipeline(entry, budget).run(job.input);
+  const { origin, message, readAt } = job;
+  return entry.syslog !== undefined
+    ? new MessageRules(entry, origin, { parser: new SyslogParser(entry) }).apply(
+        message as SyslogMessage,
+        readAt,
+      )
+    : new MessageRules(entry, origin).apply(message, readAt);
+}

@@ -1,0 +1,67 @@
+import assert from "node:assert/strict";
+import { readdirSync, renameSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { test } from "node:test";
+import { root } from "../deploy/deployed-files.ts";
+import { change, PATIENT, Server } from "../e2e/groups-bed.ts";
+import { eventually } from "../support/process.ts";
+import { openClient, startLogstore } from "../support/scene.ts";
+import { builtPackage } from "./built-package.ts";
+import { npmPackage } from "./npm-package.ts";
+
+const FILLER = "word ".repeat(20_000);
+
+/** Runs an agent from `project` with one entry for a.log, and one without rules for b.log. */
+async function startAgent(resources: AsyncDisposableStack, project: string, rules: object): Promise<Server> {
+  const store = resources.use(await startLogstore());
+  const client = resources.use(openClient(store.endpoint));
+  const server = resources.use(new Server({ ip: "one", store: { endpoints: [store.endpoint] } }));
+  const list = [
+    { path: server.pathOf("a"), topic: "a", ...rules },
+    { path: server.pathOf("b"), topic: "b" },
+  ];
+  await change(client, { "/logagent/one/collect_config": JSON.stringify(list) });
+  await server.start(project);
+  server.write("a", "ready");
+  await server.ships("a", ["ready"]);
+  return server;
+}
+
+async function assertRedactsLongLine(server: Server): Promise<void> {
+  server.write("a", `${FILLER}token=abc`);
+  await server.ships("a", ["ready", `${FILLER}***`]);
+}
+
+test("an agent from npm runs rules in a worker", async () => {
+  await using resources = new AsyncDisposableStack();
+  await assertRedactsLongLine(
+    await startAgent(resources, await npmPackage(), { redact: [{ pattern: "token=\\w+" }] }),
+  );
+});
+
+test("an agent from a package starts its worker from the old files after an update", async () => {
+  await using resources = new AsyncDisposableStack();
+  const folder = await builtPackage();
+  const server = await startAgent(resources, folder, { redact: [{ pattern: "token=\\w+" }] });
+  const lib = path.join(folder, "usr/lib/logagent");
+  for (const name of readdirSync(lib)) {
+    writeFileSync(path.join(lib, "new"), "of another version");
+    renameSync(path.join(lib, "new"), path.join(lib, name));
+  }
+  await assertRedactsLongLine(server);
+});
+
+test("an agent ships other entries, answers HTTP and stops while a line takes many minutes", async () => {
+  await using resources = new AsyncDisposableStack();
+  const exclude = Array.from({ length: 32 }, (_, index) => `(?:[\\w ]?){200}\\b[!?]\\d{${index + 1}}`);
+  const server = await startAgent(resources, root, { exclude, maxLineBytes: 8 * 1024 * 1024 });
+  server.write("a", FILLER.repeat(80));
+  await eventually(async () => {
+    assert.ok((await server.scrape()).sum("logagent_bytes_read_total", { topic: "a" }) > 8e6);
+  }, PATIENT);
+  server.write("b", "not held up");
+  await server.ships("b", ["not held up"]);
+  await server.stop();
+  assert.match(server.output(), /agent stopped/);
+  assert.deepEqual(server.shipped("a"), ["ready"]);
+});
