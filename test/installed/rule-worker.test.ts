@@ -51,14 +51,13 @@ test("an agent from a package starts its worker from the old files after an upda
   await assertRedactsLongLine(server);
 });
 
-test("an agent ships other entries, answers HTTP and stops while a line takes many minutes", async () => {
+test("an agent ships other entries, reports cpu-limited and stops while one line keeps a worker busy", async () => {
   await using resources = new AsyncDisposableStack();
-  const exclude = Array.from({ length: 32 }, (_, index) => `(?:[\\w ]?){200}\\b[!?]\\d{${index + 1}}`);
-  const server = await startAgent(resources, root, { exclude, maxLineBytes: 8 * 1024 * 1024 });
-  server.write("a", FILLER.repeat(80));
-  await eventually(async () => {
-    assert.ok((await server.scrape()).sum("logagent_bytes_read_total", { topic: "a" }) > 8e6);
-  }, PATIENT);
+  // Each rule scans the whole line to find its one match, and leaves that match for the next rule.
+  const redact = Array.from({ length: 32 }, () => ({ pattern: "(?:\\w?){200}\\b[!?]", replacement: "x!" }));
+  const server = await startAgent(resources, root, { redact, maxLineBytes: 8 * 1024 * 1024 });
+  server.write("a", `${FILLER.repeat(80)}x!`);
+  await eventually(async () => assert.match(JSON.stringify(await server.told()), /cpu-limited/), PATIENT);
   server.write("b", "not held up");
   await server.ships("b", ["not held up"]);
   await server.stop();
