@@ -283,6 +283,16 @@ const TASK = {
       `Cannot follow ${path} because of a bug in the agent: ${reason}; report it with the stack from the agent's log`,
     advice: "report it; the agent keeps trying, and other files are not affected",
   },
+  "cpu-limited": {
+    severity: "warning",
+    summary:
+      "An entry has spent nearly all its time in its rules for 15 seconds or more. Its lines are late, and other entries go on.",
+    message: () =>
+      "Limited by CPU: the entry's rules take nearly all its time, so its lines are shipped late",
+    advice:
+      "use fewer or simpler patterns, exclude lines that you don't need, lower maxLineBytes, or give the agent more CPU; it clears by itself once a backlog is shipped",
+    isFixedInConfig: true,
+  },
   "more-problems": {
     severity: "note",
     summary: "A task has more problems than it lists.",
@@ -340,16 +350,6 @@ const FILES = {
     summary: "The process or the system has no file descriptors left.",
     message: fileError,
     advice: "raise openFilesMax and LimitNOFILE=",
-  },
-  "cpu-limited": {
-    severity: "warning",
-    summary:
-      "An entry has spent nearly all its time in its rules for 15 seconds or more. Its lines are late, and other entries go on.",
-    message: () =>
-      "Limited by CPU: the entry's rules take nearly all its time, so its lines are shipped late",
-    advice:
-      "use fewer or simpler patterns, exclude lines that you don't need, lower maxLineBytes, or give the agent more CPU; it clears by itself once a backlog is shipped",
-    isFixedInConfig: true,
   },
   "open-files-limit": {
     severity: "warning",
