@@ -195,6 +195,7 @@ function viewOf(
     checkpointFailure: () => checkpoints.failure,
     hasLostCheckpoints: checkpoints.lostEverything,
     newestLosses: () => checkpoints.newestLosses,
+    lossesWithoutTask: () => checkpoints.lossesWithoutTask,
     inFlight: () => sink,
     memory: () => memory?.state,
     hasIdentityConflict: () => member.session?.status.hasConflict === true,

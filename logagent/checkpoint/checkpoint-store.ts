@@ -10,7 +10,7 @@ import { mintFileId } from "./file-id.ts";
 import { FreshRecords } from "./fresh-records.ts";
 import { Graves } from "./graves.ts";
 import { LongGone } from "./long-gone.ts";
-import type { Loss, LossRecord } from "./loss.ts";
+import { type Loss, type LossRecord, lostBytes } from "./loss.ts";
 import { LossJournal } from "./loss-journal.ts";
 import { CURRENT_FILE, readNewest } from "./read-newest.ts";
 import type { BytesHash, CheckpointRecord, FileIdentity } from "./record.ts";
@@ -28,6 +28,8 @@ export type { CheckpointStoreOptions };
  * `touch()`. Writes are batched. A failed write stops nothing: it is logged, shown by `failure`, and retried.
  */
 export class CheckpointStore implements AsyncDisposable {
+  /** Since the start. */
+  readonly lossesWithoutTask = { bytesLost: 0, lossesUnknown: 0 };
   /** Checkpoints existed, but none was usable. Every file then counts as never read, also with `from: end`. */
   readonly lostEverything: boolean;
   /** The run before this one did not close the checkpoints that were found. */
@@ -210,6 +212,13 @@ export class CheckpointStore implements AsyncDisposable {
   lost(record: CheckpointRecord, loss: Loss): LossRecord {
     this.touch(record);
     return this.#losses.note(record, loss, this.#options.clock.wallMs());
+  }
+
+  /** As {@link lost}, for a file that belongs to no task. No task's counters have this loss, so it is counted here. */
+  lostWithoutTask(record: CheckpointRecord, loss: Loss): LossRecord {
+    this.lossesWithoutTask.bytesLost += lostBytes(loss);
+    if (loss.to === "unknown") this.lossesWithoutTask.lossesUnknown += 1;
+    return this.lost(record, loss);
   }
 
   /** Hides a record from `find` while its replaced content waits for acknowledgements. */

@@ -13,7 +13,7 @@ export const PRUNE_INTERVAL_MS = 10 * 60 * 1000;
 /** The part of the checkpoints that is needed to remove records. */
 interface Checkpoints {
   records(): Iterable<CheckpointRecord>;
-  lost(record: CheckpointRecord, loss: Loss): LossRecord;
+  lostWithoutTask(record: CheckpointRecord, loss: Loss): LossRecord;
   remove(record: CheckpointRecord): void;
 }
 
@@ -38,7 +38,7 @@ export class LongGone {
   async removeFrom(checkpoints: Checkpoints): Promise<void> {
     for (const record of await this.#among(checkpoints.records())) {
       for (const loss of lossesOfGone(record))
-        this.#logger.error({ loss: checkpoints.lost(record, loss) }, "bytes are lost");
+        this.#logger.error({ loss: checkpoints.lostWithoutTask(record, loss) }, "bytes are lost");
       this.#logger.info({ file: record.id, path: record.path }, "checkpoint of a file long gone is removed");
       checkpoints.remove(record);
     }

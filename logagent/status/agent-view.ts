@@ -48,6 +48,8 @@ export interface AgentView {
   readonly hasLostCheckpoints: boolean;
   /** A few of the losses, the newest first. */
   newestLosses(): readonly LossRecord[];
+  /** The losses of files that belonged to no task any more. */
+  lossesWithoutTask(): Pick<TaskStatus, "bytesLost" | "lossesUnknown">;
   /** Lines that the sink has accepted and that are not acknowledged. */
   inFlight(): InFlight;
   /** What `memory.max` does; undefined: the agent has no limit. */

@@ -2,7 +2,7 @@ import type { StatusSource } from "../../conf/agent-status.ts";
 import { digestOfLists } from "../../conf/fleet/host-lists.ts";
 import { ALL } from "../../conf/fleet/keys.ts";
 import { definitionOf } from "../../conf/problems.ts";
-import { addCounts, type TaskCounts } from "../task/task-counts.ts";
+import { addCounts, NO_COUNTS, type TaskCounts } from "../task/task-counts.ts";
 import type { TaskStatus } from "../task/types.ts";
 import type { AgentView } from "./agent-view.ts";
 import { flagsOf, problemsOf } from "./build-status.ts";
@@ -187,8 +187,8 @@ function seriesText({ labels, value }: Series): string {
   return `{${Object.entries(labels).map(([label, text]) => `${label}="${escaped(text)}"`)}} ${value}`;
 }
 
-function countsOf({ tasks, ended }: Moment): TaskCounts {
-  return tasks.reduce(addCounts, ended);
+function countsOf({ view, tasks, ended }: Moment): TaskCounts {
+  return tasks.reduce(addCounts, addCounts(ended, { ...NO_COUNTS, ...view.lossesWithoutTask() }));
 }
 
 function listsOf(view: AgentView): readonly StatusSource[] {

@@ -283,6 +283,7 @@ suite("A config that changes entries", () => {
       { from: 2, to: 6, reason },
       { from: 6, to: "unknown", reason },
     ]);
+    assert.deepEqual(bed.checkpoints.lossesWithoutTask, { bytesLost: 4, lossesUnknown: 1 });
     assert.equal(openFds(bed), 0);
     assert.equal(bed.openFiles.held, 0);
     for (const { account, seen, offset } of bed.checkpoints.records()) {

@@ -80,3 +80,14 @@ suite("hostMetricsText()", () => {
     assert.deepEqual(seriesOf(/^group/, { config: () => NO_CONFIG }), ['group_member{agent_group="all"} 1']);
   });
 });
+
+test("the losses of files that belong to no task count for the host", () => {
+  const fields = {
+    tasks: () => [taskStatus({ bytesLost: 5, lossesUnknown: 1 })],
+    lossesWithoutTask: () => ({ bytesLost: 70, lossesUnknown: 2 }),
+  };
+  assert.deepEqual(seriesOf(/^host_(?:bytes_lost|unknown_loss_records)_total/, fields), [
+    "host_bytes_lost_total 75",
+    "host_unknown_loss_records_total 3",
+  ]);
+});

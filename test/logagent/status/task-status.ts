@@ -56,6 +56,7 @@ export function agentView(fields: Partial<AgentView> = {}): AgentView {
     checkpointFailure: () => undefined,
     hasLostCheckpoints: false,
     newestLosses: () => [],
+    lossesWithoutTask: () => ({ bytesLost: 0, lossesUnknown: 0 }),
     inFlight: () => ({ inFlightBytes: 0, heldBytes: 0, limitBytes: 64 }),
     memory: () => undefined,
     hasIdentityConflict: () => false,
