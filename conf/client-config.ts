@@ -2,13 +2,13 @@ import { CodedError } from "../base/errors.ts";
 
 /** Limits of the store's client. Times are in milliseconds. */
 export interface ClientLimits {
-  /** To reach one endpoint: name, TCP, TLS, HTTP/2. */
+  /** To reach one endpoint after its DNS lookup: TCP, TLS, HTTP/2. */
   readonly dialTimeoutMs: number;
   /** One endpoint is dialled alone for so long. Then the others are dialled too, and the first that connects is used. */
   readonly dialAloneMs: number;
   /** For one endpoint to answer a request; then another endpoint is asked, where asking again is safe. */
   readonly tryTimeoutMs: number;
-  /** For a call with all its tries and waits. */
+  /** For a call with all its tries and waits, not counting the first DNS lookup of each endpoint. */
   readonly callTimeoutMs: number;
   /** Tries of one call after the first. */
   readonly retriesMax: number;

@@ -1,10 +1,7 @@
-import http, { type IncomingMessage } from "node:http";
-import https from "node:https";
-import { isIP } from "node:net";
 import { errorMessage } from "../../base/errors.ts";
-import { splitHostPort } from "../../base/host-port.ts";
 import type { StoreClientOptions } from "../../store/client/client.ts";
 import { parseEndpoint } from "../../store/client/endpoint.ts";
+import { dialEndpoint, httpGet } from "../../store/client/http-get.ts";
 
 export const RESIDENT_METRIC = "process_resident_memory_bytes";
 const PAGE_BYTES_MAX = 16 * 2 ** 20;
@@ -25,7 +22,9 @@ export async function residentBytes(
 }
 
 async function fetchMetrics(options: StoreClientOptions, signal: AbortSignal): Promise<string> {
-  const response = await request(options, signal);
+  const endpoint = parseEndpoint(options.endpoints[0] ?? "", options);
+  const socket = await dialEndpoint(endpoint, { tls: options.tls, signal });
+  const response = await httpGet(socket, endpoint, { path: "/metrics", signal });
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of response) {
@@ -35,18 +34,4 @@ async function fetchMetrics(options: StoreClientOptions, signal: AbortSignal): P
   }
   if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}, expected 200`);
   return Buffer.concat(chunks).toString();
-}
-
-async function request(options: StoreClientOptions, signal: AbortSignal): Promise<IncomingMessage> {
-  const { address, socket, tls, text } = parseEndpoint(options.endpoints[0] ?? "", options);
-  const place =
-    socket === undefined ? splitHostPort(address) : { socketPath: socket.path, host: socket.serverName };
-  const plain = { ...place, path: "/metrics", agent: false, signal };
-  if (!tls) return new Promise((resolve, reject) => http.get(plain, resolve).on("error", reject));
-  const { skipVerify, ...files } =
-    (typeof options.tls === "function" ? await options.tls({ text }) : options.tls) ?? {};
-  // TLS has no place for an address where it names the server.
-  const servername = isIP(place.host) === 0 ? place.host : "";
-  const secure = { ...plain, ...files, servername, rejectUnauthorized: skipVerify !== true };
-  return new Promise((resolve, reject) => https.get(secure, resolve).on("error", reject));
 }

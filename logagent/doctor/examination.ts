@@ -10,6 +10,8 @@ import type { ClockFacts } from "./judge/time.ts";
 
 /** The longest chain of steps that wait: config, data folder, endpoints, identity, list, files, topics. */
 const STEPS_MAX = 7;
+/** The DNS lookups before them may take as long as this many steps. */
+export const LOOKUP_STEPS = 3;
 /** For the start of the examiner, and for finding the agent. */
 const START_MS = 10_000;
 
@@ -37,7 +39,7 @@ export type Tell = (check: Check, findings: readonly Finding[]) => void;
 
 /** The doctor ends within this time, whatever hangs. */
 export function wholeLimitMs(timeoutMs: number): number {
-  return START_MS + STEPS_MAX * timeoutMs;
+  return START_MS + (LOOKUP_STEPS + STEPS_MAX) * timeoutMs;
 }
 
 /** A limit that begins now. */

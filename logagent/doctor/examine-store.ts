@@ -1,12 +1,15 @@
 /** The checks that ask the store: its endpoints, the login, the list, the identity and the clock. */
+
 import { hostname } from "node:os";
 import type { Entry } from "../../conf/collect-config.ts";
 import { CONFIG_NAME } from "../../conf/fleet/keys.ts";
 import type { StoreClient } from "../../store/client/client.ts";
+import { parseEndpoint } from "../../store/client/endpoint.ts";
 import type { FollowedHost } from "../config/host-follower.ts";
 import { hostOf } from "../identity/member-deps.ts";
-import { type Visit, within } from "./examination.ts";
+import { LOOKUP_STEPS, type Visit, within } from "./examination.ts";
 import { askClaimants, askList, findIdentity, keptEntries } from "./facts/list.ts";
+import { lookUpAhead } from "./facts/lookups.ts";
 import { askClock, askEndpoint, askRights, clientOf, rightsNeeded, storeTrouble } from "./facts/store.ts";
 import { skipped } from "./judge/finding.ts";
 import { judgeIdentity, judgeList, judgeNoIdentity } from "./judge/list.ts";
@@ -28,6 +31,13 @@ type Access = StoreClient | string;
 export async function examineStore(visit: Visit): Promise<StoreOutcome> {
   const { config, subject, timeoutMs, tell } = visit;
   const { store } = config;
+  const remote = store.endpoints
+    .map((one) => parseEndpoint(one))
+    .filter(({ socket }) => socket === undefined);
+  await lookUpAhead(
+    remote.map(({ address }) => address),
+    within(LOOKUP_STEPS * timeoutMs),
+  );
   const options = { ...within(timeoutMs), timeoutMs };
   const isUsable = !visit.unusable.has("store");
   const endpoints = await Promise.all(

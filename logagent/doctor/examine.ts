@@ -7,7 +7,14 @@ import { OPEN_FILES_DEFAULT_MAX } from "../../conf/agent-config.ts";
 import { isExactlyOnce } from "../../conf/delivery-field.ts";
 import { openFilesLimit } from "../open-files-limit.ts";
 import { logOptionsOf } from "../sink/transactions/names.ts";
-import { type Examination, type Tell, type Visit, WITHOUT_RIGHTS, within } from "./examination.ts";
+import {
+  type Examination,
+  LOOKUP_STEPS,
+  type Tell,
+  type Visit,
+  WITHOUT_RIGHTS,
+  within,
+} from "./examination.ts";
 import { examineSources, type Sources } from "./examine-sources.ts";
 import { examineStore } from "./examine-store.ts";
 import { isKafka, readConfig } from "./facts/config.ts";
@@ -63,7 +70,7 @@ async function examineSink({
 }: Visit): Promise<Cluster | undefined> {
   const { sink } = config;
   if (isKafka(config) && !unusable.has("sink")) {
-    const cluster = await askBrokers(config, () => within(timeoutMs));
+    const cluster = await askBrokers(config, () => within(timeoutMs), within(LOOKUP_STEPS * timeoutMs));
     tell("sink", judgeBrokers(cluster, { sink, subject }));
     return cluster;
   }

@@ -1,11 +1,12 @@
 import { hash } from "node:crypto";
 import { createSocket } from "node:dgram";
-import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { isIPv6 } from "node:net";
 import { endianness } from "node:os";
 import { unlessSystemError } from "../../base/errors.ts";
-import { splitHostPort } from "../../base/host-port.ts";
+import { type HostPort, splitHostPort } from "../../base/host-port.ts";
+import { lookupHost } from "../../base/net/lookup.ts";
 import { interfaces } from "../../base/network-interfaces.ts";
 import { parseEndpoint } from "../../store/client/endpoint.ts";
 import type { Machine } from "./machine.ts";
@@ -34,9 +35,9 @@ export const linuxMachine: Machine = {
 };
 
 /** Connecting a datagram socket looks up the route, and sends no packet. */
-async function sourceFor({ host, port }: { readonly host: string; readonly port: number }): Promise<string> {
-  const { address, family } = await lookup(host);
-  const socket = createSocket(family === 6 ? "udp6" : "udp4");
+async function sourceFor({ host, port }: HostPort): Promise<string> {
+  const [address = host] = await lookupHost(host, { signal: new AbortController().signal });
+  const socket = createSocket(isIPv6(address) ? "udp6" : "udp4");
   try {
     socket.connect(port, address);
     await once(socket, "connect");

@@ -1,9 +1,11 @@
 import { createHash, randomBytes } from "node:crypto";
-import { type ClientRequest, request as httpRequest } from "node:http";
-import { request as httpsRequest } from "node:https";
+import type { ClientRequest } from "node:http";
 import { type Clock, sleepUnlessAborted } from "../../base/clock.ts";
-import { errorCode, errorMessage } from "../../base/errors.ts";
+import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
+import { dial } from "../../base/net/dial.ts";
+import { httpRequest, serverOf } from "../../base/net/http-request.ts";
+import { clientContext } from "../../base/net/tls-client.ts";
 import { readTlsFiles, withGrpcAuthorities } from "../../base/tls-files.ts";
 import { TAIL_BEAT_MS, type TailRefusal, type TailRequest } from "../../conf/fleet/tail-question.ts";
 import type { Answer } from "./answerer.ts";
@@ -65,7 +67,7 @@ async function send(look: Look, deps: LiveTailDeps, asked: AbortSignal): Promise
   let request: ClientRequest | undefined;
   let isTaken = false;
   try {
-    request = await post(look, deps.config);
+    request = await post(look, deps.config, asked);
     request.on("error", (error) => broken.abort(error));
     request.on("response", (response) => {
       // A redirect is not followed.
@@ -90,10 +92,9 @@ async function send(look: Look, deps: LiveTailDeps, asked: AbortSignal): Promise
   } catch (error) {
     // The console knows of a connection that it had.
     if (asked.aborted || isTaken) return undefined;
-    const cause = errorMessage(error) || errorCode(error);
     return {
       why: "unreachable",
-      reason: `The agent cannot reach the console at ${look.target.origin}: ${cause}`,
+      reason: `The agent cannot reach the console at ${look.target.origin}: ${errorMessage(error)}`,
     };
   } finally {
     request?.destroy();
@@ -101,19 +102,22 @@ async function send(look: Look, deps: LiveTailDeps, asked: AbortSignal): Promise
 }
 
 /** The console is trusted as the store is. It is shown no certificate of the agent: the secret says who calls. */
-async function post({ target, secret }: Look, { store }: TailRules): Promise<ClientRequest> {
+async function post(
+  { target, secret }: Look,
+  { store }: TailRules,
+  signal: AbortSignal,
+): Promise<ClientRequest> {
   const headers = { authorization: `Bearer ${secret}`, "content-type": "application/x-ndjson" };
-  const options = { method: "POST", headers, agent: false };
-  const request =
+  const files =
     target.protocol === "http:"
-      ? httpRequest(target, options)
-      : httpsRequest(target, {
-          ...options,
-          ...(await readTlsFiles(
-            withGrpcAuthorities({ ca: store.tls.ca }),
-            ({ path, cause }) => new Error(`cannot read store.tls.ca ${path}: ${errorMessage(cause)}`),
-          )),
-        });
+      ? undefined
+      : await readTlsFiles(
+          withGrpcAuthorities({ ca: store.tls.ca }),
+          ({ path, cause }) => new Error(`cannot read store.tls.ca ${path}: ${errorMessage(cause)}`),
+        );
+  const tls = files && { secureContext: clientContext(files) };
+  const socket = await dial(serverOf(target), { tls, timeoutMs: CONNECT_MS, signal });
+  const request = httpRequest(socket, target, { method: "POST", headers });
   request.flushHeaders();
   return request;
 }

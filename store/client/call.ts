@@ -60,14 +60,14 @@ export async function callWithRetries<Result>(
   attempt: (attempt: Try) => Promise<Result>,
 ): Promise<Result> {
   const { clock, connections, limits, random } = context;
-  const endsAtMs = clock.monotonicMs() + limits.callTimeoutMs;
+  const deadline = { atMs: clock.monotonicMs() + limits.callTimeoutMs };
   const tried = new Map<string, string>();
   for (let tries = 0; ; tries++) {
     plan.signal.throwIfAborted();
-    const outcome = await tryOnce(context, plan, { endsAtMs, attempt });
+    const outcome = await tryOnce(context, plan, { deadline, tried, attempt });
     if ("result" in outcome) return outcome.result;
     const { connection, failure } = outcome;
-    const leftMs = endsAtMs - clock.monotonicMs();
+    const leftMs = deadline.atMs - clock.monotonicMs();
     // A try that the call's deadline has cut short says less about the endpoint than the one before it.
     const isCutShort = leftMs < TIMER_SLACK_MS && !failure.answered && tried.has(connection.endpoint.text);
     if (!isCutShort) tried.set(connection.endpoint.text, failure.detail);
@@ -97,18 +97,25 @@ async function tryOnce<Result>(
   context: CallContext,
   plan: CallPlan,
   options: {
-    readonly endsAtMs: number;
+    /** The first DNS lookup of each endpoint moves it back by the time that the lookup took. */
+    readonly deadline: { atMs: number };
+    readonly tried: ReadonlyMap<string, string>;
     readonly attempt: (attempt: Try) => Promise<Result>;
   },
 ): Promise<{ readonly connection: Connection; readonly failure: Failure } | { readonly result: Result }> {
-  const { endsAtMs } = options;
+  const { deadline, tried } = options;
   const { signal } = plan;
-  const within = (limitMs: number) => Math.max(1, Math.min(limitMs, endsAtMs - context.clock.monotonicMs()));
+  const within = (limitMs: number) =>
+    Math.max(1, Math.min(limitMs, deadline.atMs - context.clock.monotonicMs()));
   let connection = plan.connection ?? context.connections.current();
   let begun = false;
   let token: Token | undefined;
   try {
-    const dial = { timeoutMs: within(context.limits.dialTimeoutMs), signal };
+    const beganAtMs = context.clock.monotonicMs();
+    const onLookupEnd = () => {
+      if (!tried.has(connection.endpoint.text)) deadline.atMs += context.clock.monotonicMs() - beganAtMs;
+    };
+    const dial = { timeoutMs: within(context.limits.dialTimeoutMs), signal, onLookupEnd };
     if (plan.connection === undefined) connection = await context.connections.settled(connection, dial);
     else await connection.settled(dial);
     token = await context.auth?.get({ connection, signal, timeoutMs: context.limits.tryTimeoutMs });

@@ -10,11 +10,16 @@ import {
   type Metadata,
 } from "@grpc/grpc-js";
 import { errorMessage } from "../../base/errors.ts";
+import { splitHostPort } from "../../base/host-port.ts";
 import { invariant } from "../../base/invariant.ts";
+import { inDialOrder, lookupHost } from "../../base/net/lookup.ts";
+import { clientContext, serverNameOf } from "../../base/net/tls-client.ts";
+import { untilAborted } from "../../base/until-aborted.ts";
 import type { ClientLimits } from "../../conf/client-config.ts";
 import { withDialSockets } from "./dial-sockets.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { TransportTrouble } from "./failure.ts";
+import { resolvedTarget } from "./grpc-resolver.ts";
 import type { Method } from "./method.ts";
 
 /** What a TLS connection is made with; PEM. */
@@ -51,12 +56,14 @@ const CHANNEL_IDLE_MS = 2 ** 31 - 1;
 export class Connection {
   readonly endpoint: Endpoint;
   readonly #options: ConnectionOptions;
-  #opening: Promise<Client> | undefined;
+  #opening: Promise<void> | undefined;
   #client: Client | undefined;
   readonly #closing = new AbortController();
   readonly #silent = new AbortController();
   #hasConnected = false;
-  /** Those that were opened before it first connected. */
+  /** The current channel has been connected. */
+  #isChannelUsed = false;
+  /** Those that the current channel opened before it connected. */
   readonly #dialSockets = new Set<Socket>();
 
   constructor(endpoint: Endpoint, options: ConnectionOptions) {
@@ -91,12 +98,11 @@ export class Connection {
 
   /**
    * Resolves when it is connected, or has failed to connect: a call then leaves at once, or fails at once with the reason
-   * and without leaving. Throws TransportTrouble, or the signal's reason.
+   * and without leaving. The timeout starts after the DNS lookup. Throws TransportTrouble, or the signal's reason.
    */
-  async settled(options: { readonly timeoutMs: number; readonly signal: AbortSignal }): Promise<void> {
+  async settled(options: SettleOptions): Promise<void> {
     const { signal, timeoutMs } = options;
-    this.#opening ??= this.#open();
-    const channel = (await this.#opening).getChannel();
+    await this.#prepare(options).finally(hasHostName(this.endpoint) ? options.onLookupEnd : undefined);
     return new Promise((resolve, reject) => {
       const finish = (act: () => void) => {
         clearTimeout(timer);
@@ -111,9 +117,9 @@ export class Connection {
       signal.addEventListener("abort", onAbort, { once: true });
       const look = () => {
         const state = this.closed ? connectivityState.SHUTDOWN : this.#dial();
-        if (state === connectivityState.READY) this.#hasConnected = true;
+        if (state === connectivityState.READY) this.#hasConnected = this.#isChannelUsed = true;
         if (state === connectivityState.IDLE || state === connectivityState.CONNECTING) {
-          channel.watchConnectivityState(state, Number.POSITIVE_INFINITY, look);
+          this.#settledClient.getChannel().watchConnectivityState(state, Number.POSITIVE_INFINITY, look);
         } else {
           finish(resolve);
         }
@@ -177,7 +183,7 @@ export class Connection {
   close(): void {
     if (this.closed) return;
     this.#closing.abort("closed");
-    if (!this.hasConnected) for (const socket of this.#dialSockets) socket.destroy();
+    if (!this.#isChannelUsed && !this.isConnected) for (const socket of this.#dialSockets) socket.destroy();
     this.#client?.close();
   }
 
@@ -187,10 +193,22 @@ export class Connection {
     this.#silent.abort(new TransportTrouble(reason, { left: true }));
   }
 
+  /** Makes a channel for the endpoint's current addresses, unless there is a usable one. */
+  async #prepare(options: { readonly signal: AbortSignal }): Promise<void> {
+    // The name may point elsewhere by now, and the TLS files may have been renewed.
+    if (this.#isChannelUsed && !this.closed && !this.isConnected) {
+      this.#isChannelUsed = false;
+      this.#dialSockets.clear();
+      this.#opening = undefined;
+    }
+    this.#opening ??= this.#open();
+    await untilAborted(this.#opening, options);
+  }
+
   /** Starts to connect if it is idle. */
   #dial(): connectivityState {
     const onSocket = (socket: Socket) => {
-      if (this.#hasConnected) return;
+      if (this.#isChannelUsed) return;
       // The library may dial after the close. Node tells of a socket before `connect`, which would revive a destroyed one.
       if (this.closed) process.nextTick(() => socket.destroy());
       this.#dialSockets.add(socket);
@@ -204,38 +222,59 @@ export class Connection {
     return this.#client;
   }
 
-  async #open(): Promise<Client> {
-    const client = new Client(
-      this.endpoint.address,
-      await this.#credentials(),
-      channelOptions(this.#options),
+  async #open(): Promise<void> {
+    try {
+      const secure = await this.#credentials();
+      const { target, options } = await this.#target();
+      const client = new Client(target, secure, { ...channelOptions(this.#options), ...options });
+      if (this.closed) client.close();
+      // Calls that are under way on the previous channel still finish.
+      this.#client?.close();
+      this.#client = client;
+    } catch (error) {
+      this.#opening = undefined;
+      throw new TransportTrouble(errorMessage(error), { left: false });
+    }
+  }
+
+  async #target(): Promise<ReturnType<typeof resolvedTarget>> {
+    const { address, socket } = this.endpoint;
+    if (socket !== undefined) return { target: address, options: {} };
+    const { host, port } = splitHostPort(address);
+    const found = await lookupHost(host, this.#closing).catch((error: unknown) => {
+      // A closed channel needs no address.
+      if (this.closed) return [];
+      throw error;
+    });
+    return resolvedTarget(
+      address,
+      inDialOrder(host, found).map((ip) => ({ host: ip, port })),
     );
-    if (this.closed) client.close();
-    this.#client = client;
-    return client;
   }
 
   async #credentials(): Promise<ChannelCredentials> {
     const { socket } = this.endpoint;
     if (!this.endpoint.tls) return credentials.createInsecure();
     const { tls } = this.#options;
-    try {
-      const {
-        ca = null,
-        key = null,
-        cert = null,
-        skipVerify,
-      } = typeof tls === "function" ? await tls(this.endpoint) : tls;
-      return withoutAddressAsName(
-        credentials.createSsl(ca, key, cert, {
-          rejectUnauthorized: skipVerify !== true,
-          ...(socket && { checkServerIdentity: (_, shown) => checkServerIdentity(socket.serverName, shown) }),
-        }),
-      );
-    } catch (error) {
-      throw new TransportTrouble(errorMessage(error), { left: false });
-    }
+    const { skipVerify, ...files } = typeof tls === "function" ? await tls(this.endpoint) : tls;
+    if ((files.cert === undefined) !== (files.key === undefined))
+      throw new Error("TLS: a client certificate and its key must be given together");
+    // gRPC's own variable. grpc-js ignores it when it is given a context.
+    const ciphers = process.env.GRPC_SSL_CIPHER_SUITES;
+    return withValidServerName(
+      credentials.createFromSecureContext(clientContext({ ...files, ...(ciphers && { ciphers }) }), {
+        rejectUnauthorized: skipVerify !== true,
+        ...(socket && { checkServerIdentity: (_, shown) => checkServerIdentity(socket.serverName, shown) }),
+      }),
+    );
   }
+}
+
+export interface SettleOptions {
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+  /** For an endpoint with a host name: called when its lookup has succeeded or failed, or at once if it is connected. */
+  readonly onLookupEnd?: () => void;
 }
 
 interface ConnectionOptions {
@@ -244,16 +283,21 @@ interface ConnectionOptions {
   readonly tls: TlsOptions | TlsSource;
 }
 
+function hasHostName({ address, socket }: Endpoint): boolean {
+  return socket === undefined && isIP(splitHostPort(address).host) === 0;
+}
+
 /**
- * grpc-js names the host in the handshake, also an IP address. RFC 6066 forbids that, and Node warns of it on stderr (DEP0123).
- * The library has no option for it. Without the name, Node checks the certificate against the host all the same.
+ * grpc-js sends the host as SNI unchanged, even an IP address, and has no option for it. Without SNI, Node still checks the
+ * certificate against the host.
  */
-function withoutAddressAsName(secure: ChannelCredentials): ChannelCredentials {
+function withValidServerName(secure: ChannelCredentials): ChannelCredentials {
   const create = secure._createSecureConnector.bind(secure);
   secure._createSecureConnector = (...args) => {
     const connector = create(...args);
-    const { connectionOptions } = connector as { connectionOptions?: { servername?: string } };
-    if (isIP(connectionOptions?.servername ?? "") !== 0) delete connectionOptions?.servername;
+    const { connectionOptions } = connector as { connectionOptions?: { servername?: string | undefined } };
+    if (connectionOptions?.servername !== undefined)
+      connectionOptions.servername = serverNameOf(connectionOptions.servername);
     return connector;
   };
   return secure;

@@ -1,7 +1,13 @@
 import type { Random } from "../../base/random.ts";
 import type { ClientLimits } from "../../conf/client-config.ts";
 import { ClientError } from "./client-error.ts";
-import { Connection, type MessageLimits, type TlsOptions, type TlsSource } from "./connection.ts";
+import {
+  Connection,
+  type MessageLimits,
+  type SettleOptions,
+  type TlsOptions,
+  type TlsSource,
+} from "./connection.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { TransportTrouble } from "./failure.ts";
 import type { ConnectionState } from "./types.ts";
@@ -61,10 +67,7 @@ export class Connections {
   }
 
   /** Waits and throws as {@link Connection.settled} does. Resolves with `connection`, or with a rival that has taken its place. */
-  async settled(
-    connection: Connection,
-    options: { readonly timeoutMs: number; readonly signal: AbortSignal },
-  ): Promise<Connection> {
+  async settled(connection: Connection, options: SettleOptions): Promise<Connection> {
     const timer = setTimeout(() => this.#dialRivals(connection), this.#options.limits.dialAloneMs);
     try {
       await connection.settled(options);

@@ -33,7 +33,7 @@ const CODE_BY_TEXT: ReadonlyMap<string, StoreErrorCode> = new Map(
 );
 
 /** What grpc-js says when a call ended before it had a connection to leave by. */
-const NOT_SENT = /^(No connection established|Name resolution failed|Channel closed before call started)/;
+const NOT_SENT = /^(No connection established|Channel closed before call started)/;
 
 /** etcd's words for a request without (good) credentials; it does not always use the status code of its own for them. */
 const NOT_AUTHENTICATED = /^etcdserver: (invalid auth token|user name is empty|authentication failed)/;

@@ -1,7 +1,11 @@
 import { once } from "node:events";
-import http, { type IncomingHttpHeaders, type IncomingMessage } from "node:http";
-import https from "node:https";
-import { errorMessage } from "../../base/errors.ts";
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
+import { errorCode, errorMessage } from "../../base/errors.ts";
+import { hostPortText } from "../../base/host-port.ts";
+import { dial } from "../../base/net/dial.ts";
+import { httpRequest, serverOf } from "../../base/net/http-request.ts";
+import { clientContext, startTls, type TlsClientOptions } from "../../base/net/tls-client.ts";
 import type { Abortable } from "../../base/until-aborted.ts";
 import type { V2Discovery } from "../../conf/discovery-settings.ts";
 import { refusal, unreachable } from "./failures.ts";
@@ -26,26 +30,21 @@ export interface HttpReply {
 
 /** Requests to an old discovery service. Node's `fetch` can be given neither a proxy nor authorities. */
 export class HttpClient {
-  readonly #plain: http.Agent;
-  readonly #secure: https.Agent;
+  readonly #proxy: URL | undefined;
+  readonly #tls: TlsClientOptions;
   readonly #timeoutMs: number;
+  readonly #closing = new AbortController();
 
-  private constructor(plain: http.Agent, secure: https.Agent, timeoutMs: number) {
-    this.#plain = plain;
-    this.#secure = secure;
-    this.#timeoutMs = timeoutMs;
+  private constructor({ proxy, dialTimeoutMs, requestTimeoutMs }: V2Discovery, tls: TlsClientOptions) {
+    this.#proxy = proxy === undefined ? undefined : new URL(proxy);
+    this.#tls = tls;
+    this.#timeoutMs = dialTimeoutMs + requestTimeoutMs;
   }
 
   /** Throws CodedError EDISCOVERY for files that can't be used. */
   static async open(discovery: V2Discovery): Promise<HttpClient> {
-    const { proxy, skipsVerify, dialTimeoutMs, requestTimeoutMs } = discovery;
-    const way = proxy === undefined ? {} : { proxyEnv: { HTTP_PROXY: proxy, HTTPS_PROXY: proxy } };
-    const tls = { ...(await readServiceTls(discovery)), rejectUnauthorized: !skipsVerify };
-    return new HttpClient(
-      new http.Agent(way),
-      new https.Agent({ ...way, ...tls }),
-      dialTimeoutMs + requestTimeoutMs,
-    );
+    const secureContext = clientContext(await readServiceTls(discovery));
+    return new HttpClient(discovery, { secureContext, rejectUnauthorized: !discovery.skipsVerify });
   }
 
   /** Follows redirects. Throws CodedError EUNREACHABLE or EDISCOVERY. */
@@ -64,31 +63,66 @@ export class HttpClient {
   }
 
   close(): void {
-    this.#plain.destroy();
-    this.#secure.destroy();
+    this.#closing.abort();
   }
 
-  async #askOnce(url: URL, { put, isWait, signal }: HttpAsking): Promise<HttpReply> {
-    const deadline = isWait ? undefined : AbortSignal.timeout(Math.ceil(this.#timeoutMs));
-    const options = {
-      ...(put && { method: "PUT", headers: { "content-type": "application/x-www-form-urlencoded" } }),
-      signal: deadline === undefined ? signal : AbortSignal.any([signal, deadline]),
-    };
-    const request =
-      url.protocol === "https:"
-        ? https.request(url, { ...options, agent: this.#secure })
-        : http.request(url, { ...options, agent: this.#plain });
-    // An error after the head also ends the reading of the body, which reports it.
-    request.on("error", () => request.destroy());
+  async #askOnce(url: URL, { put, isWait, signal: asked }: HttpAsking): Promise<HttpReply> {
+    const proxy = this.#proxy;
+    let signal = AbortSignal.any([asked, this.#closing.signal]);
+    let deadline: AbortSignal | undefined;
+    let socket: Socket | undefined;
     try {
+      const server = proxy ?? url;
+      const tls = server.protocol === "https:" ? this.#tls : undefined;
+      socket = await dial(serverOf(server), { tls, timeoutMs: this.#timeoutMs, signal });
+      deadline = isWait ? undefined : AbortSignal.timeout(Math.ceil(this.#timeoutMs));
+      if (deadline !== undefined) signal = AbortSignal.any([signal, deadline]);
+      if (proxy !== undefined && url.protocol === "https:") {
+        await openTunnel(socket, { proxy, url, signal });
+        socket = await startTls(socket, { ...this.#tls, host: serverOf(url).host }, { signal });
+      }
+      const isForwarded = proxy !== undefined && url.protocol === "http:";
+      const request = httpRequest(socket, url, {
+        method: put ? "PUT" : "GET",
+        ...(isForwarded && { path: `${url.origin}${url.pathname}${url.search}` }),
+        headers: {
+          ...(put && { "content-type": "application/x-www-form-urlencoded" }),
+          ...(isForwarded && proxyHeaders(proxy)),
+        },
+        signal,
+      });
+      // An error after the head also ends the reading of the body, which reports it.
+      request.on("error", () => request.destroy());
       request.end(put && new URLSearchParams(put).toString());
-      const [response] = (await once(request, "response", { signal: options.signal })) as [IncomingMessage];
+      const [response] = (await once(request, "response", { signal })) as [IncomingMessage];
       return { status: response.statusCode ?? 0, headers: response.headers, body: await bodyOf(response) };
     } catch (error) {
-      const reason = deadline?.aborted ? `no answer within ${this.#timeoutMs} ms` : errorMessage(error);
+      const isLate = deadline?.aborted === true || errorCode(error) === "ETIMEDOUT";
+      const reason = isLate ? `no answer within ${this.#timeoutMs} ms` : errorMessage(error);
       throw unreachable(`Cannot ask ${url.origin}: ${reason}`, error);
+    } finally {
+      socket?.destroy();
     }
   }
+}
+
+/** Turns a connection to a proxy into one to the URL's server (RFC 9110 §9.3.6). */
+async function openTunnel(
+  socket: Socket,
+  { proxy, url, signal }: Abortable & { readonly proxy: URL; readonly url: URL },
+): Promise<void> {
+  const path = hostPortText(serverOf(url));
+  const headers = { host: path, connection: "keep-alive", ...proxyHeaders(proxy) };
+  const request = httpRequest(socket, new URL(url.origin), { method: "CONNECT", path, headers, signal });
+  request.on("error", () => request.destroy()).end();
+  const [{ statusCode }] = (await once(request, "connect", { signal })) as [IncomingMessage];
+  if (statusCode !== 200) throw new Error(`the proxy responds to CONNECT with status ${statusCode}`);
+}
+
+function proxyHeaders({ username, password }: URL): Readonly<Record<string, string>> {
+  if (username === "" && password === "") return {};
+  const login = Buffer.from(`${decodeURIComponent(username)}:${decodeURIComponent(password)}`);
+  return { "proxy-authorization": `Basic ${login.toString("base64")}` };
 }
 
 async function bodyOf(response: IncomingMessage): Promise<string> {

@@ -5,7 +5,7 @@ import { decodeAnswer, encodeHello, type Hello, PeerRefusal } from "./handshake.
 import type { ByteMeter } from "./peer-counters.ts";
 import { PeerError } from "./peer-error.ts";
 import type { PeerLimits } from "./peer-limits.ts";
-import { type DialOptions, dial } from "./peer-socket.ts";
+import { connectTo, type DialOptions, secureFor } from "./peer-socket.ts";
 
 /**
  * Connects to a member at one of its URLs and says hello. Rejects with a PeerError (a PeerRefusal, when the other side does not
@@ -23,13 +23,19 @@ export async function openChannel(
   const { limits, meter } = options;
   const { dialMs: ms } = limits;
   const lateText = `Cannot reach ${url}: no answer within ${ms} ms`;
+  const socket = await connectTo(url, { ...options, timeoutMs: ms });
   const attempt = async (signal: AbortSignal) => {
-    const channel = new FrameChannel(await dial(url, { ...options, signal }), options);
+    const channel = new FrameChannel(await secureFor(url, socket, { ...options, signal }), options);
     await greet(channel, hello, signal);
     channel.open(meter);
     return channel;
   };
-  return withDeadline(attempt, { ms, lateText, signal: options.signal });
+  try {
+    return await withDeadline(attempt, { ms, lateText, signal: options.signal });
+  } catch (error) {
+    socket.destroy();
+    throw error;
+  }
 }
 
 async function greet(channel: FrameChannel, hello: Hello, signal: AbortSignal): Promise<void> {

@@ -1,7 +1,8 @@
-import { connect, createServer, type Server, type Socket } from "node:net";
+import { createServer, type Server, type Socket } from "node:net";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { withoutBrackets } from "../../base/host-port.ts";
 import { listenOn } from "../../base/listen.ts";
+import { dial } from "../../base/net/dial.ts";
 import { type SocketAddress, socketPathOf } from "../../base/socket-address.ts";
 import type { TlsAcceptor, TlsDialer } from "../tls/port.ts";
 import { PeerError } from "./peer-error.ts";
@@ -21,40 +22,31 @@ export interface DialOptions {
   readonly signal: AbortSignal;
 }
 
-/** Connects to a peer URL. Rejects with PeerError EPEERURL or EPEERCLOSED, or the signal's reason. */
-export async function dial(url: string, { tls, signal }: DialOptions): Promise<Socket> {
-  if (!/^(?:https|unixs):/.test(url)) return connectTo(url, signal);
-  if (tls === undefined)
+/** Opens the TCP connection to a peer URL. Rejects with PeerError EPEERURL, EPEERTIMEOUT or EPEERCLOSED, or the signal's reason. */
+export async function connectTo(
+  url: string,
+  { tls, timeoutMs, signal }: DialOptions & { readonly timeoutMs: number },
+): Promise<Socket> {
+  if (isSecure(url) && tls === undefined)
     throw unusable(url, "this member has neither --peer-trusted-ca-file nor --peer-auto-tls");
-  const socket = await connectTo(url, signal);
+  const address = addressOf(url);
+  try {
+    return (await dial(address, { timeoutMs, signal })).setKeepAlive(true, KEEPALIVE_IDLE_MS);
+  } catch (error) {
+    signal.throwIfAborted();
+    throw cannotConnect(url, error);
+  }
+}
+
+/** Adds TLS if the URL asks for it. Rejects with PeerError EPEERCLOSED, or the signal's reason. */
+export async function secureFor(url: string, socket: Socket, { tls, signal }: DialOptions): Promise<Socket> {
+  if (!isSecure(url) || tls === undefined) return socket;
   try {
     return await tls.secure(socket, certifiedHost(url), { signal });
   } catch (error) {
     signal.throwIfAborted();
-    throw new PeerError("EPEERCLOSED", `Cannot connect to ${url}: ${errorMessage(error)}`, { cause: error });
+    throw cannotConnect(url, error);
   }
-}
-
-function connectTo(url: string, signal: AbortSignal): Promise<Socket> {
-  return new Promise((resolve, reject) => {
-    if (signal.aborted) return reject(signal.reason);
-    const socket = connect({ ...addressOf(url), ...SOCKET_OPTIONS });
-    const onAbort = () => socket.destroy(signal.reason);
-    signal.addEventListener("abort", onAbort, { once: true });
-    const onError = (error: unknown) => {
-      signal.removeEventListener("abort", onAbort);
-      if (signal.aborted) return reject(signal.reason);
-      // Node's error for a name with several addresses has a code and no message.
-      const reason = errorMessage(error) || (errorCode(error) ?? "no address of it answers");
-      reject(new PeerError("EPEERCLOSED", `Cannot connect to ${url}: ${reason}`, { cause: error }));
-    };
-    socket.once("error", onError);
-    socket.once("connect", () => {
-      signal.removeEventListener("abort", onAbort);
-      socket.off("error", onError);
-      resolve(socket);
-    });
-  });
 }
 
 /** Listens, and gives each connection to `onSocket`. Rejects with Node's error (EADDRINUSE, EACCES, …). */
@@ -85,6 +77,15 @@ function addressOf(url: string): SocketAddress {
   if (defaultPort === undefined) throw unusable(url, `expected http://<host>:<port>, not ${protocol}//`);
   const host = withoutBrackets(hostname);
   return { host, port: port === "" ? defaultPort : Number(port) };
+}
+
+function isSecure(url: string): boolean {
+  return /^(?:https|unixs):/.test(url);
+}
+
+function cannotConnect(url: string, cause: unknown): PeerError {
+  const code = errorCode(cause) === "ETIMEDOUT" ? "EPEERTIMEOUT" : "EPEERCLOSED";
+  return new PeerError(code, `Cannot connect to ${url}: ${errorMessage(cause)}`, { cause });
 }
 
 function unusable(url: string, reason: string): PeerError {

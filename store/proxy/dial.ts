@@ -1,7 +1,7 @@
-import { once } from "node:events";
-import { connect, isIP, type Socket } from "node:net";
-import { type ConnectionOptions, checkServerIdentity, connect as connectTls } from "node:tls";
+import type { Socket } from "node:net";
 import { errorMessage } from "../../base/errors.ts";
+import { dial as dialAddress } from "../../base/net/dial.ts";
+import type { TlsClientOptions } from "../../base/net/tls-client.ts";
 import { splitSocketAddress } from "../../base/socket-address.ts";
 import type { Endpoint } from "../client/endpoint.ts";
 import { tlsFailureText } from "../tls/failure-text.ts";
@@ -10,33 +10,18 @@ import { PROXY_LIMITS } from "./proxy-limits.ts";
 /** Connects to a member, with TLS if `tls` is given. Rejects with an Error whose message is a clause. */
 export async function dial(
   endpoint: Pick<Endpoint, "address" | "socket">,
-  { tls, signal }: { readonly tls?: ConnectionOptions | undefined; readonly signal: AbortSignal },
+  { tls, signal }: { readonly tls?: TlsClientOptions | undefined; readonly signal: AbortSignal },
 ): Promise<Socket> {
   signal.throwIfAborted();
-  const place = splitSocketAddress(endpoint.address);
-  const name = "host" in place && isIP(place.host) === 0 ? { servername: place.host } : {};
-  const secure = tls && connectTls({ ...place, ...name, ...identityOf(endpoint), ...tls });
-  const socket = secure ?? connect(place);
-  socket
-    .setNoDelay(true)
-    .setKeepAlive(true, PROXY_LIMITS.tcpKeepaliveMs)
-    .on("error", () => socket.destroy());
-  const { dialMs } = PROXY_LIMITS;
-  const timer = setTimeout(() => socket.destroy(new Error(`no connection within ${dialMs} ms`)), dialMs);
   try {
-    await once(socket, secure ? "secureConnect" : "connect", { signal });
-    return socket;
-  } catch (error) {
-    socket.destroy();
-    // Node tries each address of a name, and has a reason for each.
-    const cause = error instanceof AggregateError ? error.errors[0] : error;
-    throw new Error((secure && tlsFailureText(cause, secure)?.reason) ?? errorMessage(cause), { cause });
-  } finally {
-    clearTimeout(timer);
+    const socket = await dialAddress(splitSocketAddress(endpoint.address), {
+      // For a Unix socket, the certificate must have the file's name.
+      tls: tls && { ...(endpoint.socket && { host: endpoint.socket.serverName }), ...tls },
+      timeoutMs: PROXY_LIMITS.dialMs,
+      signal,
+    });
+    return socket.setKeepAlive(true, PROXY_LIMITS.tcpKeepaliveMs);
+  } catch (cause) {
+    throw new Error((tls && tlsFailureText(cause)?.reason) ?? errorMessage(cause), { cause });
   }
-}
-
-/** Node would expect a certificate for `localhost` at each Unix socket. Clients go by the file's name. */
-function identityOf({ socket }: Pick<Endpoint, "socket">): ConnectionOptions {
-  return socket ? { checkServerIdentity: (_, shown) => checkServerIdentity(socket.serverName, shown) } : {};
 }

@@ -1,9 +1,8 @@
-import { once } from "node:events";
-import { get, type IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { errorMessage } from "../../base/errors.ts";
 import type { Abortable } from "../../base/until-aborted.ts";
 import type { Endpoint } from "../client/endpoint.ts";
+import { httpGet } from "../client/http-get.ts";
 import { StoreError } from "../proto/errors.ts";
 import { type AnswerHttp, type HttpAnswer, textAnswer } from "../server/http/exchange.ts";
 import type { Members } from "./members.ts";
@@ -63,11 +62,7 @@ async function fetchMetrics({ members, dial }: ProxyHttpOptions): Promise<HttpAn
   const signal = AbortSignal.timeout(PROXY_LIMITS.ownCallMs);
   const socket = await dial(endpoint, { signal });
   try {
-    const host = endpoint.address.startsWith("unix:") ? "localhost" : endpoint.address;
-    const request = get({ path: "/metrics", headers: { host }, createConnection: () => socket, signal });
-    // An error after the head has come also ends the body, and is thrown there.
-    request.on("error", () => undefined);
-    const [response] = (await once(request, "response")) as [IncomingMessage];
+    const response = await httpGet(socket, endpoint, { path: "/metrics", signal });
     let body = "";
     for await (const piece of response.setEncoding("utf8")) {
       body += piece;

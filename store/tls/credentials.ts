@@ -1,9 +1,10 @@
 import { statSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
+import type { SecureContext, SecureContextOptions } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import { CodedError, errorCode, errorMessage, unlessSystemError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
+import { clientContext } from "../../base/net/tls-client.ts";
 import { readNamedTlsFiles, readTlsFiles } from "../../base/tls-files.ts";
 import type { KeyPairPaths, NamedPath, TlsSettings } from "../../base/tls-settings.ts";
 
@@ -103,7 +104,7 @@ async function readCredentials(settings: TlsSettings): Promise<Credentials> {
   };
   return {
     serving: { ...common, ...(await readPair(own)) },
-    dialing: createSecureContext({ ...common, ...(await readPair(dialing)) }),
+    dialing: clientContext({ ...common, ...(await readPair(dialing)) }),
     revoked: revoked === undefined ? new Set() : await readRevoked(revoked),
   };
 }

@@ -1,6 +1,5 @@
-import { once } from "node:events";
-import { isIP, type Socket } from "node:net";
-import { connect } from "node:tls";
+import type { Socket } from "node:net";
+import { startTls } from "../../base/net/tls-client.ts";
 import type { CredentialFiles } from "./credentials.ts";
 import { tlsFailureText } from "./failure-text.ts";
 import { otherSideOf, refusalOf } from "./other-side.ts";
@@ -23,23 +22,16 @@ async function secure(plain: Socket, { files, revocations, host, signal }: Diali
   plain.on("error", () => plain.destroy());
   const { dialing, revoked } = await files.current();
   if (plain.destroyed) throw new Error("it has closed the connection");
-  const socket = connect({
-    socket: plain,
+  const options = {
     host,
-    ...(isIP(host) === 0 && { servername: host }),
     secureContext: dialing,
     rejectUnauthorized: files.settings.selfSigned === undefined,
-  });
-  socket.on("error", () => socket.destroy());
-  try {
-    await once(socket, "secureConnect", { signal });
-  } catch (error) {
-    socket.destroy();
+  };
+  const socket = await startTls(plain, options, { signal }).catch((error: unknown) => {
     signal.throwIfAborted();
-    const reason =
-      tlsFailureText(error, socket)?.reason ?? "it has closed the connection during the TLS handshake";
+    const reason = tlsFailureText(error)?.reason ?? "it has closed the connection during the TLS handshake";
     throw new Error(reason, { cause: error });
-  }
+  });
   const other = otherSideOf(socket);
   const refusal = other && refusalOf(other, files.settings, revoked);
   if (refusal !== undefined) {

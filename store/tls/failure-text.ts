@@ -29,7 +29,7 @@ const REASONS: Readonly<Record<string, string>> = {
 /** Says in a clause why a handshake has failed. `kind` is one of few words. Undefined: the other side has only hung up. */
 export function tlsFailureText(
   error: unknown,
-  socket: Pick<TLSSocket, "authorizationError">,
+  socket: Partial<Pick<TLSSocket, "authorizationError">> = {},
 ): { readonly kind: string; readonly reason: string } | undefined {
   // Node ends a connection with a bad certificate as if it were reset, and leaves the code on the socket.
   const kind = String(socket.authorizationError ?? errorCode(error) ?? "other");

@@ -60,7 +60,7 @@ suite("the authorities that are trusted where no file is named", () => {
   test("logctl refuses a store whose authority nobody knows", async () => {
     const { code, stderr } = await runBin("logctl", ["get", "a", "--endpoints", https]);
     assert.equal(code, 1);
-    assert.match(stderr, /unable to verify the first certificate/);
+    assert.match(stderr, /unable to get local issuer certificate/);
   });
 
   for (const type of ["kafka", "kafkajs"]) {

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { createServer } from "node:tls";
 import { pino } from "pino";
 import { systemClock } from "../../base/clock.ts";
+import { clientContext } from "../../base/net/tls-client.ts";
 import { systemRandom } from "../../base/random.ts";
 import { parseEndpoint } from "../../store/client/endpoint.ts";
 import { MemberListResponse } from "../../store/proto/gen/rpc.ts";
@@ -49,7 +50,7 @@ test("dial() expects a certificate for the file's name at a Unix socket, as a cl
       socket.on("error", () => undefined).resume(),
     );
     await once(server.listen(path), "listening");
-    const options = { tls: { ca }, signal: new AbortController().signal };
+    const options = { tls: { secureContext: clientContext({ ca }) }, signal: new AbortController().signal };
     (await dial(parseEndpoint(`unixs://${path}`), options)).destroy();
   };
   await dialAt("127.0.0.1:0");

@@ -1,7 +1,8 @@
+import dns from "node:dns";
 import { EventEmitter } from "node:events";
 import { syncBuiltinESMExports } from "node:module";
 import net from "node:net";
-import { CodedError, errorCode } from "../../base/errors.ts";
+import { CodedError } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
 import { hold } from "../support/violation.ts";
 import { FIRST_PORT } from "./broker/cluster.ts";
@@ -36,19 +37,26 @@ export interface Client {
   readonly time: ProcessTime;
 }
 
-/** Puts the model's connections in the place of `net.connect`, so that no real one is made. Returns the function that ends this. */
+/** Replaces `net.connect` and DNS with the model, so that nothing real is used. Returns the function that undoes this. */
 export function replaceSockets(world: World, clientOf: (host: string) => Client | undefined): () => void {
-  const { connect } = net;
-  const set = (to: unknown) => {
-    Object.assign(net, { connect: to });
+  const real = { connect: net.connect, lookup: dns.promises.lookup, setTimeout };
+  const set = ({ connect, lookup, setTimeout }: Record<keyof typeof real, unknown>) => {
+    Object.assign(net, { connect });
+    Object.assign(dns.promises, { lookup });
+    Object.assign(globalThis, { setTimeout });
     syncBuiltinESMExports();
   };
-  set(({ host, port }: { readonly host: string; readonly port: number }) => {
-    const client = clientOf(host);
-    invariant(client !== undefined, `${host} is a name of the model's cluster`);
-    return new Link(world, client, port - FIRST_PORT);
+  set({
+    connect: ({ host, port }: { readonly host: string; readonly port: number }) => {
+      const client = clientOf(host);
+      invariant(client !== undefined, `${host} is a name of the model's cluster`);
+      return new Link(world, client, port - FIRST_PORT);
+    },
+    lookup: (host: string) => Promise.resolve([{ address: host }]),
+    // The dialer's timeouts run in real time. They would wake a dead process in a later sequence.
+    setTimeout: () => undefined,
   });
-  return () => set(connect);
+  return () => set(real);
 }
 
 /** One connection, with as much of a socket as the agent uses. A broker handles its requests one after another. */
@@ -77,10 +85,6 @@ class Link extends EventEmitter {
     });
   }
 
-  setNoDelay(): this {
-    return this;
-  }
-
   setKeepAlive(): this {
     return this;
   }
@@ -100,8 +104,7 @@ class Link extends EventEmitter {
 
   /** What is on its way arrives all the same. */
   destroy(error?: Error): void {
-    // The limit for connecting is a timer of real time. It would wake a dead process in a later sequence.
-    if (this.#isClosed || errorCode(error) === "ETIMEDOUT") return;
+    if (this.#isClosed) return;
     this.#isClosed = true;
     process.nextTick(() => {
       if (error !== undefined && this.listenerCount("error") > 0) this.emit("error", error);

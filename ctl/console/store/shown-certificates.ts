@@ -1,10 +1,9 @@
 import type { X509Certificate } from "node:crypto";
-import { once } from "node:events";
-import { isIP } from "node:net";
-import { connect } from "node:tls";
 import { chainOf, lifeOf } from "../../../base/certificate-chain.ts";
 import type { Clock } from "../../../base/clock.ts";
-import { withoutBrackets } from "../../../base/host-port.ts";
+import { dial } from "../../../base/net/dial.ts";
+import { serverOf } from "../../../base/net/http-request.ts";
+import { clientContext } from "../../../base/net/tls-client.ts";
 import type { CertificateFacts } from "./judge-store.ts";
 
 /** A member may log each handshake that brings no certificate. */
@@ -52,20 +51,16 @@ export class ShownCertificates {
 }
 
 async function chainAt(url: string, signal: AbortSignal): Promise<readonly X509Certificate[]> {
-  const { hostname, port } = new URL(url);
-  const host = withoutBrackets(hostname);
   // An expired certificate is the one to show. Nothing is sent on this connection.
-  const unchecked = { rejectUnauthorized: false, ...(isIP(host) === 0 && { servername: host }) };
-  const socket = connect({
-    host,
-    port: Number(port || 443),
+  const tls = {
+    secureContext: clientContext({}),
+    rejectUnauthorized: false,
     ALPNProtocols: ["h2", "http/1.1"],
-    ...unchecked,
-  });
+  };
+  const socket = await dial(serverOf(new URL(url)), { tls, signal });
   try {
-    await once(socket, "secureConnect", { signal });
     return chainOf(socket);
   } finally {
-    socket.on("error", () => undefined).destroy();
+    socket.destroy();
   }
 }

@@ -1,9 +1,8 @@
 import type { X509Certificate } from "node:crypto";
-import { once } from "node:events";
-import { isIP } from "node:net";
-import { connect } from "node:tls";
 import { chainOf, lifeOf } from "../../../base/certificate-chain.ts";
 import { type HostPort, hostPortText } from "../../../base/host-port.ts";
+import { dial } from "../../../base/net/dial.ts";
+import { clientContext } from "../../../base/net/tls-client.ts";
 import type { TlsFiles } from "../../../base/tls-files.ts";
 import type { Abortable } from "../../../base/until-aborted.ts";
 import type { Peer } from "../judge/connections.ts";
@@ -26,15 +25,15 @@ export async function serverCertificates(
   },
   { files, signal }: Abortable & { readonly files: TlsFiles },
 ): Promise<readonly CertificateFacts[]> {
-  const { where, address, serverName = "host" in address ? address.host : "" } = server;
-  const socket = connect({ ...address, ...files, ...(isIP(serverName) === 0 && { servername: serverName }) });
+  const { where, address, serverName } = server;
+  const tls = { secureContext: clientContext(files), ...(serverName !== undefined && { host: serverName }) };
+  const socket = await dial(address, { tls, signal });
   try {
-    await once(socket, "secureConnect", { signal });
     return chainOf(socket).map((certificate) =>
       certificateFacts(certificate, { where, shownBy: showing(address) }),
     );
   } finally {
-    socket.on("error", () => undefined).destroy();
+    socket.destroy();
   }
 }
 

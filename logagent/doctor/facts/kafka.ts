@@ -1,4 +1,5 @@
 /** Asks the brokers over the agent's own connections. No request here creates a topic, takes a producer id or writes. */
+
 import { systemClock } from "../../../base/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { type HostPort, hostPortText, splitHostPort } from "../../../base/host-port.ts";
@@ -17,6 +18,7 @@ import type { BrokerFacts, ClusterFacts } from "../judge/brokers.ts";
 import type { CertificateFacts } from "../judge/time.ts";
 import { TOPIC_SETTINGS, type TopicFacts, type TopicNeeds } from "../judge/topics.ts";
 import { serverCertificates } from "./certificates.ts";
+import { lookUpAhead } from "./lookups.ts";
 import { troubleOf } from "./obstacles.ts";
 
 /** The bits of AclOperation.WRITE and READ. */
@@ -33,12 +35,17 @@ interface Dialled extends Pick<BrokerFacts, "address" | "answer"> {
   readonly nodes?: ReadonlyMap<number, HostPort>;
 }
 
-/** `patient` makes the signal for one round of questions: the brokers of the config, then those that they advertise. */
-export async function askBrokers(config: AgentConfig, patient: () => Abortable): Promise<Cluster> {
+/** `patient` makes the signal for one round of questions: the brokers of the config, then those that they advertise. `lookups` limits DNS. */
+export async function askBrokers(
+  config: AgentConfig,
+  patient: () => Abortable,
+  lookups: Abortable,
+): Promise<Cluster> {
   const dialer = new Dialer(config.sink, systemClock);
   const dialAll = (addresses: readonly HostPort[], options = patient()) =>
     Promise.all(addresses.map((address) => dial(dialer, address, options)));
   const pin = await pinOf(config);
+  await lookUpAhead(config.sink.brokers, lookups);
   const configured = await dialAll(config.sink.brokers.map(splitHostPort));
   const ours = configured.find(
     ({ answer }) => "clusterId" in answer && answer.clusterId === (pin?.clusterId ?? answer.clusterId),
@@ -47,6 +54,7 @@ export async function askBrokers(config: AgentConfig, patient: () => Abortable):
   const others = [...nodeIds.keys()].filter(
     (text) => !configured.some(({ address }) => hostPortText(address) === text),
   );
+  await lookUpAhead(others, lookups);
   const advertised = await dialAll(others.map(splitHostPort));
   const brokers = [...configured, ...advertised].map(({ address, answer }, at) => ({
     address,

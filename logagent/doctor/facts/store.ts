@@ -1,6 +1,3 @@
-import { once } from "node:events";
-import { get as getHttp, type IncomingMessage } from "node:http";
-import { get as getHttps } from "node:https";
 import { systemClock as clock } from "../../../base/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { splitHostPort } from "../../../base/host-port.ts";
@@ -11,6 +8,7 @@ import { groupsFolder, seenKey } from "../../../conf/fleet/keys.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import { parseEndpoint } from "../../../store/client/endpoint.ts";
+import { dialEndpoint, httpGet } from "../../../store/client/http-get.ts";
 import type { FollowedHost } from "../../config/host-follower.ts";
 import type { Trouble } from "../judge/finding.ts";
 import type { EndpointFacts, EndpointState, KeyRight, LoginFacts } from "../judge/store.ts";
@@ -136,22 +134,13 @@ export async function askClock(
   store: StoreConfig,
   { signal }: Abortable,
 ): Promise<ClockFacts["skew"]> {
-  const { tls, socket } = parseEndpoint(endpoint);
-  const address = addressOf(endpoint);
-  const place = "path" in address ? { socketPath: address.path, host: socket?.serverName } : address;
   try {
-    const options = {
-      ...place,
-      ...(tls && (await tlsFilesOf(store))),
-      path: "/version",
-      agent: false,
-      signal,
-    };
+    const parsed = parseEndpoint(endpoint);
+    const socket = await dialEndpoint(parsed, { tls: () => tlsFilesOf(store), signal });
     const askedAtMs = clock.wallMs();
-    const request = (tls ? getHttps : getHttp)(options).on("error", () => undefined);
-    const [{ headers }] = (await once(request, "response")) as [IncomingMessage];
+    const { headers } = await httpGet(socket, parsed, { path: "/version", signal });
     const halfMs = (clock.wallMs() - askedAtMs) / 2;
-    request.destroy();
+    socket.destroy();
     const theirsMs = Date.parse(headers.date ?? "");
     if (Number.isNaN(theirsMs)) return `${endpoint} does not tell its time`;
     // The header has whole seconds.

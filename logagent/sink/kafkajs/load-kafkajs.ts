@@ -1,10 +1,15 @@
+import type { Socket } from "node:net";
 import type { Kafka, SASLOptions } from "kafkajs";
-import { readTlsFiles } from "../../../base/tls-files.ts";
+import { splitHostPort } from "../../../base/host-port.ts";
+import { LOOKUP_TIMEOUT_MS } from "../../../base/net/lookup.ts";
+import { readNamedTlsFiles } from "../../../base/tls-files.ts";
 import { compress, decompress } from "../../hot-path/compress.ts";
+import { CONNECT_TIMEOUT_MS, dialBroker } from "../kafka/connection/dial.ts";
 import { tlsFileError } from "../kafka/kafka-errors.ts";
 import { CLIENT_ID } from "../kafka/protocol/api.ts";
 import type { KafkaOptions } from "../kafka/topic-facts.ts";
 import { REQUEST_TIMEOUT_MS_DEFAULT } from "../kafka/topic-facts.ts";
+import { DialedSocket } from "./dialed-socket.ts";
 
 /** A login is renewed this long before its end. With the default of 10 s, a short one would be renewed more often than brokers allow. */
 const RENEW_BEFORE_MS = 300;
@@ -13,6 +18,8 @@ const RENEW_BEFORE_MS = 300;
 export async function loadKafkajs(options: KafkaOptions, token: () => Promise<string>): Promise<Kafka> {
   const { default: library } = await import("kafkajs");
   const { tls, sasl } = options;
+  // kafkajs would report an unusable file as a network error.
+  if (tls.enabled) await readNamedTlsFiles(tls, tlsFileError);
   // kafkajs knows zstd by number only.
   library.CompressionCodecs[library.CompressionTypes.ZSTD] = () => ({
     compress: (encoder: { readonly buffer: Buffer }) => compress(encoder.buffer, "zstd"),
@@ -20,13 +27,25 @@ export async function loadKafkajs(options: KafkaOptions, token: () => Promise<st
   });
   return new library.Kafka({
     reauthenticationThreshold: RENEW_BEFORE_MS,
-    brokers: [...options.brokers],
+    // kafkajs splits each at its first colon, which an IPv6 address has too.
+    brokers: options.brokers
+      .map(splitHostPort)
+      .map(({ host, port }) => `${encodeURIComponent(host)}:${port}`),
     clientId: CLIENT_ID,
     logLevel: library.logLevel.NOTHING,
     requestTimeout: options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS_DEFAULT,
     // Retries are ours: only then is it known what became of a batch before the next is sent.
     retry: { retries: 0, initialRetryTime: 100 },
-    ...(tls.enabled && { ssl: await readTlsFiles(tls, tlsFileError) }),
+    // The dial has its own limits, and they expire first.
+    connectionTimeout: LOOKUP_TIMEOUT_MS + 2 * CONNECT_TIMEOUT_MS,
+    socketFactory: ({ host, port, onConnect }) => {
+      const socket = new DialedSocket();
+      void socket.connect(
+        (abortable) => dialBroker({ host: decodeURIComponent(host), port }, tls, abortable),
+        onConnect,
+      );
+      return socket as unknown as Socket;
+    },
     ...(sasl.mechanism !== "none" && { sasl: saslConfig(sasl, token) }),
   });
 }

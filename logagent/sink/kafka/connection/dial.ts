@@ -1,11 +1,9 @@
-import { once } from "node:events";
-import { connect, isIP, type Socket } from "node:net";
-import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
-import { isDeepStrictEqual } from "node:util";
+import type { Socket } from "node:net";
 import type { Clock } from "../../../../base/clock.ts";
 import { CodedError } from "../../../../base/errors.ts";
 import type { HostPort } from "../../../../base/host-port.ts";
-import type { TlsFiles } from "../../../../base/tls-files.ts";
+import { dial } from "../../../../base/net/dial.ts";
+import { clientContext } from "../../../../base/net/tls-client.ts";
 import { readTlsFiles } from "../../../../base/tls-files.ts";
 import { isCutOff, tlsFileError } from "../kafka-errors.ts";
 import { METADATA } from "../protocol/metadata.ts";
@@ -16,7 +14,7 @@ import { KafkaConnection } from "./connection.ts";
 import type { Mechanism } from "./sasl.ts";
 import { logIn, mechanismOf } from "./sasl.ts";
 
-const CONNECT_TIMEOUT_MS = 5_000;
+export const CONNECT_TIMEOUT_MS = 5_000;
 /** Load balancers forget an idle connection after a few minutes, and tell nobody. */
 const KEEP_ALIVE_MS = 60_000;
 /** A connection is replaced when this share of its login's lifetime is over. */
@@ -28,7 +26,6 @@ export class Dialer {
   readonly #options: KafkaOptions;
   readonly #clock: Clock;
   readonly #mechanism: Mechanism | undefined;
-  #tls: { readonly files: TlsFiles; readonly context: SecureContext } | undefined;
 
   constructor(options: KafkaOptions, clock: Clock) {
     this.requestTimeoutMs = options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS_DEFAULT;
@@ -43,10 +40,12 @@ export class Dialer {
     { signal }: { readonly signal: AbortSignal },
   ): Promise<{ connection: KafkaConnection; clusterId: string }> {
     const clock = this.#clock;
-    const connection = new KafkaConnection(await this.#connect(address, signal), {
-      clock,
-      requestTimeoutMs: this.requestTimeoutMs,
-    });
+    const socket = await dialBroker(address, this.#options.tls, { signal });
+    const connection = new KafkaConnection(socket, { clock, requestTimeoutMs: this.requestTimeoutMs });
+    const onAbort = () => connection.close(signal.reason);
+    if (signal.aborted) onAbort();
+    signal.addEventListener("abort", onAbort);
+    socket.once("close", () => signal.removeEventListener("abort", onAbort));
     let ifClosed = this.#options.tls.enabled
       ? "it may want sink.tls.cert"
       : "it may be stopping, want TLS (sink.tls), or be older than Kafka 0.10";
@@ -64,48 +63,26 @@ export class Dialer {
       throw isCutOff(error) ? new CodedError("ECONNRESET", `it closed the connection: ${ifClosed}`) : error;
     }
   }
+}
 
-  /** Parsing the system's authorities holds up the event loop, so it is done only when a file has changed. */
-  #contextOf(files: TlsFiles): SecureContext {
-    if (this.#tls === undefined || !isDeepStrictEqual(this.#tls.files, files))
-      this.#tls = { files, context: createSecureContext(files) };
-    return this.#tls.context;
-  }
-
-  async #connect({ host, port }: HostPort, signal: AbortSignal): Promise<Socket> {
-    const { tls } = this.#options;
-    const files = tls.enabled ? await readTlsFiles(tls, tlsFileError) : undefined;
-    signal.throwIfAborted();
-    // TLS allows no address as a server name.
-    const socket: Socket =
-      files === undefined
-        ? connect({ host, port })
-        : connectTls({
-            host,
-            port,
-            secureContext: this.#contextOf(files),
-            ...(isIP(host) === 0 && { servername: host }),
-          });
-    const onAbort = () => socket.destroy(signal.reason);
-    signal.addEventListener("abort", onAbort);
-    socket.once("close", () => signal.removeEventListener("abort", onAbort));
-    const timer = setTimeout(
-      () =>
-        socket.destroy(new CodedError("ETIMEDOUT", `connecting timed out after ${CONNECT_TIMEOUT_MS} ms`)),
-      CONNECT_TIMEOUT_MS,
-    );
-    try {
-      await once(socket, files === undefined ? "connect" : "secureConnect");
-      return socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_MS);
-    } catch (error) {
-      throw tls.enabled && isCutOff(error)
-        ? new CodedError(
-            "ECONNRESET",
-            "it closed the connection: this port may speak no TLS (sink.tls.enabled)",
-          )
-        : error;
-    } finally {
-      clearTimeout(timer);
-    }
+/** Opens the TCP or TLS connection to a broker, for both Kafka sinks. */
+export async function dialBroker(
+  address: HostPort,
+  options: KafkaOptions["tls"],
+  { signal }: { readonly signal: AbortSignal },
+): Promise<Socket> {
+  const tls = options.enabled
+    ? { secureContext: clientContext(await readTlsFiles(options, tlsFileError)) }
+    : undefined;
+  try {
+    const socket = await dial(address, { tls, timeoutMs: CONNECT_TIMEOUT_MS, signal });
+    return socket.setKeepAlive(true, KEEP_ALIVE_MS);
+  } catch (error) {
+    throw options.enabled && isCutOff(error)
+      ? new CodedError(
+          "ECONNRESET",
+          "it closed the connection: this port may speak no TLS (sink.tls.enabled)",
+        )
+      : error;
   }
 }

@@ -1,10 +1,13 @@
 import { createReadStream } from "node:fs";
-import { request as httpRequest, type IncomingMessage } from "node:http";
-import { request as httpsRequest } from "node:https";
+import type { IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
 import { z } from "zod";
 import type { Clock } from "../../../../base/clock.ts";
 import { errorMessage } from "../../../../base/errors.ts";
 import { jsonOf } from "../../../../base/json-of.ts";
+import { dial } from "../../../../base/net/dial.ts";
+import { httpRequest, serverOf } from "../../../../base/net/http-request.ts";
+import { clientContext } from "../../../../base/net/tls-client.ts";
 import { readTlsFiles } from "../../../../base/tls-files.ts";
 import { DeliveryError } from "../../destination.ts";
 import { rootCause, tlsFileError } from "../kafka-errors.ts";
@@ -46,7 +49,7 @@ export class OauthTokens {
     if (tokenFile !== undefined) return await readTokenFile(tokenFile);
     const young = this.#lastWithin(0.5);
     if (young !== undefined) return young;
-    this.#fetching ??= this.#fetch(tokenUrl, options).finally(() => {
+    this.#fetching ??= this.#fetch(new URL(tokenUrl), options).finally(() => {
       this.#fetching = undefined;
     });
     try {
@@ -68,11 +71,19 @@ export class OauthTokens {
     return this.#clock.monotonicMs() - atMs < lifetimeMs * shareOfLifetime ? token : undefined;
   }
 
-  async #fetch(url: string, { signal }: Options): Promise<string> {
+  async #fetch(url: URL, { signal }: Options): Promise<string> {
     const atMs = this.#clock.monotonicMs();
+    const tls =
+      url.protocol === "https:"
+        ? { secureContext: clientContext(await readTlsFiles({}, tlsFileError)) }
+        : undefined;
+    const socket = await dial(serverOf(url), { tls, timeoutMs: FETCH_TIMEOUT_MS, signal });
     const timeout = AbortSignal.timeout(FETCH_TIMEOUT_MS);
     try {
-      const response = await askEndpoint(url, this.#options, { signal: AbortSignal.any([signal, timeout]) });
+      const response = await askEndpoint(url, this.#options, {
+        socket,
+        signal: AbortSignal.any([signal, timeout]),
+      });
       const body = jsonOf(await textOf(response));
       const grant = grantSchema.safeParse(body).data;
       if (grant === undefined)
@@ -103,25 +114,22 @@ export async function readTokenFile(path: string): Promise<string> {
 
 /** The client credentials grant, RFC 6749 §4.4. A redirect is not followed: it would take the secret elsewhere. */
 async function askEndpoint(
-  url: string,
+  url: URL,
   { sasl }: KafkaOptions,
-  { signal }: Options,
+  { socket, signal }: Options & { readonly socket: Socket },
 ): Promise<IncomingMessage> {
-  const isSecure = new URL(url).protocol === "https:";
   const form = new URLSearchParams({
     grant_type: "client_credentials",
     ...(sasl.scope !== undefined && { scope: sasl.scope }),
   });
   const options = {
-    ...(isSecure && (await readTlsFiles({}, tlsFileError))),
     method: "POST",
     auth: `${encodeURIComponent(sasl.username)}:${encodeURIComponent(sasl.password)}`,
     headers: { "content-type": "application/x-www-form-urlencoded", accept: "application/json" },
-    agent: false,
     signal,
   };
   return await new Promise((resolve, reject) => {
-    (isSecure ? httpsRequest : httpRequest)(url, options, resolve).on("error", reject).end(form.toString());
+    httpRequest(socket, url, options).on("response", resolve).on("error", reject).end(form.toString());
   });
 }
 

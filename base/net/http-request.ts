@@ -1,0 +1,33 @@
+// HTTP/1.1 requests over connections from `dial`. Node's agents and `fetch` would open their own.
+
+import { type ClientRequest, type OutgoingHttpHeaders, request } from "node:http";
+import type { Socket } from "node:net";
+import { urlToHttpOptions } from "node:url";
+import { type HostPort, withoutBrackets } from "../host-port.ts";
+
+export interface HttpRequestOptions {
+  readonly method?: string;
+  /** Replaces the URL's path, for a request to a proxy. */
+  readonly path?: string;
+  readonly headers?: OutgoingHttpHeaders;
+  /** `user:password`, for basic authentication. Absent: those of the URL. */
+  readonly auth?: string;
+  readonly signal?: AbortSignal;
+}
+
+/** The server of an `http:` or `https:` URL. */
+export function serverOf({ protocol, hostname, port }: URL): HostPort {
+  return { host: withoutBrackets(hostname), port: Number(port || (protocol === "https:" ? 443 : 80)) };
+}
+
+/** Starts the only request on a socket, which is closed with the request. The caller ends it, and listens for "response" and "error". */
+export function httpRequest(socket: Socket, url: URL, options: HttpRequestOptions): ClientRequest {
+  try {
+    const { path, auth } = urlToHttpOptions(url);
+    const headers = { host: url.host, ...options.headers };
+    return request({ path, auth, ...options, headers, createConnection: () => socket });
+  } catch (error) {
+    socket.destroy();
+    throw error;
+  }
+}

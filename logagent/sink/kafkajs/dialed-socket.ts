@@ -1,0 +1,40 @@
+import { EventEmitter } from "node:events";
+import type { Socket } from "node:net";
+import type { Abortable } from "../../../base/until-aborted.ts";
+import { CONNECT_TIMEOUT_MS } from "../kafka/connection/dial.ts";
+
+/** kafkajs needs a socket at once, but ours is known only after the dial. This has the part of `net.Socket` that kafkajs uses. */
+export class DialedSocket extends EventEmitter {
+  readonly #ended = new AbortController();
+  #socket: Socket | undefined;
+
+  /** Calls `onConnect`, or emits "error". */
+  async connect(dial: (options: Abortable) => Promise<Socket>, onConnect: () => void): Promise<void> {
+    try {
+      this.#socket = await dial(this.#ended);
+    } catch (error) {
+      if (!this.#ended.signal.aborted) this.emit("error", error);
+      return;
+    }
+    const socket = this.#socket;
+    if (this.#ended.signal.aborted) return void socket.destroy();
+    for (const event of ["data", "end", "error"]) socket.on(event, (value) => this.emit(event, value));
+    // kafkajs would wait as long for the first response as for a DNS lookup.
+    const onSilence = () => socket.destroy(new Error(`no response within ${CONNECT_TIMEOUT_MS} ms`));
+    socket.setTimeout(CONNECT_TIMEOUT_MS, onSilence).once("data", () => socket.setTimeout(0));
+    onConnect();
+  }
+
+  write(bytes: Buffer): void {
+    this.#socket?.write(bytes);
+  }
+
+  end(): void {
+    this.#ended.abort();
+    this.#socket?.end();
+  }
+
+  unref(): void {
+    this.#socket?.unref();
+  }
+}
