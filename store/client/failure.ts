@@ -1,4 +1,5 @@
 import type { ServiceError } from "@grpc/grpc-js";
+import { withoutTlsNoise } from "../../base/net/tls-errors.ts";
 import { GRPC_CODE, STORE_ERRORS, type StoreErrorCode } from "../proto/errors.ts";
 import type { ClientErrorCode } from "./types.ts";
 
@@ -136,7 +137,7 @@ function readableDetail(details: string): string {
   if (known !== undefined) return known[1];
   const lastError = /Last error: (?:Error: )?(.*?)\.? Resolution note:/s.exec(details)?.[1];
   // The library puts the time into some; a reason that is the same must read the same.
-  if (lastError !== undefined) return lastError.replace(/ \(\d{4}-\d\d-\d\dT[^)]*\)$/, "");
+  if (lastError !== undefined) return withoutTlsNoise(lastError.replace(/ \(\d{4}-\d\d-\d\dT[^)]*\)$/, ""));
   if (details.startsWith("Deadline exceeded")) return "no answer in time";
   return details;
 }

@@ -1,5 +1,6 @@
 import type { TLSSocket } from "node:tls";
 import { errorCode, errorMessage } from "../../base/errors.ts";
+import { isOwnCertificateRejected } from "../../base/net/tls-errors.ts";
 
 const PLAIN = "it speaks without TLS; its URL must begin with https://";
 const FOREIGN = "no trusted authority has signed its certificate";
@@ -14,12 +15,11 @@ const REASONS: Readonly<Record<string, string>> = {
     "it has shown no certificate, or has none from a trusted authority",
   ERR_SSL_UNSUPPORTED_PROTOCOL: "its version of TLS is outside --tls-min-version and --tls-max-version",
   ERR_SSL_NO_SHARED_CIPHER: "it has none of the cipher suites",
-  "ERR_SSL_SSL/TLS_ALERT_BAD_CERTIFICATE": DISTRUSTED,
-  ERR_SSL_TLSV1_ALERT_UNKNOWN_CA: DISTRUSTED,
   CERT_HAS_EXPIRED: "its certificate has expired",
   CERT_NOT_YET_VALID: "its certificate is not valid yet; compare the clocks",
   INVALID_PURPOSE:
     "its certificate is not meant for this; a member needs the usages serverAuth and clientAuth",
+  CERT_SIGNATURE_FAILURE: FOREIGN,
   DEPTH_ZERO_SELF_SIGNED_CERT: FOREIGN,
   SELF_SIGNED_CERT_IN_CHAIN: FOREIGN,
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: FOREIGN,
@@ -34,7 +34,7 @@ export function tlsFailureText(
   // Node ends a connection with a bad certificate as if it were reset, and leaves the code on the socket.
   const kind = String(socket.authorizationError ?? errorCode(error) ?? "other");
   if (kind === "ECONNRESET") return undefined;
-  const known = REASONS[kind];
+  const known = isOwnCertificateRejected(kind) ? DISTRUSTED : REASONS[kind];
   const fallback = error instanceof Error && "reason" in error ? String(error.reason) : errorMessage(error);
   return {
     kind,

@@ -20,13 +20,21 @@ export class Certificates {
     this.openssl(["req", "-x509", ...newKey(key), "-out", cert, "-days", "2", "-subj", "/CN=test authority"]);
   }
 
-  sign(name: string): KeyPair {
+  /** `extensions` is in the syntax of OpenSSL's config. `args` are more options for `openssl x509`. */
+  sign(
+    name: string,
+    {
+      issuer = this.ca,
+      extensions: text = "subjectAltName=IP:127.0.0.1,DNS:localhost",
+      args = [] as readonly string[],
+    } = {},
+  ): KeyPair {
     const pair = this.#paths(name);
     const request = path.join(this.#folder, `${name}.csr`);
     const extensions = path.join(this.#folder, `${name}.ext`);
-    writeFileSync(extensions, "subjectAltName=IP:127.0.0.1,DNS:localhost\n");
+    writeFileSync(extensions, `${text}\n`);
     this.openssl(["req", ...newKey(pair.key), "-out", request, "-subj", `/CN=${name}`]);
-    const authority = ["-CA", this.ca.cert, "-CAkey", this.ca.key, "-CAcreateserial"];
+    const authority = ["-CA", issuer.cert, "-CAkey", issuer.key, "-CAcreateserial"];
     this.openssl([
       "x509",
       "-req",
@@ -39,6 +47,7 @@ export class Certificates {
       "2",
       "-extfile",
       extensions,
+      ...args,
     ]);
     return pair;
   }

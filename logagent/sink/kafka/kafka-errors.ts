@@ -1,4 +1,5 @@
 import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { isTlsMisconfigured, withoutTlsNoise } from "../../../base/net/tls-errors.ts";
 import type { TlsFileProblem } from "../../../base/tls-files.ts";
 import { DeliveryError } from "../destination.ts";
 import { outcomeOf, SILENCES } from "./outcomes.ts";
@@ -43,31 +44,6 @@ export function isCutOff(error: unknown): boolean {
   return errorCode(error) === "ECONNRESET" || errorCode(error) === "EPIPE";
 }
 
-/**
- * What a certificate, ours or the broker's, is refused for, which a person must mend: codes of Node's TLS (X.509 certificate
- * error codes) and of OpenSSL for the alerts of the other side.
- */
-const CERTIFICATE_PROBLEMS: ReadonlySet<string> = new Set([
-  "CERT_HAS_EXPIRED",
-  "CERT_NOT_YET_VALID",
-  "CERT_REJECTED",
-  "CERT_REVOKED",
-  "CERT_UNTRUSTED",
-  "DEPTH_ZERO_SELF_SIGNED_CERT",
-  "ERR_SSL_SSLV3_ALERT_BAD_CERTIFICATE",
-  "ERR_SSL_SSLV3_ALERT_CERTIFICATE_EXPIRED",
-  "ERR_SSL_SSLV3_ALERT_CERTIFICATE_UNKNOWN",
-  "ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED",
-  "ERR_SSL_TLSV1_ALERT_UNKNOWN_CA",
-  "ERR_TLS_CERT_ALTNAME_INVALID",
-  "INVALID_CA",
-  "INVALID_PURPOSE",
-  "SELF_SIGNED_CERT_IN_CHAIN",
-  "UNABLE_TO_GET_ISSUER_CERT",
-  "UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
-  "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
-]);
-
 /** A broker could not be reached, or did not answer. */
 export function connectionError(
   what: string,
@@ -76,16 +52,16 @@ export function connectionError(
 ): DeliveryError {
   const root = rootCause(cause);
   const code = errorCode(root) ?? "NETWORK_EXCEPTION";
-  const isCertificate = CERTIFICATE_PROBLEMS.has(code);
-  const needsPerson = isCertificate || (root instanceof DeliveryError && root.remedy === "wait");
+  const isTls = isTlsMisconfigured(code);
+  const needsPerson = isTls || (root instanceof DeliveryError && root.remedy === "wait");
   return new DeliveryError(
     code,
-    `${what}: ${errorMessage(root).trim()}${isCertificate ? " (see sink.tls)" : ""}`,
+    `${what}: ${withoutTlsNoise(errorMessage(root)).trim()}${isTls ? " (see sink.tls)" : ""}`,
     {
       remedy: SILENCES[needsPerson ? "connection not acceptable" : "connection failed"],
       isTopicStale: true,
       mayBeWritten,
-      problemCode: isCertificate || /^ERR_(?:SSL|TLS)_/.test(code) ? "kafka-tls-failed" : undefined,
+      problemCode: isTls || /^ERR_(?:SSL|TLS)_/.test(code) ? "kafka-tls-failed" : undefined,
       cause,
     },
   );
