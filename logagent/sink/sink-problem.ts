@@ -44,6 +44,7 @@ const ERROR_CODES = {
   "transactional-id-not-authorized": ["TRANSACTIONAL_ID_AUTHORIZATION_FAILED"],
   "transaction-coordinator-unavailable": ["CONCURRENT_TRANSACTIONS", "COORDINATOR_NOT_AVAILABLE"],
   "transaction-failed": [
+    "EPOCH_EXHAUSTED",
     "INVALID_PRODUCER_EPOCH",
     "INVALID_PRODUCER_ID_MAPPING",
     "INVALID_TRANSACTION_TIMEOUT",

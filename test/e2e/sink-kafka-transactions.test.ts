@@ -91,6 +91,24 @@ suite("KafkaTransactionLog", () => {
     assert.deepEqual(await bed.positions(), { "a/file": "one" });
   });
 
+  test("takes a new producer id when EndTxn returns epoch 32767 (KAFKA-20090)", async (t) => {
+    await using bed = await TransactionBed.start(await brokers());
+    const producer = await bed.fence();
+    await bed.write(producer, ["aborted"]);
+    let isFirst = true;
+    intercept(t, async (api, _body, send) => {
+      const response = await send();
+      const { errorCode, next } = response as { errorCode?: number; next?: object };
+      if (api.name !== "EndTxn" || errorCode !== CODES.NONE || !isFirst) return response;
+      isFirst = false;
+      return { errorCode, next: { ...next, epoch: 32_767 } };
+    });
+    await assert.rejects(producer.abort(soon()), { code: "EPOCH_EXHAUSTED" });
+    assert.ok((await bed.write(producer, ["never sent"])).every((error) => error instanceof ProducerLost));
+    await bed.commit(await bed.fence(), ["one"]);
+    await bed.assertLines(["one"]);
+  });
+
   test("names the cure for a cluster that can't make its transaction log", async (t) => {
     await using bed = await TransactionBed.start(await brokers());
     intercept(t, async (api, _body, send) =>

@@ -14,7 +14,7 @@ export interface OldestKafka extends Pick<KafkaServer, "brokers" | "createTopic"
 const JVM = ["-Xmx256m", ...QUICK_JVM, "-Dzookeeper.jmx.log4j.disable=true"];
 
 /** Starts a broker of Kafka 2.1 and its ZooKeeper, and waits until it serves. */
-export async function startOldestKafka(): Promise<OldestKafka> {
+export async function startOldestKafka(more: Settings = {}): Promise<OldestKafka> {
   const jars = path.join(await ensureOldestKafka(), "*");
   const folder = temporaryFolder("oldest-kafka");
   await using stack = new AsyncDisposableStack();
@@ -49,6 +49,7 @@ export async function startOldestKafka(): Promise<OldestKafka> {
     "transaction.state.log.min.isr": "1",
     "transaction.state.log.num.partitions": "1",
     "log.cleaner.dedupe.buffer.size": "4194304",
+    ...more,
   });
   // The broker says "started" before it has heard of its controller.
   const hasController = async () =>

@@ -10,7 +10,7 @@ import { METADATA } from "../protocol/metadata.ts";
 import type { PartitionResult } from "../protocol/produce.ts";
 import { INIT_PRODUCER_ID } from "../protocol/session.ts";
 import type { TopicShape } from "../protocol/topic-admin.ts";
-import { CREATE_TOPICS, DESCRIBE_CONFIGS } from "../protocol/topic-admin.ts";
+import { CREATE_TOPICS, DESCRIBE_CONFIGS, TELLS_REPLICAS_FROM } from "../protocol/topic-admin.ts";
 import type { KafkaBatch } from "../records/kafka-batch.ts";
 import type { Question } from "./ask-any.ts";
 import { askAny } from "./ask-any.ts";
@@ -79,6 +79,11 @@ export class Cluster {
     return Math.min(...this.#nodes.values().map(({ requests }) => requests.recordsBytesMax));
   }
 
+  /** The live brokers, as of the last metadata. */
+  get brokerCount(): number {
+    return this.#advertised.length;
+  }
+
   /** Resolves with the leader's verdict. After a failure, other brokers are asked who leads. */
   async produce(target: SendTarget, batch: KafkaBatch, stamp: ProducerStamp): Promise<PartitionResult> {
     const leader = this.#leaders.of(target);
@@ -133,6 +138,16 @@ export class Cluster {
       });
       if (answer.errorCode !== CODES.NONE && answer.errorCode !== CODES.TOPIC_ALREADY_EXISTS)
         throw protocolError(answer.errorCode, what, answer);
+    }, this.#controller);
+  }
+
+  /** The replication factor that the brokers would choose for a new topic. Undefined: they don't tell. */
+  defaultReplicas(topic: string): Promise<number | undefined> {
+    return this.#ask(async (connection, broker) => {
+      requireApi(CREATE_TOPICS, connection, `Cannot create topic ${topic} on ${this.#name}: ${broker.name}`);
+      if (connection.versionOf(CREATE_TOPICS) < TELLS_REPLICAS_FROM) return undefined;
+      const request = { topic, partitions: 1, brokers: this.#advertised.length, validateOnly: true };
+      return (await connection.request(CREATE_TOPICS, request)).replicas;
     }, this.#controller);
   }
 

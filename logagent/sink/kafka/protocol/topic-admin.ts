@@ -5,6 +5,8 @@ const RESOURCE_TOPIC = 2;
 const CREATE_TIMEOUT_MS = 10_000;
 /** Before Kafka 2.4 a request can't ask for the brokers' defaults (KIP-464). */
 const WITHOUT_DEFAULTS = { partitions: 1, replicasMax: 3 };
+/** The first version of CreateTopics whose response has the replication factor. */
+export const TELLS_REPLICAS_FROM = 5;
 
 /** Answers with the values by topic and key. A topic that may not be read has none. */
 export const DESCRIBE_CONFIGS: Api<
@@ -25,7 +27,7 @@ export const DESCRIBE_CONFIGS: Api<
     if (version >= 3) writer.boolean(false); // documentation
   },
   read(reader, version) {
-    reader.int32(); // throttle time
+    reader.throttleTime();
     return new Map(
       reader.structs(() => {
         reader.int16(); // error code
@@ -40,32 +42,45 @@ export const DESCRIBE_CONFIGS: Api<
 /** What a new topic has in the place of the brokers' defaults. */
 export interface TopicShape {
   readonly partitions?: number;
+  readonly replicas?: number | undefined;
   readonly configs?: Readonly<Record<string, string>>;
 }
 
-/** Creates one topic. `brokers` is their number. */
+/** Creates one topic, or with `validateOnly` only checks that it could. `brokers` is their number. */
 export const CREATE_TOPICS: Api<
-  TopicShape & { readonly topic: string; readonly brokers: number },
-  { readonly errorCode: number; readonly errorMessage: string }
+  TopicShape & { readonly topic: string; readonly brokers: number; readonly validateOnly?: boolean },
+  {
+    readonly errorCode: number;
+    readonly errorMessage: string;
+    /** The topic's replication factor. Undefined before Kafka 2.4, and without the DescribeConfigs permission (KIP-525). */
+    readonly replicas?: number | undefined;
+  }
 > = {
   name: "CreateTopics",
   key: 19,
-  versions: { min: 2, max: 4 },
-  write(writer, { topic, brokers, partitions, configs = {} }, version) {
-    writer.int32(1).string(topic);
-    if (version >= 4) writer.int32(partitions ?? -1).int16(-1);
-    else
+  versions: { min: 2, max: 5 },
+  flexibleFrom: 5,
+  write(writer, { topic, brokers, partitions, replicas, configs = {}, validateOnly = false }, version) {
+    const hasDefaults = version >= 4;
+    writer.structs([topic], (name) =>
       writer
-        .int32(partitions ?? WITHOUT_DEFAULTS.partitions)
-        .int16(Math.min(brokers, WITHOUT_DEFAULTS.replicasMax));
-    writer.int32(0); // no assignments
-    writer.structs(Object.entries(configs), ([key, value]) => writer.string(key).string(value));
-    writer.int32(CREATE_TIMEOUT_MS).boolean(false); // not only a check
+        .string(name)
+        .int32(partitions ?? (hasDefaults ? -1 : WITHOUT_DEFAULTS.partitions))
+        .int16(replicas ?? (hasDefaults ? -1 : Math.min(brokers, WITHOUT_DEFAULTS.replicasMax)))
+        .structs([], () => undefined) // assignments
+        .structs(Object.entries(configs), ([key, value]) => writer.string(key).string(value)),
+    );
+    writer.int32(CREATE_TIMEOUT_MS).boolean(validateOnly);
   },
-  read(reader) {
-    reader.skip(8); // throttle time, count of topics
+  read(reader, version) {
+    reader.throttleTime();
+    reader.skip(version >= 5 ? 1 : 4); // count of topics
     reader.string(); // name
-    return { errorCode: reader.int16(), errorMessage: reader.string() };
+    const result = { errorCode: reader.int16(), errorMessage: reader.string() };
+    if (version < TELLS_REPLICAS_FROM) return result;
+    reader.int32(); // partitions
+    const replicas = reader.int16();
+    return { ...result, replicas: replicas > 0 ? replicas : undefined };
   },
 };
 

@@ -108,6 +108,8 @@ export class WireWriter {
 
 /** Reads the fields of a response. Each method throws CodedError "EKAFKAFRAME" if the response is cut short. */
 export class WireReader {
+  /** Set by {@link throttleTime}. */
+  throttleTimeMs = 0;
   readonly #bytes: Buffer;
   readonly #isFlexible: boolean;
   #at = 0;
@@ -123,6 +125,12 @@ export class WireReader {
 
   int32(): number {
     return this.#bytes.readInt32BE(this.skip(4));
+  }
+
+  /** Reads `throttle_time_ms`, and keeps it for the connection. */
+  throttleTime(): number {
+    this.throttleTimeMs = this.int32();
+    return this.throttleTimeMs;
   }
 
   int64(): bigint {

@@ -133,6 +133,13 @@ export class KafkaProducer implements Producer {
     this.#open = undefined;
     if (epochs.current !== before) this.#sequences.clear();
     else for (const [key, { sequence }] of open.lanes) this.#sequences.set(key, sequence);
+    if (epochs.isExhausted)
+      this.#lose(
+        new ProducerLost(
+          "EPOCH_EXHAUSTED",
+          "The producer's epochs are used up, so a new producer id is needed",
+        ),
+      );
     if (epochs.hasStrayEnd)
       this.#lose(
         new ProducerLost(

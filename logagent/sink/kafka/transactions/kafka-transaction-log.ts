@@ -80,6 +80,7 @@ export class KafkaTransactionLog extends KafkaDestination implements Transaction
       this.#fencedAt = { positions, end: await reader.offsetOf("end") };
     } catch (error) {
       await producer.retire({ signal });
+      if (errorCode(error) === "NOT_ENOUGH_REPLICAS") throw positions.replicaError ?? error;
       throw errorCode(error) === "TOPIC_AUTHORIZATION_FAILED" ? missingRights(options.positionsTopic) : error;
     }
     await producer.abort({ signal });

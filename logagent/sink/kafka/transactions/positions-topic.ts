@@ -4,14 +4,22 @@ import type { SendTarget } from "../../destination.ts";
 import { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import { ProducerLost } from "../../transaction-log.ts";
-import type { Cluster } from "../cluster/cluster.ts";
+import type { Cluster, TopicMetadata } from "../cluster/cluster.ts";
 import { DESCRIBE_CONFIGS } from "../protocol/topic-admin.ts";
 import { Patience } from "./patience.ts";
 
 const REQUIRED = { "cleanup.policy": "compact" };
 /** The newest segment is never compacted, and each start reads all of it. */
 const WANTED = { ...REQUIRED, "segment.bytes": String(16 * 1024 * 1024), "compression.type": "producer" };
-const KEYS = ["cleanup.policy", "compression.type", "max.message.bytes"];
+/** As for Kafka's own transaction log. `default.replication.factor` is 1 unless somebody has changed it. */
+const REPLICAS_WANTED = 3;
+/** Hosted clusters allow only some settings, and a small cluster has too few brokers. */
+const SHAPE_REFUSED: readonly (string | undefined)[] = [
+  "POLICY_VIOLATION",
+  "INVALID_CONFIG",
+  "INVALID_REPLICATION_FACTOR",
+];
+const KEYS = ["cleanup.policy", "compression.type", "max.message.bytes", "min.insync.replicas"];
 const UNREADABLE_COMPRESSIONS: readonly string[] = ["snappy", "lz4"];
 const BATCH_BYTES_MAX = 256 * 1024;
 /** The brokers hear of a new topic within this time. */
@@ -30,10 +38,17 @@ export interface PositionsTopicParts {
 export class PositionsTopic {
   readonly target: SendTarget;
   readonly recordsBytesMax: number;
+  /** Explains NOT_ENOUGH_REPLICAS, if the topic can never have enough. */
+  readonly replicaError: DeliveryError | undefined;
   readonly #cluster: Cluster;
   readonly #topicId: string | undefined;
 
-  private constructor({ cluster, topic }: PositionsTopicParts, batchBytesMax: number) {
+  private constructor(
+    { cluster, topic }: PositionsTopicParts,
+    batchBytesMax: number,
+    replicaError: DeliveryError | undefined,
+  ) {
+    this.replicaError = replicaError;
     this.target = { topic, partition: 0 };
     this.recordsBytesMax = Math.min(batchBytesMax - BATCH_HEADER_BYTES, cluster.recordsBytesMax);
     this.#cluster = cluster;
@@ -43,18 +58,23 @@ export class PositionsTopic {
   /** Creates the topic if it is missing. Rejects with DeliveryError, whose message has the cure. */
   static async open(parts: PositionsTopicParts, signal: AbortSignal): Promise<PositionsTopic> {
     const { cluster, topic, deps } = parts;
+    let metadata: TopicMetadata;
     try {
-      await cluster.metadata(topic);
+      metadata = await cluster.metadata(topic);
     } catch (error) {
       if (errorCode(error) === "TOPIC_AUTHORIZATION_FAILED") throw missingRights(topic);
       if (errorCode(error) !== "UNKNOWN_TOPIC_OR_PARTITION") throw error;
       await create(parts);
-      await new Patience(deps, NEW_TOPIC_MS).insist(() => cluster.metadata(topic), signal);
+      metadata = await new Patience(deps, NEW_TOPIC_MS).insist(() => cluster.metadata(topic), signal);
     }
     const settings = await settingsOf(parts);
     refuseUnfit(parts, settings);
     const batchBytesMax = Number(settings.get("max.message.bytes")) || BATCH_BYTES_MAX;
-    return new PositionsTopic(parts, Math.min(batchBytesMax, BATCH_BYTES_MAX));
+    return new PositionsTopic(
+      parts,
+      Math.min(batchBytesMax, BATCH_BYTES_MAX),
+      tooFewReplicas(parts, metadata, settings),
+    );
   }
 
   /** False: another topic has its name now. */
@@ -84,17 +104,17 @@ export function missingRights(topic: string): DeliveryError {
 async function create(parts: PositionsTopicParts): Promise<void> {
   const { cluster, topic, deps } = parts;
   try {
-    await cluster.createTopic(topic, { partitions: 1, configs: WANTED }).catch((error: unknown) => {
-      // Hosted clusters let only some settings be chosen.
-      if (errorCode(error) !== "POLICY_VIOLATION" && errorCode(error) !== "INVALID_CONFIG") throw error;
-      return cluster.createTopic(topic, { partitions: 1, configs: REQUIRED });
-    });
+    await createBestAllowed(parts);
   } catch (cause) {
     if (!(cause instanceof DeliveryError) || cause.remedy !== "wait") throw cause;
     const why =
       cause.code === "TOPIC_AUTHORIZATION_FAILED" ? "This agent lacks the right Create" : errorMessage(cause);
     const configs = Object.entries(WANTED).map(([key, value]) => `--config=${key}=${value}`);
-    const cure = command("topics", parts, `--create --partitions=1 ${configs.join(" ")}`);
+    const cure = command(
+      "topics",
+      parts,
+      `--create --partitions=1 --replication-factor=${Math.min(REPLICAS_WANTED, cluster.brokerCount)} ${configs.join(" ")}`,
+    );
     throw new DeliveryError(
       cause.code,
       `The positions topic ${topic} does not exist. ${why}. Create it: ${cure}`,
@@ -106,6 +126,28 @@ async function create(parts: PositionsTopicParts): Promise<void> {
     );
   }
   deps.logger.info({ topic }, "The positions topic was created");
+}
+
+/**
+ * Tries 3 replicas, then 2, then the brokers' default. The count of live brokers is no guide: Kafka also places replicas on a broker
+ * that is restarting.
+ */
+async function createBestAllowed({ cluster, topic }: PositionsTopicParts): Promise<void> {
+  const byDefault = (await cluster.defaultReplicas(topic)) ?? 1;
+  const factors = [...[REPLICAS_WANTED, 2].filter((replicas) => replicas > byDefault), undefined];
+  let refusal: unknown;
+  for (const replicas of factors) {
+    for (const configs of [WANTED, REQUIRED]) {
+      try {
+        return await cluster.createTopic(topic, { partitions: 1, replicas, configs });
+      } catch (error) {
+        if (!SHAPE_REFUSED.includes(errorCode(error))) throw error;
+        refusal = error;
+        if (errorCode(error) === "INVALID_REPLICATION_FACTOR") break;
+      }
+    }
+  }
+  throw refusal;
 }
 
 /** The leader is asked, because another broker may not have heard of a new topic. */
@@ -135,6 +177,22 @@ function refuseUnfit(parts: PositionsTopicParts, settings: ReadonlyMap<string, s
     throw refusal(
       `its compression.type is ${compression}, which the agent can't read. Change it: ${change("compression.type=producer")}`,
     );
+}
+
+/** Since Kafka 3.7, brokers cap min.insync.replicas at the replication factor (KAFKA-15583). Older ones refuse every write. */
+function tooFewReplicas(
+  parts: PositionsTopicParts,
+  { replicas }: TopicMetadata,
+  settings: ReadonlyMap<string, string>,
+): DeliveryError | undefined {
+  const required = Number(settings.get("min.insync.replicas") ?? 1);
+  if (replicas >= required) return undefined;
+  const fix = command("configs", parts, `--alter --add-config=min.insync.replicas=${replicas}`);
+  return new DeliveryError(
+    "EPOSITIONSTOPIC",
+    `Cannot write to the positions topic ${parts.topic}: its replication factor is ${replicas}, but min.insync.replicas is ${required}. Add replicas with kafka-reassign-partitions.sh, or run: ${fix}`,
+    { remedy: "wait" },
+  );
 }
 
 /** The brackets of an IPv6 address are a pattern for a shell. */

@@ -9,6 +9,8 @@ import { Patience } from "./patience.ts";
 
 /** So long a silent coordinator is asked again. Then the producer is lost, and the positions tell the outcome. */
 const END_PATIENCE_MS = 15_000;
+/** The coordinator keeps this epoch for fencing. Nothing can fence or time out a transaction that uses it. */
+const EPOCH_RESERVED = 0x7fff;
 
 type Ending = Transactor & { readonly isCommit: boolean };
 
@@ -36,6 +38,14 @@ export class ProducerEpoch {
   /** It is another object for each epoch. */
   get current(): Transactor {
     return this.#current;
+  }
+
+  /**
+   * The epoch must not be used. Brokers with KAFKA-20090 return the reserved one for the abort of a transaction that has timed out at
+   * epoch 32766. InitProducerId then assigns a new producer id.
+   */
+  get isExhausted(): boolean {
+    return this.#current.epoch === EPOCH_RESERVED;
   }
 
   async commit(signal: AbortSignal): Promise<void> {
