@@ -6,7 +6,8 @@ import { ownPath } from "./own-path.ts";
 import { readWord } from "./spelled-value.ts";
 import { syslogSection } from "./syslog-section.ts";
 import { transactionsSection } from "./transactions-section.ts";
-import { variablesField } from "./variables-field.ts";
+import { BUILT_IN_VARIABLES, variablesField } from "./variables-field.ts";
+import { asWritten, fillIn, variablesIn } from "./variables-in-text.ts";
 
 /** `host:port`; an IPv6 address stands in brackets. */
 const HOST_PORT = /^(\[[0-9a-fA-F:.]+\]|[^\s:/[\]]+):(\d{1,5})$/;
@@ -112,6 +113,11 @@ const saslSchema = z
     },
   );
 
+/** Quotas on the brokers may depend on it, so it must not change. */
+const CLIENT_ID_DEFAULT = "logagent";
+/** With the agent's own variables filled in. Kafka's protocol takes 32,767 bytes, which leaves room for the built-in ones. */
+const CLIENT_ID_LENGTH_MAX = 1024;
+
 /** Where the lines go. */
 const sinkSchema = z
   .strictObject({
@@ -125,6 +131,13 @@ const sinkSchema = z
       .max(256)
       .default(["127.0.0.1:9092"])
       .describe("Kafka brokers to start from; the others are learned from them."),
+    clientId: z
+      .string()
+      .regex(/^\P{Cc}{1,255}$/u, "1 to 255 characters, without control characters")
+      .default(CLIENT_ID_DEFAULT)
+      .describe(
+        `Kafka's client.id. Agents with the same id share its quota; logagent-\${ip} gives each its own. It may use \${ip}, \${hostname} and the agent's variables.`,
+      ),
     clusterId: z
       .string()
       .overwrite((text) => readWord(text, ["auto", "any"]))
@@ -177,114 +190,134 @@ export const OPEN_FILES_DEFAULT_MAX = 16_384;
 export const DESCRIPTORS_SPARED = 256;
 
 /** The agent's own config file. The one place of its defaults and docs. */
-export const agentConfigSchema = z.strictObject({
-  ip: z
-    .string()
-    .overwrite((text) => readWord(text, ["auto"]))
-    .regex(/^[A-Za-z0-9][A-Za-z0-9._:-]{0,252}$/, "auto, an address, or a name of a-z A-Z 0-9 . _ : -")
-    .default("auto")
-    .describe("The identity: auto (the address that routes to the store), an address, or any name."),
-  machineName: z
-    .string()
-    .regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,252}$/, "a name of a-z A-Z 0-9 . _ -")
-    .optional()
-    .describe(
-      "The host of JSON records, and the variable hostname; absent: what the command hostname prints.",
-    ),
-  groups: z
-    .array(groupNameField)
-    .max(GROUPS_MAX)
-    .default([])
-    .describe(
-      "Groups whose lists it runs too, the first one first. The store may name more; `all` comes last.",
-    ),
-  store: storeSchema.prefault({}),
-  sink: sinkSchema.prefault({}),
-  dataDir: ownPath
-    .default("/var/lib/logagent")
-    .describe("Folder of the checkpoints and the last good config; one agent only."),
-  allow: z
-    .array(ownPath)
-    .min(1)
-    .max(256)
-    .default(["/var/log/**"])
-    .describe("Patterns of the files that may be opened; nothing outside them ever is."),
-  variables: variablesField
-    .default({})
-    .describe(
-      `Names and texts for the collect config, where \${name} stands for the text, as \${hostname} and \${ip} do. As a variable: name=text,name=text.`,
-    ),
-  networkMounts: z
-    .boolean()
-    .default(false)
-    .describe(
-      "Read files on NFS, SMB and the like. Off: one server that does not answer would hold up all files of the agent.",
-    ),
-  openFilesMax: z
-    .int()
-    .min(1)
-    .max(1_000_000)
-    .optional()
-    .describe(
-      `Files held open at one time; others are looked at by name, and take turns when they grow. Absent: what the process may open less ${DESCRIPTORS_SPARED}, at most ${OPEN_FILES_DEFAULT_MAX}.`,
-    ),
-  syslog: syslogSection.prefault({}),
-  liveTail: liveTailSection.prefault({}),
-  http: z
-    .string()
-    .overwrite((text) => (/^\s*(?:off|no|false)\s*$/i.test(text) ? "off" : text))
-    .refine((value) => value === "off" || isHostPort(value), "host:port, or off")
-    .default("127.0.0.1:2381")
-    .describe("Where /healthz /readyz /metrics /tasks are served; off: nowhere."),
-  logLevel: z
-    .enum(LOG_LEVELS)
-    .default("info")
-    .describe(`One of ${LOG_LEVELS.join(", ")}; the log goes to stderr.`),
-  memory: z
-    .strictObject({
-      max: z
-        .int()
-        .min(1024 * 1024)
-        .optional()
-        .describe(
-          "Resident memory of the agent in bytes, kept by reading less; absent: 85 % of its cgroup's limit, if that has one.",
-        ),
-      maxInFlightBytes: z
-        .int()
-        .min(4 * 1024 * 1024)
-        .max(4 * 1024 * 1024 * 1024)
-        .default(MAX_IN_FLIGHT_BYTES_DEFAULT)
-        .describe(
-          "Memory for lines that are read and not yet acknowledged, of all files; reading waits above it.",
-        ),
-    })
-    .prefault({}),
-  deletedFiles: z
-    .strictObject({
-      maxHeldBytes: z
-        .int()
-        .min(1024 * 1024)
-        .optional()
-        .describe(
-          "Disk that deleted files may take up until they are acknowledged; beyond it the oldest are let go, as lost. Absent: no limit.",
-        ),
-    })
-    .prefault({}),
-  shutdown: z
-    .strictObject({
-      drainMs: z
-        .int()
-        .min(0)
-        .max(600_000)
-        .default(10_000)
-        .describe(
-          "How long a stop waits for acknowledgements of what was read; the rest is sent again later.",
-        ),
-    })
-    .prefault({}),
-});
+export const agentConfigSchema = z
+  .strictObject({
+    ip: z
+      .string()
+      .overwrite((text) => readWord(text, ["auto"]))
+      .regex(/^[A-Za-z0-9][A-Za-z0-9._:-]{0,252}$/, "auto, an address, or a name of a-z A-Z 0-9 . _ : -")
+      .default("auto")
+      .describe("The identity: auto (the address that routes to the store), an address, or any name."),
+    machineName: z
+      .string()
+      .regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,252}$/, "a name of a-z A-Z 0-9 . _ -")
+      .optional()
+      .describe(
+        "The host of JSON records, and the variable hostname; absent: what the command hostname prints.",
+      ),
+    groups: z
+      .array(groupNameField)
+      .max(GROUPS_MAX)
+      .default([])
+      .describe(
+        "Groups whose lists it runs too, the first one first. The store may name more; `all` comes last.",
+      ),
+    store: storeSchema.prefault({}),
+    sink: sinkSchema.prefault({}),
+    dataDir: ownPath
+      .default("/var/lib/logagent")
+      .describe("Folder of the checkpoints and the last good config; one agent only."),
+    allow: z
+      .array(ownPath)
+      .min(1)
+      .max(256)
+      .default(["/var/log/**"])
+      .describe("Patterns of the files that may be opened; nothing outside them ever is."),
+    variables: variablesField
+      .default({})
+      .describe(
+        `Names and texts for the collect config, where \${name} stands for the text, as \${hostname} and \${ip} do. As a variable: name=text,name=text.`,
+      ),
+    networkMounts: z
+      .boolean()
+      .default(false)
+      .describe(
+        "Read files on NFS, SMB and the like. Off: one server that does not answer would hold up all files of the agent.",
+      ),
+    openFilesMax: z
+      .int()
+      .min(1)
+      .max(1_000_000)
+      .optional()
+      .describe(
+        `Files held open at one time; others are looked at by name, and take turns when they grow. Absent: what the process may open less ${DESCRIPTORS_SPARED}, at most ${OPEN_FILES_DEFAULT_MAX}.`,
+      ),
+    syslog: syslogSection.prefault({}),
+    liveTail: liveTailSection.prefault({}),
+    http: z
+      .string()
+      .overwrite((text) => (/^\s*(?:off|no|false)\s*$/i.test(text) ? "off" : text))
+      .refine((value) => value === "off" || isHostPort(value), "host:port, or off")
+      .default("127.0.0.1:2381")
+      .describe("Where /healthz /readyz /metrics /tasks are served; off: nowhere."),
+    logLevel: z
+      .enum(LOG_LEVELS)
+      .default("info")
+      .describe(`One of ${LOG_LEVELS.join(", ")}; the log goes to stderr.`),
+    memory: z
+      .strictObject({
+        max: z
+          .int()
+          .min(1024 * 1024)
+          .optional()
+          .describe(
+            "Resident memory of the agent in bytes, kept by reading less; absent: 85 % of its cgroup's limit, if that has one.",
+          ),
+        maxInFlightBytes: z
+          .int()
+          .min(4 * 1024 * 1024)
+          .max(4 * 1024 * 1024 * 1024)
+          .default(MAX_IN_FLIGHT_BYTES_DEFAULT)
+          .describe(
+            "Memory for lines that are read and not yet acknowledged, of all files; reading waits above it.",
+          ),
+      })
+      .prefault({}),
+    deletedFiles: z
+      .strictObject({
+        maxHeldBytes: z
+          .int()
+          .min(1024 * 1024)
+          .optional()
+          .describe(
+            "Disk that deleted files may take up until they are acknowledged; beyond it the oldest are let go, as lost. Absent: no limit.",
+          ),
+      })
+      .prefault({}),
+    shutdown: z
+      .strictObject({
+        drainMs: z
+          .int()
+          .min(0)
+          .max(600_000)
+          .default(10_000)
+          .describe(
+            "How long a stop waits for acknowledgements of what was read; the rest is sent again later.",
+          ),
+      })
+      .prefault({}),
+  })
+  .superRefine(checkClientId);
 
 export type AgentConfig = z.output<typeof agentConfigSchema>;
+
+function checkClientId(
+  config: {
+    readonly sink: { readonly clientId: string };
+    readonly variables: Readonly<Record<string, string>>;
+  },
+  context: z.RefinementCtx,
+): void {
+  const { clientId } = config.sink;
+  const own = new Map(Object.entries(config.variables).map(([name, value]) => [name.toLowerCase(), value]));
+  const known = [...BUILT_IN_VARIABLES, ...own.keys()];
+  const refuse = (message: string) =>
+    context.addIssue({ code: "custom", path: ["sink", "clientId"], message });
+  if (variablesIn(clientId).some((name) => !known.includes(name.toLowerCase())))
+    refuse(`only variables that this agent has: ${asWritten(known)}`);
+  else if (fillIn(clientId, own).length > CLIENT_ID_LENGTH_MAX)
+    refuse(`at most ${CLIENT_ID_LENGTH_MAX} characters with its variables filled in`);
+}
 
 function isHostPort(value: string): boolean {
   const match = HOST_PORT.exec(value);

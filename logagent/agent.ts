@@ -9,7 +9,7 @@ import { packageVersion } from "../base/version.ts";
 import type { VersionedFile } from "../base/versioned-file.ts";
 import type { AgentConfig } from "../conf/agent-config.ts";
 import { CheckpointStore } from "./checkpoint/checkpoint-store.ts";
-import { listRules } from "./config/entry-checks.ts";
+import { listRules, variablesOf } from "./config/entry-checks.ts";
 import { lastGoodFile } from "./config/last-good.ts";
 import { DataFolder } from "./data-folder.ts";
 import type { ExactlyOnceOnDemand } from "./exactly-once-on-demand.ts";
@@ -39,6 +39,7 @@ import { HttpKeeper } from "./status/http-keeper.ts";
 import { type AgentMetrics, createMetrics } from "./status/metrics.ts";
 import { Silence } from "./status/silence.ts";
 import { statusLine } from "./status/status-line.ts";
+import { Throttling } from "./status/throttling.ts";
 import { openStoreClient } from "./store-client.ts";
 import type { Supervisor } from "./task/supervisor.ts";
 
@@ -87,11 +88,17 @@ export async function runAgent(
     }),
   );
   const sinkGone = new AbortController();
-  const sink = resources.use(
-    openAgentSink(config, log, {
-      onError: (event) => metrics.countSinkError(event),
-      onGone: (error) => sinkGone.abort(error),
-      onOpenFile: (topic) => own.noteTopics([topic]),
+  const throttling = new Throttling(clock);
+  const sink: BatchedSink = resources.use(
+    openAgentSink(config, {
+      logger: log,
+      variables: () => variablesOf(config, member.session?.ip),
+      observer: {
+        onThrottle: (throttleTimeMs) => throttling.record(throttleTimeMs),
+        onError: (event) => metrics.countSinkError(event),
+        onGone: (error) => sinkGone.abort(error),
+        onOpenFile: (topic) => own.noteTopics([topic]),
+      },
     }),
   );
   const chunks = new ChunkPool(Math.min(CHUNK_POOL_BYTES, config.memory.maxInFlightBytes));
@@ -126,7 +133,7 @@ export async function runAgent(
   ];
   const sinkErrors = (): number => metrics.sinkErrors;
   const view = viewOf(config, { ...shared, member, supervisor, sink, memory, conditions, sinkErrors });
-  const metrics: AgentMetrics = createMetrics(view, supervisor);
+  const metrics: AgentMetrics = createMetrics(view, supervisor, throttling);
   const http =
     config.http === "off"
       ? undefined

@@ -1,5 +1,4 @@
 import { systemClock as clock } from "../base/clock.ts";
-import type { Logger } from "../base/log.ts";
 import { nodeDisk as disk } from "../base/node-disk.ts";
 import { systemRandom as random } from "../base/random.ts";
 import type { AgentConfig } from "../conf/agent-config.ts";
@@ -7,12 +6,15 @@ import { ExactlyOnceOnDemand, type OnDemandDeps } from "./exactly-once-on-demand
 import { dataPath } from "./own/data-files.ts";
 import type { BatchedSink } from "./sink/batched-sink.ts";
 import { openSink } from "./sink/open-sink.ts";
-import type { SinkObserver, SinkOptions } from "./sink/options.ts";
+import type { SinkDeps, SinkOptions } from "./sink/options.ts";
 import type { Sink } from "./sink/port.ts";
 
 /** The sink of the entries that ship at least once. Throws as {@link openSink} does. */
-export function openAgentSink(config: AgentConfig, logger: Logger, observer: SinkObserver): BatchedSink {
-  return openSink(sinkOptionsOf(config), { clock, random, logger, observer });
+export function openAgentSink(
+  config: AgentConfig,
+  deps: Pick<SinkDeps, "logger" | "observer" | "variables">,
+): BatchedSink {
+  return openSink(sinkOptionsOf(config), { ...deps, clock, random });
 }
 
 /** The transactional sink shares the memory and the dead letters of `host`. */

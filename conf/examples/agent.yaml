@@ -37,6 +37,8 @@ sink:
   type: kafka
   # Kafka brokers to start from; the others are learned from them. [LOGAGENT_SINK_BROKERS]
   brokers: [127.0.0.1:9092]
+  # Kafka's client.id. Agents with the same id share its quota; logagent-${ip} gives each its own. It may use ${ip}, ${hostname} and the agent's variables. [LOGAGENT_SINK_CLIENT_ID]
+  clientId: logagent
   # The only cluster that gets lines (type kafka): auto (the first one that answers), an id, or any (the one at sink.brokers). [LOGAGENT_SINK_CLUSTER_ID]
   clusterId: auto
   # Of the record batches: gzip (every client reads it), zstd (faster; some clients need a package for it) or none. [LOGAGENT_SINK_COMPRESSION]

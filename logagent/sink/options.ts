@@ -3,6 +3,7 @@ import type { CodedError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import type { AgentConfig } from "../../conf/agent-config.ts";
+import type { Variables } from "../../conf/variables-in-text.ts";
 import type { DeadLetters } from "./dead-letters.ts";
 
 type SinkConfig = AgentConfig["sink"];
@@ -26,6 +27,8 @@ export interface SinkDeps {
   readonly random: Random;
   readonly logger: Logger;
   readonly observer?: SinkObserver | undefined;
+  /** For `sink.clientId`. A function, because `ip: auto` is found after the sink is opened, and can change. */
+  readonly variables?: (() => Variables) | undefined;
 }
 
 /** What the queues of a sink are given besides. */
@@ -41,6 +44,8 @@ export interface SinkObserver {
   onGone?(error: CodedError): void;
   /** The file sink is about to open the file of a topic. */
   readonly onOpenFile?: (topic: string) => void;
+  /** A broker has throttled the agent for this many milliseconds, because a quota is exceeded. */
+  onThrottle?(throttleTimeMs: number): void;
   /** A request with `batches` record batches, about `bytes` long, is being written to a broker. */
   onRequest?(event: { readonly bytes: number; readonly batches: number }): void;
 }

@@ -11,7 +11,11 @@ export interface SinkErrors {
 }
 
 /** The metrics of the process and of the agent as a whole. They look at the agent when they are asked for. */
-export function createRegistry(view: AgentView, sinkErrors: () => Iterable<SinkErrors>): Registry {
+export function createRegistry(
+  view: AgentView,
+  sinkErrors: () => Iterable<SinkErrors>,
+  throttling: { readonly totalMs: number },
+): Registry {
   const registry = new Registry();
   addProcessMetrics(registry);
   addGauge(registry, {
@@ -65,6 +69,15 @@ export function createRegistry(view: AgentView, sinkErrors: () => Iterable<SinkE
     collect() {
       this.reset();
       for (const { labels, count } of sinkErrors()) this.inc(labels, count);
+    },
+  });
+  new Counter({
+    name: "logagent_sink_throttled_seconds_total",
+    help: "Time during which at least one Kafka broker throttled the agent because of a quota",
+    registers: [registry],
+    collect() {
+      this.reset();
+      this.inc(throttling.totalMs / 1000);
     },
   });
   return registry;

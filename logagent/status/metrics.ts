@@ -18,14 +18,18 @@ export interface AgentMetrics {
 }
 
 /** The first request loads prom-client. An agent that nobody scrapes never pays for it. */
-export function createMetrics(view: AgentView, supervisor = { endedCounts: NO_COUNTS }): AgentMetrics {
+export function createMetrics(
+  view: AgentView,
+  supervisor = { endedCounts: NO_COUNTS },
+  throttling = { totalMs: 0 },
+): AgentMetrics {
   const sinkErrors = new Map<string, SinkErrors>();
   let registry: Registry | undefined;
   return {
     contentType: "text/plain; version=0.0.4; charset=utf-8",
     text: async () => {
       const { createRegistry } = await import("./metrics-registry.ts");
-      registry ??= createRegistry(view, () => sinkErrors.values());
+      registry ??= createRegistry(view, () => sinkErrors.values(), throttling);
       const ofRegistry = await registry.metrics();
       // Both at one moment: a task that ended between them would count twice, or not at all.
       const [tasks, ended] = [view.tasks(), supervisor.endedCounts];

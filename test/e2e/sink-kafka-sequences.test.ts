@@ -5,7 +5,6 @@ import { systemClock } from "../../base/clock.ts";
 import { seededRandom } from "../../base/random.ts";
 import { DeliveryError, type ProducerStamp } from "../../logagent/sink/destination.ts";
 import { KafkaDestination } from "../../logagent/sink/kafka/kafka-destination.ts";
-import { CLIENT_ID } from "../../logagent/sink/kafka/protocol/api.ts";
 import { openSink } from "../../logagent/sink/open-sink.ts";
 import type { SinkDeps, SinkOptions } from "../../logagent/sink/options.ts";
 import type { Sink } from "../../logagent/sink/port.ts";
@@ -242,7 +241,7 @@ describe("Kafka sink, numbered batches at a real broker", () => {
     const connection = new Connection("logagent-tests");
     const [host = "", port = ""] = kafka.brokers[0]?.split(":") ?? [];
     await connection.connect(host, Number(port));
-    const entities = [{ entityType: "client-id", entityName: CLIENT_ID } as const];
+    const entities = [{ entityType: "client-id", entityName: "logagent" } as const];
     await alterClientQuotasV1.api.async(connection, [{ entities, ops: [op] }], false);
     await connection.close();
   }

@@ -3,9 +3,11 @@
 import { systemClock } from "../../../base/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { type HostPort, hostPortText, splitHostPort } from "../../../base/host-port.ts";
+import { withoutTlsNoise } from "../../../base/net/tls-errors.ts";
 import { readTlsFiles } from "../../../base/tls-files.ts";
 import { type Abortable, untilAborted } from "../../../base/until-aborted.ts";
 import type { AgentConfig } from "../../../conf/agent-config.ts";
+import { variablesOf } from "../../config/entry-checks.ts";
 import { dataPath } from "../../own/data-files.ts";
 import { pinFile, pinnedId } from "../../sink/kafka/cluster/cluster-pin.ts";
 import type { KafkaConnection } from "../../sink/kafka/connection/connection.ts";
@@ -41,7 +43,7 @@ export async function askBrokers(
   patient: () => Abortable,
   lookups: Abortable,
 ): Promise<Cluster> {
-  const dialer = new Dialer(config.sink, systemClock);
+  const dialer = new Dialer(config.sink, { clock: systemClock, variables: () => variablesOf(config) });
   const dialAll = (addresses: readonly HostPort[], options = patient()) =>
     Promise.all(addresses.map((address) => dial(dialer, address, options)));
   const pin = await pinOf(config);
@@ -125,7 +127,10 @@ async function dial(dialer: Dialer, address: HostPort, options: Abortable): Prom
   } catch (error) {
     giveUp.abort(error);
     const cause = rootCause(error);
-    return { address, answer: { trouble: { ...troubleOf(cause), message: errorMessage(cause).trim() } } };
+    return {
+      address,
+      answer: { trouble: { ...troubleOf(cause), message: withoutTlsNoise(errorMessage(cause)).trim() } },
+    };
   }
 }
 

@@ -56,7 +56,7 @@ export class KafkaDestination implements Destination {
     };
     const parts = {
       deps,
-      dialer: new Dialer(options, deps.clock),
+      dialer: new Dialer(options, deps),
       pin: new ClusterPin(options, { logger: deps.logger, onReplaced }),
     };
     this.#cluster = new Cluster(options.brokers, parts);

@@ -1,11 +1,13 @@
+import { fillIn } from "../../../conf/variables-in-text.ts";
 import { DeliveryError } from "../destination.ts";
-import type { SinkOptions } from "../options.ts";
+import type { SinkDeps, SinkOptions } from "../options.ts";
 import type { TopicWarning } from "../port.ts";
 
 /** The part of the sink's options that concerns Kafka. */
 export type KafkaOptions = Pick<
   SinkOptions,
   | "brokers"
+  | "clientId"
   | "clusterId"
   | "clusterFile"
   | "compression"
@@ -21,6 +23,11 @@ export const BATCH_BYTES_MAX = 1024 * 1024;
 
 /** A broker that does not answer for so long is disconnected, unless the options say otherwise. */
 export const REQUEST_TIMEOUT_MS_DEFAULT = 30_000;
+
+/** The client id for a new connection. */
+export function clientIdOf({ clientId }: KafkaOptions, { variables }: Pick<SinkDeps, "variables">): string {
+  return fillIn(clientId, variables?.() ?? new Map());
+}
 
 /** Nothing creates the topic, and nobody has. */
 export function missingTopic(topic: string, brokers: readonly string[]): DeliveryError {

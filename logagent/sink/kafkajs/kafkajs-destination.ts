@@ -43,7 +43,13 @@ export class KafkajsDestination implements Destination {
     this.#deps = deps;
     this.#timestamps = new Timestamps(deps);
     const tokens = new OauthTokens(options, deps.clock);
-    this.#newClient = () => loadKafkajs(options, () => tokens.get(this.#closing));
+    let clients = 0;
+    this.#newClient = () => {
+      // Without retries, a client asks only the first broker of its list. So each client starts at another one.
+      const first = clients++ % options.brokers.length;
+      const brokers = [...options.brokers.slice(first), ...options.brokers.slice(0, first)];
+      return loadKafkajs({ ...options, brokers }, () => tokens.get(this.#closing), deps);
+    };
   }
 
   async describe(topic: string): Promise<TopicInfo> {

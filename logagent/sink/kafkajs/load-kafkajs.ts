@@ -6,16 +6,20 @@ import { readNamedTlsFiles } from "../../../base/tls-files.ts";
 import { compress, decompress } from "../../hot-path/compress.ts";
 import { CONNECT_TIMEOUT_MS, dialBroker } from "../kafka/connection/dial.ts";
 import { tlsFileError } from "../kafka/kafka-errors.ts";
-import { CLIENT_ID } from "../kafka/protocol/api.ts";
 import type { KafkaOptions } from "../kafka/topic-facts.ts";
-import { REQUEST_TIMEOUT_MS_DEFAULT } from "../kafka/topic-facts.ts";
+import { clientIdOf, REQUEST_TIMEOUT_MS_DEFAULT } from "../kafka/topic-facts.ts";
+import type { SinkDeps } from "../options.ts";
 import { DialedSocket } from "./dialed-socket.ts";
 
 /** A login is renewed this long before its end. With the default of 10 s, a short one would be renewed more often than brokers allow. */
 const RENEW_BEFORE_MS = 300;
 
 /** Loads the library, and makes a client that connects to nothing yet. `token` gives a bearer token. */
-export async function loadKafkajs(options: KafkaOptions, token: () => Promise<string>): Promise<Kafka> {
+export async function loadKafkajs(
+  options: KafkaOptions,
+  token: () => Promise<string>,
+  deps: SinkDeps,
+): Promise<Kafka> {
   const { default: library } = await import("kafkajs");
   const { tls, sasl } = options;
   // kafkajs would report an unusable file as a network error.
@@ -31,8 +35,16 @@ export async function loadKafkajs(options: KafkaOptions, token: () => Promise<st
     brokers: options.brokers
       .map(splitHostPort)
       .map(({ host, port }) => `${encodeURIComponent(host)}:${port}`),
-    clientId: CLIENT_ID,
-    logLevel: library.logLevel.NOTHING,
+    clientId: clientIdOf(options, deps),
+    // kafkajs honors throttle times, but shows them only in the decoded responses of its debug log. Nothing is printed.
+    logLevel: library.logLevel.DEBUG,
+    logCreator:
+      () =>
+      ({ log }) => {
+        const throttleTimeMs: unknown = log.data?.clientSideThrottleTime;
+        if (typeof throttleTimeMs === "number" && throttleTimeMs > 0)
+          deps.observer?.onThrottle?.(throttleTimeMs);
+      },
     requestTimeout: options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS_DEFAULT,
     // Retries are ours: only then is it known what became of a batch before the next is sent.
     retry: { retries: 0, initialRetryTime: 100 },

@@ -151,7 +151,6 @@ export class ProduceRequests {
         this.#throttledUntilMs,
         this.#deps.clock.monotonicMs() + response.throttleTimeMs,
       );
-      connection.throttledUntilMs = this.#throttledUntilMs;
       for (const { address, resolve, reject } of request.batches) {
         const result = response.resultOf(address);
         if (result === undefined)

@@ -23,14 +23,15 @@ interface Options {
   readonly clock: Clock;
   /** A request without an answer for this long ends the connection. */
   readonly requestTimeoutMs: number;
+  /** In UTF-8. */
+  readonly clientId: Buffer;
+  readonly onThrottle: (throttleTimeMs: number) => void;
 }
 
 /** Requests and their answers on one socket. An idle connection has no timer. Times are monotonic milliseconds. */
 export class KafkaConnection {
   /** The connection is to be replaced then, because its login runs out. */
   renewAtMs = Number.POSITIVE_INFINITY;
-  /** A broker that has asked for quiet is quiet itself for that long (KIP-219). */
-  throttledUntilMs = 0;
   readonly openedAtMs: number;
   readonly #socket: Socket;
   readonly #options: Options;
@@ -39,6 +40,8 @@ export class KafkaConnection {
   readonly #ended = new AbortController();
   #versions: ReadonlyMap<number, VersionRange> = new Map([[API_VERSIONS.key, API_VERSIONS.versions]]);
   #lastId = 0;
+  /** A broker that throttles responds at once, and then reads nothing from the connection until this time (KIP-219). */
+  #mutedUntilMs = 0;
   #isWatching = false;
 
   constructor(socket: Socket, options: Options) {
@@ -77,13 +80,18 @@ export class KafkaConnection {
     this.#ended.signal.throwIfAborted();
     const version = this.versionOf(api);
     const id = (this.#lastId % ID_MAX) + 1;
-    const parts = encodeRequest(api, request, { version, id });
+    const parts = encodeRequest(api, request, { version, id, clientId: this.#options.clientId });
     const pending = { ...Promise.withResolvers<Buffer>(), sentAtMs: this.#options.clock.monotonicMs() };
     this.#lastId = id;
     this.#pending.set(id, pending);
     writeRequest(this.#socket, parts);
     if (!this.#isWatching) void this.#watch();
-    return decodeResponse(api, await pending.promise, version);
+    const { response, throttleTimeMs } = decodeResponse(api, await pending.promise, version);
+    if (throttleTimeMs > 0) {
+      this.#mutedUntilMs = Math.max(this.#mutedUntilMs, this.#options.clock.monotonicMs() + throttleTimeMs);
+      this.#options.onThrottle(throttleTimeMs);
+    }
+    return response;
   }
 
   /** Closes it when all requests so far have their answers. */
@@ -122,7 +130,7 @@ export class KafkaConnection {
       await sleepUnlessAborted(clock, Math.min(WATCH_MS, requestTimeoutMs / 4), this.#ended);
       const [oldest] = this.#pending.values();
       const silentMs =
-        oldest === undefined ? 0 : clock.monotonicMs() - Math.max(oldest.sentAtMs, this.throttledUntilMs);
+        oldest === undefined ? 0 : clock.monotonicMs() - Math.max(oldest.sentAtMs, this.#mutedUntilMs);
       if (silentMs < requestTimeoutMs) continue;
       this.close(
         new CodedError(

@@ -1,15 +1,15 @@
 import type { Socket } from "node:net";
-import type { Clock } from "../../../../base/clock.ts";
 import { CodedError } from "../../../../base/errors.ts";
 import type { HostPort } from "../../../../base/host-port.ts";
 import { dial } from "../../../../base/net/dial.ts";
 import { clientContext } from "../../../../base/net/tls-client.ts";
 import { readTlsFiles } from "../../../../base/tls-files.ts";
+import type { SinkDeps } from "../../options.ts";
 import { isCutOff, tlsFileError } from "../kafka-errors.ts";
 import { METADATA } from "../protocol/metadata.ts";
 import { PRODUCE } from "../protocol/produce.ts";
 import type { KafkaOptions } from "../topic-facts.ts";
-import { REQUEST_TIMEOUT_MS_DEFAULT } from "../topic-facts.ts";
+import { clientIdOf, REQUEST_TIMEOUT_MS_DEFAULT } from "../topic-facts.ts";
 import { KafkaConnection } from "./connection.ts";
 import type { Mechanism } from "./sasl.ts";
 import { logIn, mechanismOf } from "./sasl.ts";
@@ -20,18 +20,20 @@ const KEEP_ALIVE_MS = 60_000;
 /** A connection is replaced when this share of its login's lifetime is over. */
 const SESSION_SHARE = 0.8;
 
+type DialerDeps = Pick<SinkDeps, "clock" | "observer" | "variables">;
+
 /** Makes connections that are ready for requests. TLS files and tokens are read again each time, so renewed ones are used. */
 export class Dialer {
   readonly requestTimeoutMs: number;
   readonly #options: KafkaOptions;
-  readonly #clock: Clock;
+  readonly #deps: DialerDeps;
   readonly #mechanism: Mechanism | undefined;
 
-  constructor(options: KafkaOptions, clock: Clock) {
+  constructor(options: KafkaOptions, deps: DialerDeps) {
     this.requestTimeoutMs = options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS_DEFAULT;
     this.#options = options;
-    this.#clock = clock;
-    this.#mechanism = mechanismOf(options, clock);
+    this.#deps = deps;
+    this.#mechanism = mechanismOf(options, deps.clock);
   }
 
   /** Connects, agrees on versions, logs in, and asks which cluster this is. The signal ends the connection, also later. */
@@ -39,9 +41,14 @@ export class Dialer {
     address: HostPort,
     { signal }: { readonly signal: AbortSignal },
   ): Promise<{ connection: KafkaConnection; clusterId: string }> {
-    const clock = this.#clock;
+    const { clock, observer } = this.#deps;
     const socket = await dialBroker(address, this.#options.tls, { signal });
-    const connection = new KafkaConnection(socket, { clock, requestTimeoutMs: this.requestTimeoutMs });
+    const connection = new KafkaConnection(socket, {
+      clock,
+      requestTimeoutMs: this.requestTimeoutMs,
+      clientId: Buffer.from(clientIdOf(this.#options, this.#deps)),
+      onThrottle: (ms) => observer?.onThrottle?.(ms),
+    });
     const onAbort = () => connection.close(signal.reason);
     if (signal.aborted) onAbort();
     signal.addEventListener("abort", onAbort);

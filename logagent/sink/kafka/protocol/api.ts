@@ -1,7 +1,5 @@
 import { bytesOf, WireReader, WireWriter } from "./wire.ts";
 
-export const CLIENT_ID = "logagent";
-
 export interface VersionRange {
   readonly min: number;
   readonly max: number;
@@ -31,18 +29,11 @@ export function commonVersion(ours: VersionRange, theirs: VersionRange | undefin
 export function encodeRequest<Request>(
   api: Api<Request, unknown>,
   request: Request,
-  { version, id }: { readonly version: number; readonly id: number },
+  { version, id, clientId }: { readonly version: number; readonly id: number; readonly clientId: Buffer },
 ): readonly Buffer[] {
   const writer = new WireWriter(layoutOf(api, version));
   // The client id has the old kind of length in all versions.
-  writer
-    .int32(0)
-    .int16(api.key)
-    .int16(version)
-    .int32(id)
-    .int16(CLIENT_ID.length)
-    .raw(Buffer.from(CLIENT_ID))
-    .tags();
+  writer.int32(0).int16(api.key).int16(version).int32(id).int16(clientId.length).raw(clientId).tags();
   api.write(writer, request, version);
   const parts = writer.tags().finish();
   parts[0]?.writeInt32BE(bytesOf(parts) - 4);
@@ -50,10 +41,15 @@ export function encodeRequest<Request>(
 }
 
 /** `body` is all behind the correlation id. Throws CodedError "EKAFKAFRAME". */
-export function decodeResponse<Response>(api: Api<never, Response>, body: Buffer, version: number): Response {
+export function decodeResponse<Response>(
+  api: Api<never, Response>,
+  body: Buffer,
+  version: number,
+): { readonly response: Response; readonly throttleTimeMs: number } {
   const reader = new WireReader(body, layoutOf(api, version));
   if (api.hasPlainHeader !== true) reader.tags();
-  return api.read(reader, version);
+  const response = api.read(reader, version);
+  return { response, throttleTimeMs: reader.throttleTimeMs };
 }
 
 function layoutOf({ flexibleFrom }: Api<never, unknown>, version: number): { isFlexible: boolean } {

@@ -22,7 +22,8 @@ export const LIST_OFFSETS: Api<
     writer.int64(EDGES[edge]);
   },
   read(reader) {
-    reader.skip(8); // throttle time, count of topics
+    reader.throttleTime();
+    reader.skip(4); // count of topics
     reader.string(); // name
     reader.skip(8); // count of partitions, index
     const errorCode = reader.int16();
@@ -64,7 +65,7 @@ export const FETCH: Api<
     if (version >= 7) writer.int32(0); // no topics to forget
   },
   read(reader, version) {
-    reader.int32(); // throttle time
+    reader.throttleTime();
     const requestCode = version >= 7 ? reader.int16() : 0;
     if (version >= 7) reader.int32(); // session
     // A broker that throttles answers without topics.

@@ -41,7 +41,7 @@ export const METADATA: Api<readonly string[], MetadataResponse> = {
   flexibleFrom: 9,
   write: requestWriter({ asksRights: false }),
   read(reader, version) {
-    reader.int32(); // throttle time
+    reader.throttleTime();
     const nodes = new Map(
       reader.structs(() => {
         const node = [reader.int32(), { host: reader.string(), port: reader.int32() }] as const;

@@ -63,7 +63,7 @@ export const PRODUCE: Api<ProduceRequest, ProduceResponse> = {
     });
     return {
       resultOf: (address) => results.get(`${topicKey(address, version)}/${address.partition}`),
-      throttleTimeMs: reader.int32(),
+      throttleTimeMs: reader.throttleTime(),
     };
   },
 };

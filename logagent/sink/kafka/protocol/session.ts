@@ -68,7 +68,7 @@ export const INIT_PRODUCER_ID: Api<
     if (version >= 3) writer.int64(-1n).int16(-1); // no earlier id and epoch
   },
   read(reader) {
-    reader.int32(); // throttle time
+    reader.throttleTime();
     return { errorCode: reader.int16(), producerId: reader.int64(), epoch: reader.int16() };
   },
 };

@@ -27,7 +27,7 @@ export const FEATURES: Api<undefined, ReadonlyMap<string, number>> = {
   read(reader) {
     if (reader.int16() !== 0) return new Map();
     reader.structs(() => reader.skip(6)); // versions of the requests
-    reader.int32(); // throttle time
+    reader.throttleTime();
     const finalized = reader.taggedFields().get(FINALIZED_FEATURES_TAG);
     return new Map(
       finalized?.structs(() => {
@@ -47,7 +47,7 @@ export const FIND_COORDINATOR: Api<string, Coded & HostPort> = {
   flexibleFrom: 3,
   write: (writer, id) => writer.string(id).int8(KEY_OF_TRANSACTION),
   read(reader) {
-    reader.int32(); // throttle time
+    reader.throttleTime();
     const errorCode = reader.int16();
     reader.string(); // error message
     reader.int32(); // node id
@@ -83,7 +83,7 @@ export const ADD_PARTITIONS: Api<
     );
   },
   read(reader) {
-    reader.int32(); // throttle time
+    reader.throttleTime();
     return reader
       .structs(() => {
         const topic = reader.string();
@@ -105,7 +105,7 @@ export const END_TRANSACTION: Api<
   write: (writer, { id, producerId, epoch, isCommit }) =>
     writer.string(id).int64(producerId).int16(epoch).boolean(isCommit),
   read(reader, version) {
-    reader.int32(); // throttle time
+    reader.throttleTime();
     const errorCode = reader.int16();
     if (version < NEW_EPOCH_FROM) return { errorCode };
     return { errorCode, next: { producerId: reader.int64(), epoch: reader.int16() } };

@@ -94,6 +94,8 @@ export class FakeCluster implements AsyncDisposable {
   readonly initProducerNodes = new Set<number>();
   /** The one password that PLAIN logins are taken with; undefined: no login is asked for. */
   password: string | undefined;
+  /** Of all requests. */
+  readonly clientIds = new Set<string>();
   /** Batches that arrived, in order. */
   readonly calls: ProduceCall[] = [];
   /** Arrival of each Produce request, and what was on its way then, itself included. */
@@ -202,6 +204,7 @@ export class FakeCluster implements AsyncDisposable {
     const key = frame.readInt16BE(0);
     const id = frame.subarray(4, 8);
     const body = frame.subarray(10 + Math.max(0, frame.readInt16BE(8)));
+    this.clientIds.add(frame.toString("utf8", 10, frame.length - body.length));
     const answer = await this.#dispatch(key, body, { node, socket });
     if (answer === undefined || socket.destroyed) return;
     const payload = Buffer.concat([id, answer.buffer]);
