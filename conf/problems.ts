@@ -178,6 +178,14 @@ const AGENT = {
     advice: "see logctl explain for it; logctl rollout undo rolls a change back",
     consoleAdvice: "look at its last change in the history, under Change, and undo it there",
   },
+  "kafka-throttled": {
+    severity: "warning",
+    summary:
+      "Kafka [throttles the agent](kafka.md#quotas) because a quota is exceeded. Lines are delayed, not lost. This clears 30 s after the throttling ends.",
+    message: ({ clientId }: { clientId: string }) =>
+      `Kafka throttles client id ${clientId}: a quota is exceeded`,
+    advice: `raise the quota, or set sink.clientId to logagent-\${ip} in its config, because agents with the same client id share one quota`,
+  },
   "folder-lock-weak": {
     severity: "warning",
     summary: "The lock on the data folder would not keep a second container out.",

@@ -8,6 +8,8 @@ import type { Notifier } from "../base/systemd/notifier.ts";
 import { packageVersion } from "../base/version.ts";
 import type { VersionedFile } from "../base/versioned-file.ts";
 import type { AgentConfig } from "../conf/agent-config.ts";
+import { problem } from "../conf/problems.ts";
+import type { Variables } from "../conf/variables-in-text.ts";
 import { CheckpointStore } from "./checkpoint/checkpoint-store.ts";
 import { listRules, variablesOf } from "./config/entry-checks.ts";
 import { lastGoodFile } from "./config/last-good.ts";
@@ -28,6 +30,7 @@ import type { AnswerDeps } from "./questions/answer-of.ts";
 import type { AnswerOf } from "./questions/answerer.ts";
 import { Taps } from "./questions/taps.ts";
 import type { BatchedSink } from "./sink/batched-sink.ts";
+import { clientIdOf } from "./sink/kafka/topic-facts.ts";
 import { MountTable } from "./source/disk/mount-table.ts";
 import { CHUNK_POOL_BYTES, ChunkPool } from "./source/shared/chunk-pool.ts";
 import { FileClaims } from "./source/shared/file-claims.ts";
@@ -88,11 +91,12 @@ export async function runAgent(
     }),
   );
   const sinkGone = new AbortController();
+  const variables = (): Variables => variablesOf(config, member.session?.ip);
   const throttling = new Throttling(clock);
   const sink: BatchedSink = resources.use(
     openAgentSink(config, {
       logger: log,
-      variables: () => variablesOf(config, member.session?.ip),
+      variables,
       observer: {
         onThrottle: (throttleTimeMs) => throttling.record(throttleTimeMs),
         onError: (event) => metrics.countSinkError(event),
@@ -125,6 +129,9 @@ export async function runAgent(
   const silence = new Silence();
   const conditions = (): readonly Condition[] => [
     ...[member, folder, http, exactlyOnce].flatMap((part) => part?.conditions ?? []),
+    ...(throttling.isActive
+      ? [problem("kafka-throttled", { clientId: clientIdOf(config.sink, { variables }) })]
+      : []),
     ...silence.look({
       linesAcked: supervisor.linesAcked,
       digest: view.config().applied?.digest,
