@@ -22,6 +22,8 @@ export interface TlsClientOptions
   readonly secureContext: SecureContext;
   /** The name or IP address that the server's certificate must have. Absent: the host that is dialed. */
   readonly host?: string;
+  /** Sends no SNI. The certificate is still checked against the host. */
+  readonly omitsServerName?: boolean;
 }
 
 /** Parsing the system's CA certificates blocks the event loop, so recent contexts are reused. */
@@ -43,7 +45,8 @@ export async function startTls(
   options: TlsClientOptions & { readonly host: string },
   { signal }: Abortable,
 ): Promise<TLSSocket> {
-  const socket = connect({ ...options, socket: plain, servername: serverNameOf(options.host) });
+  const servername = options.omitsServerName ? undefined : serverNameOf(options.host);
+  const socket = connect({ ...options, socket: plain, servername });
   socket.on("error", () => socket.destroy());
   try {
     await once(socket, "secureConnect", { signal });

@@ -10,6 +10,7 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createServer as createTlsServer } from "node:tls";
 import { splitHostPort } from "../../base/host-port.ts";
+import { dialBroker } from "../../logagent/sink/kafka/connection/dial.ts";
 import { openSink } from "../../logagent/sink/open-sink.ts";
 import type { SinkOptions } from "../../logagent/sink/options.ts";
 import { StoreClient } from "../../store/client/client.ts";
@@ -170,7 +171,10 @@ inNamespace(import.meta.filename, () => {
     await using store = await startStore(folder);
     const certificates = new Certificates(temporaryFolder("dns-tls"));
     const issuer = certificates.sign("issuing", { extensions: "basicConstraints=critical,CA:TRUE" });
-    const pair = certificates.sign("server", { issuer, extensions: "subjectAltName=DNS:dot.test,IP:::1" });
+    const pair = certificates.sign("server", {
+      issuer,
+      extensions: "subjectAltName=DNS:dot.test,DNS:kafka_1,IP:::1",
+    });
     const names: unknown[] = [];
     const server = createTlsServer(
       { cert: readFileSync(pair.cert), key: readFileSync(pair.key), ALPNProtocols: ["h2"] },
@@ -187,7 +191,15 @@ inNamespace(import.meta.filename, () => {
       });
       await client.get("a", soon());
     }
-    assert.deepEqual(names, ["dot.test", false]);
+    const broker = (host: string) =>
+      dialBroker(
+        { host, port: (server.address() as AddressInfo).port },
+        { enabled: true, ca: issuer.cert },
+        soon(),
+      );
+    for (const host of ["dot.test.", "kafka_1"]) await broker(host);
+    await eventually(() => assert.deepEqual(names, ["dot.test", false, "dot.test", false]));
+    await assert.rejects(broker("kafka_2"), { code: "ERR_TLS_CERT_ALTNAME_INVALID" });
   });
 });
 

@@ -78,8 +78,10 @@ export async function dialBroker(
   options: KafkaOptions["tls"],
   { signal }: { readonly signal: AbortSignal },
 ): Promise<Socket> {
+  // Java brokers abort the handshake if SNI has an underscore, as the names of Docker Compose services often do.
+  const omitsServerName = address.host.includes("_");
   const tls = options.enabled
-    ? { secureContext: clientContext(await readTlsFiles(options, tlsFileError)) }
+    ? { secureContext: clientContext(await readTlsFiles(options, tlsFileError)), omitsServerName }
     : undefined;
   try {
     const socket = await dial(address, { tls, timeoutMs: CONNECT_TIMEOUT_MS, signal });
