@@ -5,10 +5,17 @@
 export class CodedError<Code extends string = string> extends Error {
   override readonly name: string = "CodedError";
   readonly code: Code;
+  /** The config option or environment variable that is most likely wrong, where `code` does not tell. */
+  declare readonly option?: string;
 
-  constructor(code: Code, message: string, options?: { readonly cause?: unknown }) {
+  constructor(
+    code: Code,
+    message: string,
+    options?: { readonly cause?: unknown; readonly option?: string | undefined },
+  ) {
     super(message, options);
     this.code = code;
+    if (options?.option !== undefined) this.option = options.option;
   }
 }
 

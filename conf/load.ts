@@ -59,6 +59,7 @@ export function parseAgentConfig(
     badFile(
       file.path,
       issues.map((issue) => `${placeOf(issue, yaml, overrides)}: ${issue.sentence}`),
+      issues.map((issue) => variableOf(issue, overrides)).find((variable) => variable !== undefined),
     );
   const misplaced = misplacedCredentials(input);
   if (misplaced.length > 0) throw badFields(misplaced);
@@ -147,13 +148,16 @@ function withValueAt(object: unknown, path: readonly string[], value: unknown): 
 }
 
 function placeOf(issue: FieldIssue, yaml: YamlText, overrides: readonly Override[]): string {
-  const byVariable = overrides.find((override) =>
-    override.path.every((name, depth) => issue.path[depth] === name),
-  );
-  if (byVariable !== undefined) return `variable ${byVariable.variable}`;
-  return yaml.placeOf(issue.path) ?? "the file";
+  const variable = variableOf(issue, overrides);
+  return variable === undefined ? (yaml.placeOf(issue.path) ?? "the file") : `variable ${variable}`;
 }
 
-function badFile(path: string, problems: readonly string[]): CodedError<"EBADCONFIG"> {
-  return new CodedError("EBADCONFIG", `Cannot use config file ${path}: ${problems.join("; ")}`);
+function variableOf(issue: FieldIssue, overrides: readonly Override[]): string | undefined {
+  return overrides.find(({ path }) => path.every((name, depth) => issue.path[depth] === name))?.variable;
+}
+
+function badFile(path: string, problems: readonly string[], variable?: string): CodedError<"EBADCONFIG"> {
+  return new CodedError("EBADCONFIG", `Cannot use config file ${path}: ${problems.join("; ")}`, {
+    option: variable,
+  });
 }

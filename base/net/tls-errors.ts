@@ -49,6 +49,11 @@ export function isTlsMisconfigured(code: string): boolean {
   );
 }
 
+/** The server's certificate has not passed our verification. */
+export function isVerifyError(code: string): boolean {
+  return VERIFY_CODES.has(code);
+}
+
 export function isOwnCertificateRejected(code: string): boolean {
   return CERTIFICATE_ALERTS.includes(alertOf(code));
 }

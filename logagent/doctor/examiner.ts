@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { json, text } from "node:stream/consumers";
 import { isDeepStrictEqual } from "node:util";
-import { errorMessage } from "../../base/errors.ts";
+import { errorCode, errorMessage } from "../../base/errors.ts";
 import { type Abortable, untilAborted } from "../../base/until-aborted.ts";
 import { type Examination, wholeLimitMs } from "./examination.ts";
 import { CAPABILITIES } from "./facts/accounts.ts";
@@ -47,7 +47,7 @@ export async function runExaminer(
     );
     return withUntold(results, said.trim().split("\n").at(-1) || `it ended with ${killedBy ?? code}`);
   } catch (error) {
-    return withUntold(results, errorMessage(error));
+    return withUntold(results, errorMessage(error), errorCode(error) === "ETIMEDOUT");
   } finally {
     // A process that hangs on a disk may outlive even this.
     child.kill("SIGKILL");
@@ -111,11 +111,11 @@ function ownCommandLine(): readonly string[] {
   ];
 }
 
-function withUntold(results: readonly Result[], why: string): readonly Result[] {
+function withUntold(results: readonly Result[], why: string, isTimeout = false): readonly Result[] {
   const untold = EXAMINED.filter((check) => !results.some((result) => result.check === check));
   if (untold.length === 0) return results;
   const advice = "A disk or a mount may hang. On a slow machine, give a longer --timeout.";
-  const ended = failed(`the checks were not finished: ${why}`, why.startsWith("no answer") ? { advice } : {});
+  const ended = failed(`the checks were not finished: ${why}`, isTimeout ? { advice } : {});
   return [
     { check: "agent", findings: [ended] },
     ...results,

@@ -117,10 +117,14 @@ export class DeliveryError extends CodedError {
       readonly mayBeWritten?: boolean;
       readonly refusedLines?: ReadonlyMap<number, string>;
       readonly problemCode?: SinkProblemCode | undefined;
+      readonly option?: string | undefined;
       readonly cause?: unknown;
     },
   ) {
-    super(code, message, options.cause === undefined ? {} : { cause: options.cause });
+    super(code, message, {
+      option: options.option,
+      ...(options.cause !== undefined && { cause: options.cause }),
+    });
     this.remedy = options.remedy;
     this.isTopicStale = options.isTopicStale ?? false;
     this.mayBeWritten = options.mayBeWritten ?? true;

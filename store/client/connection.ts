@@ -233,7 +233,7 @@ export class Connection {
       this.#client = client;
     } catch (error) {
       this.#opening = undefined;
-      throw new TransportTrouble(errorMessage(error), { left: false });
+      throw new TransportTrouble(errorMessage(error), { left: false, cause: error });
     }
   }
 

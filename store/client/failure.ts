@@ -1,4 +1,5 @@
 import type { ServiceError } from "@grpc/grpc-js";
+import { errorCode } from "../../base/errors.ts";
 import { withoutTlsNoise } from "../../base/net/tls-errors.ts";
 import { GRPC_CODE, STORE_ERRORS, type StoreErrorCode } from "../proto/errors.ts";
 import type { ClientErrorCode } from "./types.ts";
@@ -23,8 +24,8 @@ export class TransportTrouble extends Error {
   /** As in {@link Failure}. */
   readonly left: boolean;
 
-  constructor(message: string, options: { readonly left: boolean }) {
-    super(message);
+  constructor(message: string, options: { readonly left: boolean; readonly cause?: unknown }) {
+    super(message, options);
     this.left = options.left;
   }
 }
@@ -55,6 +56,28 @@ const TLS_PROBLEMS = [
   ],
   ["wrong version number", "TLS: wrong version number; the store speaks without TLS at this address"],
 ] as const;
+
+/** grpc-js passes on only the text of a socket's error. These are the codes that Node gives the same errors. */
+const SOCKET_ERRORS: readonly (readonly [RegExp, string])[] = [
+  [/altnames/, "ERR_TLS_CERT_ALTNAME_INVALID"],
+  [/certificate has expired/, "CERT_HAS_EXPIRED"],
+  [/certificate is not yet valid/, "CERT_NOT_YET_VALID"],
+  [/unable to (?:verify|get)|self.signed certificate|signature failure/, "UNABLE_TO_GET_ISSUER_CERT_LOCALLY"],
+  [/ alert /, "ERR_SSL_SSL/TLS_ALERT_BAD_CERTIFICATE"],
+];
+
+/** Node's code for the network or TLS error behind a failure's `cause`. Undefined: it is not known. */
+export function socketErrorCode(cause: unknown): string | undefined {
+  if (cause instanceof TransportTrouble)
+    return cause.cause === undefined ? "ETIMEDOUT" : errorCode(cause.cause);
+  if (!isServiceError(cause)) return undefined;
+  if (cause.code === GRPC_CODE.deadlineExceeded) return "ETIMEDOUT";
+  const { details } = cause;
+  return (
+    /\b(?:connect|read|write) (E[A-Z]+)\b/.exec(details)?.[1] ??
+    SOCKET_ERRORS.find(([text]) => text.test(details))?.[1]
+  );
+}
 
 /** Reads what a try threw: a gRPC status, or trouble before there was one. Throws anything else on: it is a bug. */
 export function failureOf(error: unknown): Failure {

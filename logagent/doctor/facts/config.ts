@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { CodedError, errorCode, errorMessage } from "../../../base/errors.ts";
 import { readNamedTlsFiles } from "../../../base/tls-files.ts";
 import type { Abortable } from "../../../base/until-aborted.ts";
 import type { AgentConfig } from "../../../conf/agent-config.ts";
@@ -112,5 +112,11 @@ function tlsSections(config: AgentConfig): readonly (readonly [Section, TlsPaths
 async function problemOf(path: string, error: unknown, options: Abortable): Promise<FileProblem> {
   const cause = error instanceof Error ? error.cause : undefined;
   const obstacle = isDenial(cause) ? await obstacleAt(path, options) : undefined;
-  return { path, message: errorMessage(error), obstacle, isMissing: errorCode(cause) === "ENOENT" };
+  return {
+    path,
+    message: errorMessage(error),
+    obstacle,
+    isMissing: errorCode(cause) === "ENOENT",
+    isFromVariable: error instanceof CodedError && error.option !== undefined,
+  };
 }

@@ -1,6 +1,6 @@
 import { lstatSync, readlinkSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { errorCode, errorMessage, unlessSystemError } from "../../../base/errors.ts";
+import { CodedError, errorCode, errorMessage, unlessSystemError } from "../../../base/errors.ts";
 import type { Abortable } from "../../../base/until-aborted.ts";
 import type { Obstacle } from "../judge/access.ts";
 import type { Trouble } from "../judge/finding.ts";
@@ -29,7 +29,11 @@ export function isDenial(error: unknown): boolean {
 }
 
 export function troubleOf(error: unknown): Trouble {
-  return { code: errorCode(error), message: errorMessage(error) };
+  return {
+    code: errorCode(error),
+    message: errorMessage(error),
+    ...(error instanceof CodedError && { option: error.option }),
+  };
 }
 
 function endOfWay(path: string): Pick<Obstacle, "path" | "wanted"> {

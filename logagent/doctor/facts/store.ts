@@ -8,6 +8,7 @@ import { groupsFolder, seenKey } from "../../../conf/fleet/keys.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import { parseEndpoint } from "../../../store/client/endpoint.ts";
+import { socketErrorCode } from "../../../store/client/failure.ts";
 import { dialEndpoint, httpGet } from "../../../store/client/http-get.ts";
 import type { FollowedHost } from "../../config/host-follower.ts";
 import type { Trouble } from "../judge/finding.ts";
@@ -165,7 +166,9 @@ export async function endpointCertificates(
 
 /** Without the name of the call and the list of endpoints. */
 export function storeTrouble(error: unknown): Trouble {
-  return error instanceof ClientError ? { code: error.code, message: error.detail } : troubleOf(error);
+  return error instanceof ClientError
+    ? { code: socketErrorCode(error.cause) ?? error.code, message: error.detail }
+    : troubleOf(error);
 }
 
 function isRefusal(error: unknown): boolean {

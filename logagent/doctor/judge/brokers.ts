@@ -54,19 +54,16 @@ export function judgeBrokers({ brokers, pin }: ClusterFacts, context: Context): 
   });
 }
 
-function mendOf(
-  { address, isConfigured }: BrokerFacts,
-  { code, message }: Trouble,
-  { subject }: Context,
-): Mend {
-  if (/sink\.sasl\.mechanism|another login/.test(message))
+function mendOf({ address, isConfigured }: BrokerFacts, trouble: Trouble, { subject }: Context): Mend {
+  const { code, option } = trouble;
+  if (option === "sink.sasl.mechanism")
     return editConfig(subject, "Set sink.sasl.mechanism to one that the broker offers at this port.");
-  if (code === "SASL_AUTHENTICATION_FAILED" || message.includes("Cannot get a token"))
+  if (code === "SASL_AUTHENTICATION_FAILED" || code === "ETOKEN")
     return editOption(subject, {
       variable: "LOGAGENT_SINK_SASL_PASSWORD",
       advice: "Correct the login under sink.sasl.",
     });
-  const mend = connectionMend(`${code} ${message}`, { section: "sink", address }, subject);
+  const mend = connectionMend(trouble, { section: "sink", address }, subject);
   if (isConfigured || !/ENOTFOUND|EAI_AGAIN|ECONNREFUSED|UNREACH|ETIMEDOUT/.test(code ?? "")) return mend;
   // Kafka's own tools would be sent to the same address.
   const advice =

@@ -12,6 +12,8 @@ export interface FileProblem {
   readonly message: string;
   readonly obstacle: Obstacle | undefined;
   readonly isMissing: boolean;
+  /** A LOGAGENT_* variable has a wrong value. */
+  readonly isFromVariable: boolean;
 }
 
 export type ConfigFacts =
@@ -45,7 +47,10 @@ export function judgeConfig(facts: ConfigFacts, subject: Subject): readonly Find
   ];
 }
 
-function judgeFile({ path, message, obstacle, isMissing }: FileProblem, subject: Subject): Finding {
+function judgeFile(
+  { path, message, obstacle, isMissing, isFromVariable }: FileProblem,
+  subject: Subject,
+): Finding {
   const hidden = judgeHidden(path, subject);
   if (hidden !== undefined) return hidden;
   if (obstacle !== undefined) {
@@ -58,7 +63,7 @@ function judgeFile({ path, message, obstacle, isMissing }: FileProblem, subject:
     const advice = "Write the file, or name another one with --config.";
     return failed(message, { advice, commands: [edit(path)] });
   }
-  const byVariable = message.includes("variable LOGAGENT_") ? editVariables(subject) : [];
+  const byVariable = isFromVariable ? editVariables(subject) : [];
   const commands = [
     ...(byVariable.length > 0 ? byVariable : [edit(path)]),
     command("logagent", "doctor", "--config", path),

@@ -1,7 +1,9 @@
 /** What to do when a store or a broker cannot be reached, by the cause. */
+
 import type { HostPort } from "../../../base/host-port.ts";
 import { hostPortText } from "../../../base/host-port.ts";
-import type { Mend } from "./finding.ts";
+import { isTlsMisconfigured, isVerifyError } from "../../../base/net/tls-errors.ts";
+import type { Mend, Trouble } from "./finding.ts";
 import { editConfig, editOption } from "./mends.ts";
 import type { Subject } from "./subject.ts";
 import { command } from "./words.ts";
@@ -15,8 +17,12 @@ export interface Peer {
   readonly address: HostPort | { readonly path: string };
 }
 
-/** `cause` is the code and the message of the error. */
-export function connectionMend(cause: string, { section, address }: Peer, subject: Subject): Mend {
+/** `code` is one of Node's: an errno, or a TLS error. */
+export function connectionMend(
+  { code = "", option: suspect }: Omit<Trouble, "message">,
+  { section, address }: Peer,
+  subject: Subject,
+): Mend {
   const [server, option] = section === "store" ? ["store", "store.endpoints"] : ["broker", "sink.brokers"];
   const variable = section === "store" ? "LOGAGENT_STORE_ENDPOINTS" : "LOGAGENT_SINK_BROKERS";
   if ("path" in address)
@@ -26,26 +32,26 @@ export function connectionMend(cause: string, { section, address }: Peer, subjec
     };
   const { host, port } = address;
   const shown = `${command("openssl", "s_client", "-connect", hostPortText(address))} < /dev/null | openssl x509 -noout -subject -issuer -dates -ext subjectAltName`;
-  if (/ENOTFOUND|EAI_AGAIN|Name resolution/.test(cause))
+  if (["ENOTFOUND", "EAI_AGAIN", "EAI_FAIL"].includes(code))
     return {
       advice: `Correct the name in ${option}, or this machine's DNS.`,
       commands: [command("getent", "hosts", "--", host)],
     };
-  if (/has expired|not yet valid|CERT_HAS_EXPIRED/.test(cause))
+  if (code === "CERT_HAS_EXPIRED" || code === "CERT_NOT_YET_VALID")
     return { advice: `Renew the ${server}'s certificate, or set this machine's clock.`, commands: [shown] };
-  if (/ALTNAME|altnames/.test(cause))
+  if (code === "ERR_TLS_CERT_ALTNAME_INVALID")
     return { advice: `Use a name in ${option} that the ${server}'s certificate has.`, commands: [shown] };
-  if (/unable to (verify|get)|self.signed|signature failure/.test(cause))
+  if (isVerifyError(code))
     return {
       advice: `Set ${section}.tls.ca to the authority that has signed the ${server}'s certificate.`,
       commands: [shown],
     };
-  if (/certificate|tls\.cert|alert/i.test(cause))
+  if (isTlsMisconfigured(code) || suspect === `${section}.tls.cert`)
     return editConfig(
       subject,
       `Set ${section}.tls.cert and ${section}.tls.key to a certificate that the ${server} trusts.`,
     );
-  if (/ECONNREFUSED|ETIMEDOUT|UNREACH|no answer|no connection|timed out/i.test(cause)) {
+  if (["ECONNREFUSED", "ETIMEDOUT", "EHOSTUNREACH", "ENETUNREACH"].includes(code)) {
     const place = Object.hasOwn(subject.variables, variable)
       ? `${variable}, from ${subject.variablesFrom}`
       : `${option} in ${subject.configFile}`;

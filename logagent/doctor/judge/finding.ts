@@ -49,6 +49,8 @@ export interface Result {
 export interface Trouble {
   readonly code: string | undefined;
   readonly message: string;
+  /** The option that is most likely wrong. */
+  readonly option?: string | undefined;
 }
 
 export function ok(text: string): Finding {

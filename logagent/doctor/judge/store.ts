@@ -53,7 +53,10 @@ export function judgeEndpoints(
   const findings = endpoints.map(({ endpoint, address, state }) => {
     if (state.kind === "unreachable") {
       const { message } = state.trouble;
-      return bad(`${endpoint}: ${message}`, connectionMend(message, { section: "store", address }, subject));
+      return bad(
+        `${endpoint}: ${message}`,
+        connectionMend(state.trouble, { section: "store", address }, subject),
+      );
     }
     if (state.kind !== "not-serving") return ok(`${endpoint} answers`);
     return bad(`${endpoint} answers, and serves no read: ${state.trouble.message}`, {

@@ -33,9 +33,10 @@ export function protocolError(
   });
 }
 
-export function loginError(why: string): DeliveryError {
+export function loginError(why: string, option?: string): DeliveryError {
   return new DeliveryError("SASL_AUTHENTICATION_FAILED", `the SASL login failed (sink.sasl): ${why}`, {
     remedy: "wait",
+    option,
   });
 }
 

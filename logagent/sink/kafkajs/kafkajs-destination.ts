@@ -227,7 +227,11 @@ function toDeliveryError(error: unknown, what: string): DeliveryError {
   if (error instanceof DeliveryError) return error;
   const code = protocolCode(error);
   if (code !== undefined) return protocolError(code, what, { mayBeOld: true });
-  if ([error, rootCause(error)].some((one) => errorMessage(one).includes("SASL")))
+  if (
+    [error, rootCause(error)].some(
+      (one) => one instanceof Error && one.name === "KafkaJSSASLAuthenticationError",
+    )
+  )
     return connectionError(what, loginError(errorMessage(rootCause(error))));
   const known = errorCode(error);
   return connectionError(

@@ -83,7 +83,7 @@ test("judgeAgent() offers no restart into a config that cannot be loaded", () =>
 test("connectionMend() names the place where the address is set", () => {
   const peer = { section: "sink", address: { host: "127.0.0.1", port: 9092 } } as const;
   assert.match(
-    connectionMend("ECONNREFUSED", peer, SUBJECT).advice ?? "",
+    connectionMend({ code: "ECONNREFUSED" }, peer, SUBJECT).advice ?? "",
     /sink.brokers in \/etc\/logagent\/agent.yaml/,
   );
   const byVariable = {
@@ -91,7 +91,10 @@ test("connectionMend() names the place where the address is set", () => {
     variables: { LOGAGENT_SINK_BROKERS: "127.0.0.1:9092" },
     variablesFrom: "/etc/a.env",
   };
-  assert.match(connectionMend("it closed", peer, byVariable).commands?.join() ?? "", /\/etc\/a.env$/);
+  assert.match(
+    connectionMend({ code: "ECONNRESET" }, peer, byVariable).commands?.join() ?? "",
+    /\/etc\/a.env$/,
+  );
 });
 
 test("command() keeps each word one word, and one line", () => {

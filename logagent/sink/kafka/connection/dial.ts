@@ -54,12 +54,15 @@ export class Dialer {
     signal.addEventListener("abort", onAbort);
     socket.once("close", () => signal.removeEventListener("abort", onAbort));
     let ifClosed = this.#options.tls.enabled
-      ? "it may want sink.tls.cert"
-      : "it may be stopping, want TLS (sink.tls), or be older than Kafka 0.10";
+      ? { hint: "it may want sink.tls.cert", option: "sink.tls.cert" }
+      : {
+          hint: "it may be stopping, want TLS (sink.tls), or be older than Kafka 0.10",
+          option: "sink.tls.enabled",
+        };
     try {
       await connection.negotiate();
       connection.versionOf(PRODUCE);
-      ifClosed = "it may want another login (sink.sasl)";
+      ifClosed = { hint: "it may want another login (sink.sasl)", option: "sink.sasl.mechanism" };
       const beganAtMs = clock.monotonicMs();
       const sessionMs =
         this.#mechanism === undefined ? 0 : await logIn(connection, this.#mechanism, { signal });
@@ -67,7 +70,9 @@ export class Dialer {
       return { connection, clusterId: (await connection.request(METADATA, [])).clusterId };
     } catch (error) {
       connection.close(error);
-      throw isCutOff(error) ? new CodedError("ECONNRESET", `it closed the connection: ${ifClosed}`) : error;
+      throw isCutOff(error)
+        ? new CodedError("ECONNRESET", `it closed the connection: ${ifClosed.hint}`, ifClosed)
+        : error;
     }
   }
 }

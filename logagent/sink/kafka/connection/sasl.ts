@@ -54,6 +54,7 @@ export async function logIn(
   if (errorCode !== CODES.NONE)
     throw loginError(
       `it offers ${mechanisms.join(", ") || "no login at this port"}, and sink.sasl.mechanism is ${mechanism.name}`,
+      "sink.sasl.mechanism",
     );
   let sessionMs = 0;
   await mechanism.run(async (text) => {
