@@ -9,6 +9,7 @@ const SPACE = 0x20;
 const LESS_THAN = 0x3c;
 const ZERO = 0x30;
 const COUNT_DIGITS_MAX = 9;
+const INEXACT_COUNT_MIN = 16;
 const PRI = /^<\d{1,3}>/;
 
 /** One message ends and the next begins at `next`. If `end < next`, digits and a space stand between them: a count, or text and a count. */
@@ -18,13 +19,17 @@ export interface Boundary {
 }
 
 /**
- * The first boundary after the message that begins at `start`: a PRI that follows a number and a space, or a trailer. A message without a
- * PRI also ends at its first LF. The bytes before `from` were searched already.
+ * The first boundary after the message that begins at `start`: a PRI that follows a number and a space, or a trailer. The message also
+ * ends at its first `trailer`, by default only if it has no PRI. The bytes before `from` were searched already.
  */
-export function nextBoundary(bytes: Buffer, start: number, from: number): Boundary | undefined {
-  const endsAtLf = !hasPri(bytes, start);
+export function nextBoundary(
+  bytes: Buffer,
+  start: number,
+  from: number,
+  trailer = hasPri(bytes, start) ? undefined : LF,
+): Boundary | undefined {
   for (let at = from; at < bytes.length; at++) {
-    if (endsAtLf && bytes[at] === LF) return { end: at + 1, next: at + 1 };
+    if (bytes[at] === trailer) return { end: at + 1, next: at + 1 };
     if (at === start || !hasPri(bytes, at)) continue;
     if (bytes[at - 1] === LF || bytes[at - 1] === NUL) return { end: at, next: at };
     if (bytes[at - 1] !== SPACE) continue;
@@ -37,8 +42,8 @@ export function nextBoundary(bytes: Buffer, start: number, from: number): Bounda
 }
 
 /** Does the next boundary have a count? */
-export function hasCountedFrame(bytes: Buffer, start: number, from: number): boolean {
-  const boundary = nextBoundary(bytes, start, from);
+export function hasCountedFrame(bytes: Buffer, start: number, from: number, trailer?: number): boolean {
+  const boundary = nextBoundary(bytes, start, from, trailer);
   return boundary !== undefined && boundary.end < boundary.next;
 }
 
@@ -60,6 +65,11 @@ export function bestCount(
     if (missBytes < best.missBytes) best = { at, count, missBytes };
   }
   return best;
+}
+
+/** A count that does not fit is taken for a count only if it is close. Otherwise its digits stay in the text. */
+export function isPlausible({ count, missBytes }: ReturnType<typeof bestCount>): boolean {
+  return missBytes === 0 || (count >= INEXACT_COUNT_MIN && missBytes <= count / 2);
 }
 
 /** Could the next message begin here, as far as the bytes go? */

@@ -4,6 +4,7 @@ import {
   CR,
   hasCountedFrame,
   hasPri,
+  isPlausible,
   isTrailer,
   LF,
   mayBeginFrame,
@@ -152,8 +153,9 @@ export class StreamFramer {
     if (following === undefined) return undefined;
     this.#searchedBytes = 0;
     const best = bestCount(held, boundary, following);
-    // Digits alone are the end of the message before only if the rest of them is the exact count.
-    const textEnd = boundary.end === 0 && best.missBytes > 0 ? 0 : best.at;
+    let textEnd = isPlausible(best) ? best.at : boundary.next;
+    // Digits alone are a count, unless only their last part is the exact one.
+    if (boundary.end === 0 && best.missBytes > 0) textEnd = 0;
     if (!hasPri(held, 0)) this.#isRest = true;
     this.#pass(withoutTrailer(held.subarray(0, textEnd)), { goesOn: false });
     const end = boundary.next + best.count;
@@ -193,13 +195,13 @@ export class StreamFramer {
 
   #toTrailer(bytes: Buffer, at: number, hasBoth: boolean): number | undefined {
     const from = at + this.#searchedBytes;
-    const end = hasBoth ? this.#eitherTrailer(bytes, from) : bytes.indexOf(this.#trailer, from);
     this.#searchedBytes = 0;
     // The count before may have been too large by exactly the count of this message.
-    if (this.#method === "counts" && hasCountedFrame(end === -1 ? bytes : bytes.subarray(0, end), at, from)) {
+    if (this.#method === "counts" && hasCountedFrame(bytes, at, from, this.#trailer)) {
       this.#distrustCounts();
       return at;
     }
+    const end = hasBoth ? this.#eitherTrailer(bytes, from) : bytes.indexOf(this.#trailer, from);
     if ((end === -1 ? bytes.length : end) - at > this.#bytesMax) {
       this.#pass(bytes.subarray(at, at + this.#bytesMax), { goesOn: true });
       return at + this.#bytesMax;

@@ -193,3 +193,24 @@ test("StreamFramer loses no text and holds a bounded amount, whatever the counts
     { numRuns: 3_000 },
   );
 });
+
+test("StreamFramer keeps a number in the text that is no plausible count", () => {
+  const messages = framed([counted("<14>a"), "<14>got 3 <5> items\n", counted("<14>b"), counted("<14>c")]);
+  assert.equal(joined(messages).join(""), "<14>a<14>got 3 <5> items<14>b<14>c");
+});
+
+test("StreamFramer reads each byte a bounded number of times, however often the counts are wrong", () => {
+  for (const unit of ["4 <1>a<1>b4 <1>a", "1 a<1>b\n"]) {
+    const stream = Buffer.from(`${counted("<1>a")}${unit.repeat(2_000)}y\0y`);
+    let reads = 0;
+    const watched = new Proxy(stream, {
+      get(target, key) {
+        reads += 1;
+        const value = Reflect.get(target, key);
+        return typeof value === "function" ? value.bind(target) : value;
+      },
+    });
+    new StreamFramer({ onMessage: () => undefined, onWrongCount: () => undefined }).push(watched);
+    assert.ok(reads < 50 * stream.length, `${reads} reads of ${stream.length} bytes`);
+  }
+});
