@@ -16,9 +16,9 @@ const ZONE = [
   String.raw` ?(?:UTC|GMT)[+-]\d\d?`,
   // PostgreSQL and `date` write hours alone. Behind a blank, -12 may be any number, so it needs the context of one of them.
   String.raw`[+-]\d\d| \+[01]\d| -0\d| -1[0-2](?=${AFTER_ZONE})|(?<=\.\d{3}) -1[0-2]$`,
-  // PHP writes the name that it was configured with, and closes its bracket.
-  String.raw` ${AREA_ZONE}| (?:${PLAIN_ZONE})(?=\])`,
-  String.raw`z| ?Z| utc| \(UTC\)| ?[A-Z]{3,4}`,
+  // PHP writes the name that it was configured with, and closes its bracket. `date` goes on with the year.
+  String.raw` ${AREA_ZONE}| (?:${PLAIN_ZONE})(?=\]| \d{4}\b)`,
+  String.raw`z| ?Z| utc| \(UTC\)| ?(?!(?:${PLAIN_ZONE})\b)[A-Z]{3,4}`,
 ].join("|");
 const CLOCK = new RegExp(
   [

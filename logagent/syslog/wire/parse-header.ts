@@ -29,15 +29,16 @@ const RFC_5424 = new RegExp(String.raw`^1 (-|${ISO_TIME}) (\S+) (\S+) (\S+) (\S+
 const MERAKI = new RegExp(String.raw`^1 (\d{10}\.\d+) (${HOST}) `);
 /** The time of RFC 3164 and its variants, up to the seconds. Sophos UTM writes `2026:03:09-09:08:07`, and H3C `09:08:07:250`. */
 const TIME = new RegExp(
-  String.raw`(?<![\w-])[*.]?(?:(?<iso>${ISO_TIME}|\d{4}[-:]\d\d?[-:]\d\d?[- ]\d\d:\d\d:\d\d)|(?:(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun) )?(?:(?<year1>${YEAR}) )?(?<day>${MONTH} {1,2}\d\d?) (?:(?<year2>${YEAR}) )?(?<clock>\d\d:\d\d:\d\d(?:\.\d+|:\d{3}\b)?(?: [AP]M\b)?))`,
+  String.raw`(?<![\w-])[*.]?(?:(?<iso>${ISO_TIME}|\d{4}[-:]\d\d?[-:]\d\d?[- ]\d\d:\d\d:\d\d)|(?:(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun) )?(?:(?<year1>${YEAR}) )?(?<day>${MONTH} {1,2}\d\d?) (?:(?<year2>${YEAR}) )?(?<clock>\d\d:\d\d:\d\d(?:\.\d+|:\d{3}\b)?(?: [AP]M(?=:? |:?$))?))`,
 );
 /** A word after the clock that may be a year or a zone. An offset may follow without a space. */
-const TIME_SUFFIX = /^(?: ?([+-]\d\d:?\d\d)| ([\w/+-]+(?::\d\d)?))(?=[ :]|$)/;
+const TIME_SUFFIX = /^(?: ?([+-]\d\d:?\d\d)| ([\w/+-]+(?::\d\d)?))(?=:? |:?$)/;
 const TIME_END = /^(?: ?(:))?(?: +|$)/;
 const IS_YEAR = new RegExp(`^${YEAR}$`);
 const IS_HOST = new RegExp(`^${HOST}$`);
 /** IOS XR names the card that logs, after the host if it has one. */
-const XR_NODE = new RegExp(String.raw`^(?:(${HOST}) +)?(?:[A-Z]+/)?\d+/[\w/]+$`);
+const XR_NODE = new RegExp(String.raw`^(?:(${HOST}) +)?(?:[A-Z]+/)?\d+/\w+/CPU\d$`);
+const AIREOS_TASK = /^\*(\w[\w .-]*)$/;
 const BSD_HOST = new RegExp(`^(${HOST}) +(?:: )?`);
 /** A log level, alone or after a syslog facility. */
 const LEVEL =
@@ -99,13 +100,16 @@ function withTime(head: string, from: number): Header | undefined {
     isCisco: prefix.isCisco,
   });
   const [separator, colon] = TIME_END.exec(rest) ?? [];
-  // `name: time` alone is also a tag, and a text that begins with a time.
-  const isTag = prefix.host !== undefined && !prefix.isCisco && !COLON_AND_MNEMONIC.test(rest);
-  if (separator === undefined || isTag) return undefined;
+  // `name: time` is also a tag, and a text that begins with a time.
+  const isText =
+    !prefix.isCertain && !(prefix.isCisco && colon !== undefined) && !COLON_AND_MNEMONIC.test(rest);
+  if (separator === undefined || isText) return undefined;
   const body = rest.slice(separator.length);
   const [hostText = "", host = prefix.host] =
     (colon === undefined && !LEVEL.test(body) && BSD_HOST.exec(body)) || [];
-  const { attributes, end } = tagged(head, { at: head.length - body.length + hostText.length, from });
+  const at = head.length - body.length + hostText.length;
+  const { attributes, end } =
+    leveled(head, { at, from, hasHost: host !== undefined }) ?? tagged(head, { at, from });
   const { sequenceId, task } = prefix;
   return {
     attributes: {
@@ -122,6 +126,8 @@ function withTime(head: string, from: number): Header | undefined {
 interface DevicePrefix {
   /** It has a part that only Cisco devices write. */
   isCisco: boolean;
+  /** It is empty or begins with Cisco's counter, so it cannot be a tag. */
+  readonly isCertain: boolean;
   host?: string | undefined;
   sequenceId?: string;
   /** The task of an AireOS controller. */
@@ -130,20 +136,20 @@ interface DevicePrefix {
 
 /** Reads the fields that a device puts before the time, each ending in a colon. Undefined: the text is something else. */
 function devicePrefix(text: string): DevicePrefix | undefined {
-  const prefix: DevicePrefix = { isCisco: false };
+  const hasCounter = /^\d*:(?![\da-f]*:[\da-f:])/.test(text);
+  const prefix: DevicePrefix = { isCisco: hasCounter, isCertain: hasCounter || text === "" };
   if (text === "") return prefix;
   const fields = text.split(/: +|:$|(?<=^\d*):(?![\da-f]*:[\da-f:])/);
   if (fields.pop() !== "") return undefined;
   for (const field of fields) {
     const node = XR_NODE.exec(field);
+    const task = AIREOS_TASK.exec(field)?.[1];
     if (/^\d+$/.test(field)) prefix.sequenceId = field;
-    else if (field.startsWith("*")) prefix.task = field.slice(1);
+    else if (task !== undefined) prefix.task = task;
     else if (node !== null) prefix.host ??= node[1];
-    else if (IS_HOST.test(field) && prefix.host === undefined) {
-      prefix.host = field;
-      continue;
-    } else if (field !== "") return undefined;
-    prefix.isCisco = true;
+    else if (IS_HOST.test(field) && prefix.host === undefined) prefix.host = field;
+    else if (field !== "") return undefined;
+    prefix.isCisco ||= task !== undefined || node !== null;
   }
   return prefix;
 }
@@ -194,14 +200,27 @@ function withoutTime(head: string, from: number): Header {
   return { attributes: { host }, time: `${date}T${clock}${zone}`, end: from };
 }
 
-/** Reads the tag at `at` in `head`, which begins at `from` in the message. A level and a mnemonic stay in the text: people search for them there. */
-function tagged(
+/** An index in `head`, and the index of `head` in the message. */
+interface Place {
+  readonly at: number;
+  readonly from: number;
+}
+
+/** A level before the tag stays in the text. After a host only a pid tells `warning tmm[7]:` from `Error connecting:`. */
+function leveled(
   head: string,
-  { at, from }: { readonly at: number; readonly from: number },
-): Omit<Header, "time"> {
-  const [level = ""] = LEVEL.exec(head.slice(at)) ?? [];
-  const text = head.slice(at + level.length);
+  { at, from, hasHost }: Place & { readonly hasHost: boolean },
+): Omit<Header, "time"> | undefined {
+  const [level] = LEVEL.exec(head.slice(at)) ?? [];
+  if (level === undefined) return undefined;
+  const { attributes } = tagged(head, { at: at + level.length, from });
+  return { attributes: hasHost && attributes.pid === undefined ? {} : attributes, end: from + at };
+}
+
+/** A mnemonic stays in the text too: people search for it there. */
+function tagged(head: string, { at, from }: Place): Omit<Header, "time"> {
+  const text = head.slice(at);
   const [tag = "", app, pid] = CISCO_MNEMONIC.test(text) ? [] : (TAG.exec(text) ?? []);
   const messageId = CISCO_MNEMONIC.exec(text.slice(tag.length))?.[1];
-  return { attributes: { app, pid, messageId }, end: from + at + (level === "" ? tag.length : 0) };
+  return { attributes: { app, pid, messageId }, end: from + at + tag.length };
 }

@@ -345,6 +345,31 @@ const DEVICES: readonly (readonly [string, string, ...(string | undefined)[]])[]
     undefined,
     "daemon.info dnsmasq[1]: a",
   ],
+  [
+    "a host that begins like a year",
+    "Mar  9 09:08:07 2001:db8::1 sshd[1]: a",
+    "2001:db8::1",
+    "sshd",
+    undefined,
+    "a",
+  ],
+  ["a host that begins like PM", "Mar  9 09:08:07 PM-01 sshd[1]: a", "PM-01", "sshd", undefined, "a"],
+  [
+    "a host that begins like AM",
+    "Mar  9 09:08:07 AM.example.com sshd[1]: a",
+    "AM.example.com",
+    "sshd",
+    undefined,
+    "a",
+  ],
+  [
+    "a text that begins with a level",
+    "Mar  9 09:08:07 web1 Error connecting: a",
+    "web1",
+    undefined,
+    undefined,
+    "Error connecting: a",
+  ],
   ["a host that begins like a level", "Mar  9 09:08:07 info-1 sshd[1]: a", "info-1", "sshd", undefined, "a"],
 ];
 
@@ -377,4 +402,11 @@ test("MessageParts.of() finds the host and mnemonic of IOS with its uptime as th
     const { host, messageId } = partsOf(`<13>82: ${text}%SYS-5-CONFIG_I: a`);
     assert.deepEqual([host, messageId], [expected, "SYS-5-CONFIG_I"], text);
   }
+});
+
+test("MessageParts.of() leaves text that only resembles a device prefix or a level alone", () => {
+  for (const text of ["3/10: 2026-03-09 09:08:07 copied file", "500: Mar  9 09:08:07: request failed"])
+    assert.deepEqual(partsOf(`<13>backup: ${text}`), { ...UNTIMED, app: "backup", text });
+  for (const text of ["*** ALERT ***: Mar  9 09:08:07: disk failed", "Error connecting: timeout"])
+    assert.deepEqual(partsOf(`<13>${text}`), { ...UNTIMED, text });
 });
