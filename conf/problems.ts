@@ -79,7 +79,7 @@ const FILE_PERMISSIONS = "let the agent's user read it, by a group or an ACL";
 const CHECK_DISK = "check the disk and its mount; the agent keeps trying";
 
 const reasonOnly = ({ reason }: Reason) => reason;
-const sinkError = ({ reason }: SinkError) => reason;
+const sinkError: (params: SinkError) => string = reasonOnly;
 const fileError = ({ action, path, target, reason }: FileError) =>
   `Cannot ${action} ${path}${target === undefined ? "" : ` (it leads to ${target})`}: ${reason}`;
 const rejection = ({ topic, reason }: Rejection) => `Topic ${topic} refuses lines for good: ${reason}`;
@@ -300,6 +300,13 @@ const TASK = {
     advice:
       "use fewer or simpler patterns, exclude lines that you don't need, lower maxLineBytes, or give the agent more CPU; it clears by itself once a backlog is shipped",
     isFixedInConfig: true,
+  },
+  "rule-worker-failed": {
+    severity: "error",
+    summary: "The worker thread for an entry's rules cannot start, or has crashed. Nothing is skipped.",
+    message: ({ path, reason }: AtPath & Reason) =>
+      `Cannot apply the rules to ${path}: ${reason}; it is tried again, and nothing is skipped`,
+    advice: "check the agent's limits on memory and threads (MemoryMax=, TasksMax=), or lower maxLineBytes",
   },
   "more-problems": {
     severity: "note",
@@ -604,7 +611,7 @@ const SYSLOG = {
   },
   "syslog-wrong-count": {
     severity: "warning",
-    summary: "A sender's octet count did not match its message in the last ten minutes. No text is lost.",
+    summary: "A sender's octet count did not match its message in the last ten minutes.",
     message: ({ peer }: { peer: string }) =>
       `${peer} sends wrong octet counts, so some of its messages may be split or joined`,
     advice: "make the sender count bytes instead of characters, or end its messages with a newline instead",

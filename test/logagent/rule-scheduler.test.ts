@@ -37,7 +37,10 @@ const echoWorker = () =>
   );
 
 /** A pool that keeps a list of the threads it has started. */
-function poolOf(start: (index: number) => Worker = startRuleWorker, options: { idleMs?: number } = {}) {
+function poolOf(
+  start: (index: number) => Worker = startRuleWorker,
+  options: { idleMs?: number; expressMs?: number } = {},
+) {
   const started: Worker[] = [];
   const startWorker = () => {
     const worker = start(started.length);
@@ -99,6 +102,22 @@ suite("rules on files", () => {
       assert.deepEqual(onWorker, await ship());
     });
   }
+
+  test("a worker that cannot start is reported as such, and nothing is skipped", async () => {
+    let canStart = false;
+    await using pool = poolOf(() => (canStart ? startRuleWorker() : assert.fail("EAGAIN")));
+    await using bed = await SourceBed.open();
+    writeFileSync(bed.path("a.log"), `${LONG}\n`);
+    const running = start(bed, REDACT, pool.workers);
+    await bed.step(running);
+    assert.deepEqual(
+      running.context.problems.list().map(({ code }) => code),
+      ["rule-worker-failed"],
+    );
+    canStart = true;
+    await bed.run(running, 3000);
+    assert.deepEqual([bed.sink.arrived.length, running.context.problems.list()], [1, []]);
+  });
 
   test("long lines without rules and short lines with rules start no worker", async () => {
     await using pool = poolOf();
@@ -307,13 +326,37 @@ suite("RuleWorkers", () => {
     await using pool = poolOf((index) => (index < WORKERS_MAX ? busyWorker() : echoWorker()));
     const stop = new AbortController();
     const busy = Promise.allSettled(Array.from({ length: WORKERS_MAX }, () => pool.workers.run({}, stop)));
-    const waiting = pool.workers.run({ output: "mine" }, NEVER);
+    const waiting = pool.workers.run({ output: "mine" }, { ...NEVER, isLong: true });
     await nextTurn();
     assert.equal(pool.started.length, WORKERS_MAX);
     const exits = Promise.all(pool.started.map((worker) => once(worker, "exit")));
     stop.abort();
     await Promise.all([busy, exits]);
     assert.equal((await waiting).output, "mine");
+  });
+
+  test("a short job does not wait while long ones occupy every thread", async () => {
+    await using pool = poolOf((index) => (index < WORKERS_MAX ? busyWorker() : echoWorker()), {
+      expressMs: 60_000,
+    });
+    const stop = new AbortController();
+    const busy = Promise.allSettled(Array.from({ length: WORKERS_MAX }, () => pool.workers.run({}, stop)));
+    assert.equal((await pool.workers.run({ output: "short" }, NEVER)).output, "short");
+    stop.abort();
+    await busy;
+  });
+
+  test("a job that turns out to be long gives up the express thread, and runs later", async () => {
+    await using pool = poolOf((index) => (index <= WORKERS_MAX ? busyWorker() : echoWorker()), {
+      expressMs: 10,
+    });
+    const stop = new AbortController();
+    const busy = Promise.allSettled(Array.from({ length: WORKERS_MAX }, () => pool.workers.run({}, stop)));
+    const late = pool.workers.run({ output: "late" }, NEVER);
+    await eventually(() => assert.equal(pool.started[WORKERS_MAX]?.threadId, -1));
+    stop.abort();
+    await busy;
+    assert.equal((await late).output, "late");
   });
 
   test("reuses a thread, and ends it when it is idle", async () => {

@@ -4,6 +4,7 @@ import type { SourceContext } from "../context/source-context.ts";
 import { ROTATE_WAIT_MAX_MS } from "../held/rotation-times.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 import type { Generation } from "../lanes/generation.ts";
+import { RULE_WORKER_FAILED } from "../shared/rule-workers.ts";
 
 /** A file that can't be read is tried again after this time. The time doubles with each failure, up to the maximum. */
 export const READ_RETRY_MS = 1_000;
@@ -15,13 +16,12 @@ export const ABOUT_READ = "read of ";
 /** A file could not be looked at, read or delivered. It is tried again at the same offset, for as long as it takes. */
 export function readFailed(file: TailedFile, error: unknown, context: SourceContext): void {
   const { cursor, generation } = file;
+  const params = { path: generation.lane, reason: errorMessage(error) };
   context.problems.set(
     aboutRead(generation),
-    problem("file-read-failed", {
-      path: generation.lane,
-      offset: cursor.offset,
-      reason: errorMessage(error),
-    }),
+    errorCode(error) === RULE_WORKER_FAILED
+      ? problem("rule-worker-failed", params)
+      : problem("file-read-failed", { ...params, offset: cursor.offset }),
   );
   retryLater(file, context);
 }

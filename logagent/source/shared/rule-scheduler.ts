@@ -5,7 +5,7 @@ import { invariant } from "../../../base/invariant.ts";
 import { SLICE_MS } from "../../../base/steps.ts";
 import { type Problem, problem } from "../../../conf/problems.ts";
 import type { WorkBudget } from "../../rules/work-budget.ts";
-import type { RuleWorkers } from "./rule-workers.ts";
+import { EXPRESS_MS, type RuleWorkers } from "./rule-workers.ts";
 import { OVERRUN_MS_MAX, OverBudget, TimeBudget } from "./time-budget.ts";
 
 /** After an expensive job, runs within this time go straight to a worker. Trying the event loop first would waste a slice each. */
@@ -36,6 +36,7 @@ export class RuleScheduler {
   #sliceEndMs = Number.NEGATIVE_INFINITY;
   /** The end of the queue of callers that wait for a slice. */
   #lastInQueue: Promise<void> = Promise.resolve();
+  #lastJobMs = 0;
   #onWorkerUntilMs = Number.NEGATIVE_INFINITY;
   /** Runs that are in progress, or wait for a slice or a worker. */
   #pending = 0;
@@ -105,7 +106,11 @@ export class RuleScheduler {
     invariant(this.#workers !== undefined, "a budget only throws if there are workers");
     await this.#oneJob.acquire(1, options);
     try {
-      const { output, elapsedMs } = await this.#workers.run<Output>(run.job(), options);
+      const { output, elapsedMs } = await this.#workers.run<Output>(run.job(), {
+        signal: options.signal,
+        isLong: this.#lastJobMs > EXPRESS_MS,
+      });
+      this.#lastJobMs = elapsedMs;
       const isExpensive = elapsedMs > SLICE_MS + OVERRUN_MS_MAX;
       this.#onWorkerUntilMs = this.#clock.monotonicMs() + (isExpensive ? STAY_ON_WORKER_MS : 0);
       return output;
