@@ -8,7 +8,10 @@ const problemDetailSchema = z.object({
   code: z.string(),
   /** For readers that do not know the code. */
   severity: z.string(),
-  params: z.record(z.string(), z.union([z.string(), z.number(), z.boolean()])),
+  /** As in the table, for the same readers. */
+  isInputDown: z.boolean().optional(),
+  /** A later type of value must not make the whole status unreadable. */
+  params: z.record(z.string(), z.union([z.string(), z.number(), z.boolean()])).catch({}),
 });
 
 /** Fields of a task's schema. They are two lists because released readers expect `problems` to be a list of strings. */
@@ -33,6 +36,7 @@ export function reportProblems(
     problemDetails: problems.map(({ code, params }) => ({
       code,
       severity: definitionOf(code).severity,
+      ...(definitionOf(code).isInputDown && { isInputDown: true }),
       params: reportedParams(params, clip),
     })),
   };

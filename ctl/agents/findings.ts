@@ -24,6 +24,7 @@ export interface Finding {
   readonly problem: string;
   /** The advice. */
   readonly next: string;
+  readonly isInputDown: boolean;
   /** The entries that it is about. */
   readonly paths?: readonly string[];
   /** The message in the console, where it differs. */
@@ -42,7 +43,7 @@ const TRUNCATION_REASONS = [
 ];
 
 export function finding({ code, params, message }: Problem): Finding {
-  return reportedFinding({ code, params: reportedParams(params), severity: "" }, message);
+  return reportedFinding({ code, params: reportedParams(params) }, message);
 }
 
 /** A flag is a code, for some codes followed by a colon and a topic or a count. */
@@ -51,7 +52,7 @@ export function flagFinding(flag: string, { details }: Pick<AgentStatus, "detail
   const params =
     value === undefined ? {} : code.startsWith("topic-") ? { topic: value } : { count: Number(value) };
   const message = details !== undefined && Object.hasOwn(details, flag) ? details[flag] : undefined;
-  return reportedFinding({ code, params, severity: "" }, message ?? flag);
+  return reportedFinding({ code, params }, message ?? flag);
 }
 
 /** The problems of one task. Only the messages of an agent that sends no codes are classified by their text. */
@@ -135,13 +136,28 @@ export function lossProblem({
   return problem(code, { path, from, bytes, isFile: !isDerivedPath(path), reason, at });
 }
 
-/** The agent's own severity counts only for a code that this version has no row for. `critical` is never the agent's to say. */
-function reportedFinding({ code, params, severity: reported }: ProblemDetail, message: string): Finding {
+/** The agent's own classification counts only for a code that this version has no row for. `critical` is never the agent's to say. */
+function reportedFinding(
+  {
+    code,
+    params,
+    severity: reported,
+    isInputDown,
+  }: Pick<ProblemDetail, "code" | "params"> & Partial<ProblemDetail>,
+  message: string,
+): Finding {
   const definition = definitionFor({ code });
   const isUnknown = definition === definitionOf("unclassified");
   const severity =
     isUnknown && (reported === "error" || reported === "note") ? reported : definition.severity;
-  return { code, params, severity, problem: message, next: definition.advice };
+  return {
+    code,
+    params,
+    severity,
+    problem: message,
+    next: definition.advice,
+    isInputDown: (isUnknown ? isInputDown : definition.isInputDown) === true,
+  };
 }
 
 function refusalFinding({

@@ -93,6 +93,17 @@ suite("problem codes", () => {
     assert.equal(flagFinding("moon-phase-unknown", {}).severity, "warning");
   });
 
+  test("a later agent's problem can close an input, and can have parameters of a new type", () => {
+    const problemDetails = [
+      { code: "moon-closed", severity: "error", isInputDown: true, params: { phases: [1] } },
+    ];
+    const { worst } = agentStatusSchema.parse({
+      ...statusOf(),
+      worst: [{ ...task({ problems: ["x"] }), problemDetails }],
+    });
+    assert.partialDeepStrictEqual(worst.flatMap(taskFindings), [{ code: "moon-closed", isInputDown: true }]);
+  });
+
   test("warnings of twenty tasks do not displace an error from the status", () => {
     const warned = Array(20).fill([problem("own-output", { path: "/o", reason: "its log" })]);
     const { worst } = storedStatus(...warned, [problem("journal-unreadable", { reason: "x" })]);

@@ -3,7 +3,7 @@
 import { counted } from "../../../base/counted.ts";
 import { someOf } from "../../../base/some-of.ts";
 import type { AgentStatus, ConfigFailure } from "../../../conf/agent-status.ts";
-import { definitionFor, taskFindings } from "../../agents/findings.ts";
+import { taskFindings } from "../../agents/findings.ts";
 import { legacyMistakes } from "../../agents/legacy-problems.ts";
 import { formatBytes, formatSeconds } from "../../go-text.ts";
 import type { Gates, HostLimit } from "../keys/records.ts";
@@ -202,7 +202,7 @@ function closedSource({ before, isBeforeKnown, now, ranMs = 0 }: Observed): stri
   const closed = ({ worst }: AgentStatus) =>
     worst.flatMap((task) =>
       taskFindings(task)
-        .filter((found) => definitionFor(found).isInputDown)
+        .filter(({ isInputDown }) => isInputDown)
         .map(({ problem }) => ({ path: task.path, problem })),
     );
   const known = new Set(isBeforeKnown ? closed(before).map(({ path }) => path) : []);
