@@ -29,8 +29,8 @@ export function redactName(name: string): string {
 /** Masks the credentials of every URL in a finished message. All three programs pass their errors through this. */
 export function redactUrls(message: string): string {
   return message
-    .replace(/:\/\/[^\s/]\S*@/g, `://${MASK}@`)
-    .replace(/(:\/\/[\w.-]+:)(?!\d{1,5}\b|port\b|PORT\b)[^\s"]+/g, `$1${MASK}`);
+    .replace(/:\/\/[^\s/]\S{0,2048}@/g, `://${MASK}@`)
+    .replace(/(?<!unixs?)(:\/\/[\w.-]+:)(?!\d{1,5}\b|port\b|PORT\b)[^\s"]+/g, `$1${MASK}`);
 }
 
 /** Commander quotes an unknown option with its value: `unknown option '--pasword=hunter2'`, `unknown option '-uroot:hunter2'`. */

@@ -12,6 +12,7 @@ export interface FieldIssue {
   /** Where; for an unknown field its own name is the last step. */
   readonly path: readonly PropertyKey[];
   readonly sentence: string;
+  readonly isUnknownField?: true;
 }
 
 /** Longest piece of a bad value that is repeated in a message, in characters. */
@@ -44,6 +45,7 @@ export function parseFields<Value>(
         const name = hasSecrets ? shownKey(key, { value: valueAt(input, path), known }) : key;
         return {
           path,
+          isUnknownField: true,
           sentence: `unknown field "${fieldName([...issue.path, name])}"${keyHint(name, known)}`,
         };
       });

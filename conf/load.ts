@@ -24,6 +24,8 @@ export interface LoadedAgentConfig {
   readonly config: AgentConfig;
   /** Sentences for the log: what was ignored. */
   readonly warnings: readonly string[];
+  /** Those of `warnings` that are about variables. */
+  readonly variableWarnings: readonly string[];
 }
 
 /** Largest config file that is read, in bytes. */
@@ -68,16 +70,20 @@ export function parseAgentConfig(
   const issues = [...controlCharacters(written), ...groupsWithoutPlace(config), ...check(config)];
   if (issues.length > 0) throw badFields(issues);
   const reserved = reservedIdentity(config.ip);
+  const variableWarnings = [
+    ...unknown.map((name) => `Variable ${name} is ignored: no option has it`),
+    ...quoted.map((name) => `Variable ${name} has quotes around its value, and they are part of it`),
+    ...mergedVariables(config),
+  ];
   return {
     config,
+    variableWarnings,
     warnings: [
-      ...unknown.map((name) => `Variable ${name} is ignored: no option has it`),
-      ...quoted.map((name) => `Variable ${name} has quotes around its value, and they are part of it`),
+      ...variableWarnings,
       ...sharedIdentity(config),
       ...(reserved === undefined ? [] : [`Choose another ip: ${reserved}`]),
       ...allowSlips(config),
       ...ownPathSlips(config),
-      ...mergedVariables(config),
     ],
   };
 }

@@ -18,10 +18,14 @@ export function nearestName(name: string, known: readonly string[]): string | un
   return best;
 }
 
-/** `, did you mean "path"?`, or the list of what is known when nothing is near. */
-export function nearestHint(name: string, known: readonly string[]): string {
+/** `, did you mean "path"?`, or `otherwise` when nothing is near. */
+export function nearestHint(
+  name: string,
+  known: readonly string[],
+  otherwise = `, known are ${known.join(", ")}`,
+): string {
   const nearest = ourNameOf(name, known) ?? nearestName(name, known);
-  return nearest === undefined ? `, known are ${known.join(", ")}` : `, did you mean "${nearest}"?`;
+  return nearest === undefined ? otherwise : `, did you mean "${nearest}"?`;
 }
 
 /** Whether one slip of the finger leads from one name to the other: a character too many, too few or wrong, or two swapped. */

@@ -98,8 +98,8 @@ function misplacedInside(name: string, { source, issue }: Found): string {
   return isOuter ? `${unknown}: "${name}" belongs beside "${source}"` : issue.sentence;
 }
 
-function isUnknown({ sentence }: FieldIssue): boolean {
-  return sentence.startsWith("unknown field ");
+function isUnknown({ isUnknownField }: FieldIssue): boolean {
+  return isUnknownField === true;
 }
 
 function objectFor(source: MessageSource, value: unknown): string {

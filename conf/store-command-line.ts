@@ -164,6 +164,5 @@ function givenInFile(value: unknown, origin: string): GivenValue {
 }
 
 function hint(name: string, names = KNOWN_FLAGS): string {
-  const nearest = nearestHint(name, names);
-  return nearest.startsWith(", known are") ? "; --help lists the known ones" : nearest;
+  return nearestHint(name, names, "; --help lists the known ones");
 }

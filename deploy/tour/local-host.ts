@@ -86,7 +86,7 @@ export class LocalHost implements AsyncDisposable {
       ...this.#program("logagent"),
       args,
       log: this.#file("agent.log"),
-      readyText: "agent is ready",
+      readyUrl: `http://${this.addresses.http}/readyz`,
     });
   }
 

@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { leash, unleash } from "../leash.ts";
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
+const PROBE_INTERVAL_MS = 50;
 const READY_LIMIT_MS = 30_000;
 const STOP_LIMIT_MS = 20_000;
 
@@ -31,6 +32,8 @@ export interface Cue {
   readonly log: string;
   /** The process is ready when its log or its stdout holds this text; absent: at once. */
   readonly readyText?: string;
+  /** The process is ready when this URL responds with 200. */
+  readonly readyUrl?: string;
 }
 
 /** Starts a program of this project, and waits until it is ready. Throws with the end of its log if it does not get there. */
@@ -56,7 +59,7 @@ export async function start(cue: Cue): Promise<Actor> {
     log = (log + text).slice(-8192);
     logFile.write(text);
   });
-  if (cue.readyText !== undefined) await ready(child, cue, () => log + stdout);
+  if ((cue.readyText ?? cue.readyUrl) !== undefined) await ready(child, cue, () => log + stdout);
   return {
     pid: child.pid ?? 0,
     ended,
@@ -90,23 +93,28 @@ export function consoleCue({
 }
 
 async function ready(child: ChildProcess, cue: Cue, log: () => string): Promise<void> {
-  const { readyText = "" } = cue;
+  const { readyText, readyUrl } = cue;
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   const fail = (what: string) =>
     reject(new Error(`${cue.installed ?? cue.script} ${what}. The end of its log:\n${log()}`));
-  const timer = setTimeout(
-    () => fail(`did not say "${readyText}" within ${READY_LIMIT_MS} ms`),
-    READY_LIMIT_MS,
-  );
+  const timer = setTimeout(() => fail(`was not ready within ${READY_LIMIT_MS} ms`), READY_LIMIT_MS);
   child.once("exit", (code, signal) => fail(`ended (${signal ?? `exit code ${code}`}) before it was ready`));
-  for (const output of [child.stdout, child.stderr])
-    output?.on("data", () => log().includes(readyText) && resolve());
+  if (readyText !== undefined)
+    for (const output of [child.stdout, child.stderr])
+      output?.on("data", () => log().includes(readyText) && resolve());
+  const probe = (url: string) =>
+    fetch(url, { method: "HEAD" }).then(
+      ({ ok }) => ok && resolve(),
+      () => undefined,
+    );
+  const probing = readyUrl === undefined ? undefined : setInterval(probe, PROBE_INTERVAL_MS, readyUrl);
   try {
     await promise;
   } catch (error) {
     child.kill("SIGKILL");
     throw error;
   } finally {
+    clearInterval(probing);
     clearTimeout(timer);
   }
 }

@@ -38,10 +38,14 @@ export async function readConfig(
   options: Abortable,
 ): Promise<ReadConfig> {
   try {
-    const { config, warnings } = await loadAgentConfig(configFile, variables, allowIssues);
+    const { config, warnings, variableWarnings } = await loadAgentConfig(configFile, variables, allowIssues);
     const { problems, namedFiles, ...rest } = await readNamedFiles(config, options);
     const savedFile = [`${configFile}.rpmsave`].find(existsSync);
-    return { ...rest, config, facts: { kind: "valid", warnings, namedFiles, problems, savedFile } };
+    return {
+      ...rest,
+      config,
+      facts: { kind: "valid", warnings, variableWarnings, namedFiles, problems, savedFile },
+    };
   } catch (error) {
     if (errorCode(error) !== "EBADCONFIG") throw error;
     const facts = { kind: "refused", problem: await problemOf(configFile, error, options) } as const;

@@ -21,6 +21,7 @@ export type ConfigFacts =
   | {
       readonly kind: "valid";
       readonly warnings: readonly string[];
+      readonly variableWarnings: readonly string[];
       /** Certificates, keys and tokens. */
       readonly namedFiles: readonly string[];
       readonly problems: readonly FileProblem[];
@@ -40,7 +41,7 @@ export function judgeConfig(facts: ConfigFacts, subject: Subject): readonly Find
     ...facts.problems.map((problem) => judgeFile(problem, subject)),
     ...(subject.hasMounts ? [] : [configFile, ...unseen].flatMap((path) => judgeHidden(path, subject) ?? [])),
     ...facts.warnings.map((text) =>
-      text.startsWith("Variable ")
+      facts.variableWarnings.includes(text)
         ? warning(text, { advice: `Correct it in ${variablesFrom}.`, commands: editVariables(subject) })
         : warning(text, editConfig(subject, "Correct it, or leave it if it is meant so.")),
     ),

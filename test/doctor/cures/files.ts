@@ -74,7 +74,7 @@ export function fileCures(): void {
       must("mkfifo", ca);
       practice.configure({ store: { tls: { ca } } });
       const report = await practice.doctor("--timeout", "2");
-      report.has("agent", "failed", /not finished: no answer within 24 s/);
+      report.has("agent", "failed", /not finished: no answer within 30 s/);
       report.all("skipped", "config", "store", "sources");
     });
 
