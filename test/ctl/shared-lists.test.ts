@@ -11,7 +11,7 @@ function statusOf(ip: string, groups: readonly string[] | undefined): [string, u
   const lists = { worst: [], knownFields: [], flags: [], groups };
   return [
     `${PREFIX}/${ip}/status`,
-    { version: "1", ip, startedAt: "", config: { applied: 0 }, totals, ...lists },
+    { version: "1", ip, startedAt: "2026-01-02T03:04:05.000Z", config: { applied: 0 }, totals, ...lists },
   ];
 }
 

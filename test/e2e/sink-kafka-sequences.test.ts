@@ -190,6 +190,8 @@ describe("Kafka sink, numbered batches at a real broker", () => {
     await systemClock.sleep(300);
     await kafka.createTopic(topic);
     await delivering;
+    // All of the above may have reached the old topic before its deletion.
+    await deliver();
     await sink.flush({ signal: within(30_000) });
     file.assertComplete();
     const arrived = await linesOf(topic);
