@@ -83,10 +83,8 @@ export class StreamFramer {
   flush(): void {
     let held = this.#room.subarray(0, this.#heldBytes);
     if (held.length === 0) return;
-    // The sender may have counted more than it sent, and gone on with further messages.
-    if (this.#countLeft > 0 && hasCountedFrame(held, this.#countBytes, this.#countBytes))
-      this.#distrustCounts();
-    if (this.#method === "resync") held = held.subarray(this.#frame(held, { isAll: true }));
+    if (this.#method === "resync" || this.#countLeft > 0)
+      held = held.subarray(this.#frame(held, { isAll: true }));
     this.#forget();
     this.#searchedBytes = 0;
     if (held.length === 0) return;
@@ -106,7 +104,9 @@ export class StreamFramer {
     while (at < bytes.length) {
       let next: number | undefined;
       if (this.#method === "resync") next = this.#resync(bytes, at, options);
-      else next = this.#countLeft > 0 ? this.#inCounted(bytes, at) : this.#inUncounted(bytes, at, hasBoth);
+      else
+        next =
+          this.#countLeft > 0 ? this.#inCounted(bytes, at, options) : this.#inUncounted(bytes, at, hasBoth);
       if (next === undefined) break;
       at = next;
     }
@@ -114,10 +114,16 @@ export class StreamFramer {
   }
 
   /** This and the next three methods return where to go on, or undefined if they need more bytes. */
-  #inCounted(bytes: Buffer, at: number): number | undefined {
+  #inCounted(bytes: Buffer, at: number, { isAll }: { readonly isAll: boolean }): number | undefined {
     const from = at + this.#countBytes;
     const end = from + Math.min(this.#countLeft, this.#bytesMax);
-    if (end > bytes.length) return undefined;
+    if (end > bytes.length) {
+      // The sender may have counted more than it sent, and gone on with further messages.
+      if (!isAll || !(hasCountedFrame(bytes, from, from) || beginsWithText(bytes, at, from)))
+        return undefined;
+      this.#distrustCounts();
+      return at;
+    }
     const goesOn = this.#countLeft > end - from;
     if (!goesOn && !mayBeginFrame(bytes, end)) {
       this.#distrustCounts();
@@ -153,9 +159,8 @@ export class StreamFramer {
     if (following === undefined) return undefined;
     this.#searchedBytes = 0;
     const best = bestCount(held, boundary, following);
-    let textEnd = isPlausible(best) ? best.at : boundary.next;
-    // Digits alone are a count, unless only their last part is the exact one.
-    if (boundary.end === 0 && best.missBytes > 0) textEnd = 0;
+    // Digits with no text before them are a count, however wrong.
+    const textEnd = isPlausible(best) ? best.at : boundary.end === 0 ? 0 : boundary.next;
     if (!hasPri(held, 0)) this.#isRest = true;
     this.#pass(withoutTrailer(held.subarray(0, textEnd)), { goesOn: false });
     const end = boundary.next + best.count;
@@ -273,6 +278,13 @@ export function withoutTrailer(bytes: Buffer): Buffer {
   if (bytes[end - 1] === NUL) end -= 1;
   if (bytes[end - 1] === LF) end -= bytes[end - 2] === CR ? 2 : 1;
   return end === bytes.length ? bytes : bytes.subarray(0, end);
+}
+
+/** Do only the last digits of the count at `at` fit the rest of the bytes? The first ones then end the message before. */
+function beginsWithText(bytes: Buffer, at: number, from: number): boolean {
+  if (!hasPri(bytes, from)) return false;
+  const best = bestCount(bytes, { end: at, next: from }, { end: bytes.length, next: bytes.length });
+  return best.at > at && isPlausible(best);
 }
 
 /** Python ends a message with NUL, and its very first one may be a stack trace of many lines. */

@@ -214,3 +214,17 @@ test("StreamFramer reads each byte a bounded number of times, however often the 
     assert.ok(reads < 50 * stream.length, `${reads} reads of ${stream.length} bytes`);
   }
 });
+
+test("StreamFramer keeps messages apart whose last digits run into the next count", () => {
+  const sent = Array.from({ length: 20 }, (_, index) => `<14>message ${index} on port 22`);
+  assert.deepEqual(joined(framed(sent.map((one) => counted(one, -2)))), sent);
+});
+
+test("StreamFramer keeps messages apart whose counts are all far too large", () => {
+  const sent = Array.from({ length: 20 }, (_, index) => `<14>message ${index} ends here`);
+  const messages = framed(sent.map((one) => counted(one, 5_000)));
+  assert.deepEqual(
+    messages.filter((one) => one.startsWith("<")).map((one) => one.replace(/\d+$/, "")),
+    sent,
+  );
+});
