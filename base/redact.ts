@@ -33,6 +33,16 @@ export function redactUrls(message: string): string {
     .replace(/(?<!unixs?)(:\/\/[\w.-]+:)(?!\d{1,5}\b|port\b|PORT\b)[^\s"]+/g, `$1${MASK}`);
 }
 
+/** Masks `--user=root:hunter2` and `--password=hunter2` in a finished message, where a mistake has made them the value of something else. */
+export function redactLoginFlags(message: string): string {
+  return message.replace(/(user=[^\s:]*:|password=|--password(?=\w))[^\s'"]+/g, `$1${MASK}`);
+}
+
+/** Commander quotes an unknown command, which may be `root:hunter2`, or a password that belongs to the login flag before it. */
+export function redactCommandError(message: string, { hasLogin }: { readonly hasLogin: boolean }): string {
+  return message.replace(/(?<=unknown command ').*(?=')/, (word) => (hasLogin ? MASK : redactName(word)));
+}
+
 /** Commander quotes an unknown option with its value: `unknown option '--pasword=hunter2'`, `unknown option '-uroot:hunter2'`. */
 export function redactOptionError(message: string): string {
   return message.replace(/(?<=unknown option ')(?:(-[^-]).+|(.*))(?=')/, (_, short, long) =>

@@ -1,5 +1,5 @@
 import { printableLines } from "../base/printable.ts";
-import { redactUrls } from "../base/redact.ts";
+import { redactLoginFlags, redactUrls } from "../base/redact.ts";
 import type { Io } from "./io.ts";
 
 /**
@@ -17,5 +17,8 @@ export function escapedIo(io: Io, isData: () => boolean): Io {
 
 /** Text for stderr. A progress bar begins with a carriage return, which stays. */
 export function escapedMessage(text: string): string {
-  return redactUrls(text).replace(/^(\r?)(.*)$/s, (_, start, rest) => start + printableLines(rest));
+  return redactLoginFlags(redactUrls(text)).replace(
+    /^(\r?)(.*)$/s,
+    (_, start, rest) => start + printableLines(rest),
+  );
 }

@@ -1,5 +1,5 @@
 import { Command, Help, type Option } from "commander";
-import { redactOptionError } from "../base/redact.ts";
+import { redactCommandError, redactOptionError } from "../base/redact.ts";
 import { versionText } from "./commands/version.ts";
 import { escapedMessage } from "./escaped-io.ts";
 import { addGlobalOptions } from "./global-options.ts";
@@ -47,13 +47,16 @@ const VERBS: Readonly<Record<string, () => Promise<AddVerb>>> = {
 
 /** The command line with its global options; {@link addVerbs} adds what can be done. */
 export function createProgram(io: Io): Command {
-  const program = new Command("logctl")
+  const program: Command = new Command("logctl")
     .description("Talks to the store that drives logagent, or to any etcd, as etcdctl does.")
     .exitOverride()
     .configureOutput({
       writeOut: (text) => io.out(text),
       writeErr: (text) => io.err(escapedMessage(text)),
-      outputError: (text, write) => write(redactOptionError(text).replace(/^error: /, "Error: ")),
+      outputError: (text, write) => {
+        const hasLogin = ["user", "password"].some((name) => program.getOptionValueSource(name) === "cli");
+        write(redactCommandError(redactOptionError(text), { hasLogin }).replace(/^error: /, "Error: "));
+      },
     });
   program.version(versionText().trimEnd(), "--version", "print the version, as `version` does");
   program.configureHelp({ optionDescription });
