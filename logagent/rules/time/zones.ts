@@ -54,7 +54,7 @@ const NAMED = new Map(
 const AMBIGUOUS = new Set(["ADT", "AST", "BST", "CST", "GST", "IST"]);
 
 /** The names of the tz database that have an area, with those of its `backward` file. */
-export const AREA_ZONE = String.raw`(?:Africa|America|Antarctica|Arctic|Asia|Atlantic|Australia|Brazil|Canada|Chile|Etc|Europe|Indian|Mexico|Pacific|US)/[A-Z][\w/+-]*`;
+export const AREA_ZONE = String.raw`(?:Africa|America|Antarctica|Arctic|Asia|Atlantic|Australia|Brazil|Canada|Chile|Etc|Europe|Indian|Mexico|Pacific|US)/(?:[A-Z][a-z]|(?<=Etc/|Australia/)[A-Z])[\w/+-]*`;
 /** Its names without an area. Many are also ordinary words or host names. */
 export const PLAIN_ZONE =
   "Cuba|Egypt|Eire|GB-Eire|GB|GMT0|Greenwich|Hongkong|Iceland|Iran|Israel|Jamaica|Japan|Kwajalein|Libya|MET|NZ-CHAT|NZ|Navajo|PRC|Poland|Portugal|ROC|ROK|Singapore|Turkey|UCT|Universal|W-SU|Zulu|EST5EDT|CST6CDT|MST7MDT|PST8PDT";

@@ -54,6 +54,7 @@ suite("LineTimes.of()", () => {
     ["[01-Dec-2026 04:04:05 EST5EDT] PHP Warning", "000"],
     ["[01-Dec-2026 18:04:05 Japan] PHP Warning", "000"],
     ["Dec  1 10:04:05 ROC sshd[1]: a", "000"],
+    ["2026-12-01 10:04:05 US/EU replication ok", "000"],
     ["2026-12-01 10:04:05 US/login failed", "000"],
     ["Tue Dec  1 10:04:05 MET 2026", "000"],
     ["Dec  1 10:04:05 Japan sshd[1]: a", "000"],
