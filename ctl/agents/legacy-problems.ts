@@ -22,6 +22,8 @@ const PATTERNS: readonly (readonly [RegExp, ProblemCode])[] = [
   [/^Cannot read the journal: /, "journal-unreadable"],
   [/^Cannot read all of the journal: /, "journal-partly-unreadable"],
   [/^Not shipped: .* may be a rotated /, "possibly-rotated-file"],
+  [/expected a regular file/, "not-a-regular-file"],
+  [/form a loop|: ELOOP: /, "symlink-loop"],
 
   [/^Cannot ship exactly once: another agent/, "exactly-once-superseded"],
   [/^Cannot read the position /, "positions-too-new"],
@@ -58,8 +60,6 @@ const PATTERNS: readonly (readonly [RegExp, ProblemCode])[] = [
   [/: more than /, "too-many-files"],
   [/leads to more than/, "too-many-folders"],
   [/its text is in /, "wrong-encoding"],
-  [/expected a regular file/, "not-a-regular-file"],
-  [/form a loop/, "symlink-loop"],
   [/^Cannot unpack/, "decompression-failed"],
   [/EIO|it is tried again/, "file-read-failed"],
 ];

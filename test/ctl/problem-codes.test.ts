@@ -143,6 +143,9 @@ suite("problem codes", () => {
       "Cannot speak TLS without a certificate: set syslog.tls.cert": "syslog-tls-missing",
       "Cannot open the buffer /var/lib/logagent/syslog/a: EACCES: permission denied":
         "syslog-buffer-open-failed",
+      "Cannot read /permission denied ENOSPC.log: it is a FIFO, expected a regular file":
+        "not-a-regular-file",
+      "Cannot look at /a.log: ELOOP: too many symbolic links encountered, stat '/a.log'": "symlink-loop",
       "Cannot read the journal: EACCES: permission denied": "journal-unreadable",
       "Cannot ship a message: a bug; it is tried again, and nothing is skipped": "message-shipping-failed",
       "Cannot open /a.log: too many open files; raise the limit of the agent": "out-of-descriptors",
