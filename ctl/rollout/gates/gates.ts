@@ -88,9 +88,13 @@ export function failedGates(hosts: readonly Observed[], gates: Gates): readonly 
   return findings(hosts, gates).flatMap(({ excuse, ...failure }) => (excuse === undefined ? [failure] : []));
 }
 
-/** The reached hosts that make a gate fail. */
-export function failingHosts(hosts: readonly Observed[], gates: Gates): readonly string[] {
-  const failed = new Set(failedGates(hosts, gates).map(({ gate }) => gate));
+/** The reached hosts that cause `failures`, the result of {@link failedGates}. */
+export function failingHosts(
+  hosts: readonly Observed[],
+  gates: Gates,
+  failures: readonly Failure[],
+): readonly string[] {
+  const failed = new Set(failures.map(({ gate }) => gate));
   const fails = (host: Observed) =>
     GATES.some(({ name, trouble }) => failed.has(name) && trouble(host, gates) !== undefined);
   return hosts.filter((host) => host.isReached && fails(host)).map(({ ip }) => ip);

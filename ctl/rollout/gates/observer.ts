@@ -42,8 +42,9 @@ export class Observer {
     });
     const hosts = hostsByState(subjects.filter(({ now }) => now !== undefined));
     if (pace === undefined) return { hosts, failing: [], failures: [] };
-    const failing = [...new Set(failingHosts(subjects, pace.gates)).difference(new Set(hosts.refused))];
-    return { hosts, failing, failures: failedGates(subjects, pace.gates) };
+    const failures = failedGates(subjects, pace.gates);
+    const failing = new Set(failingHosts(subjects, pace.gates, failures)).difference(new Set(hosts.refused));
+    return { hosts, failing: [...failing], failures };
   }
 }
 
