@@ -18,7 +18,7 @@ const ZONE = [
   String.raw`[+-]\d\d| \+[01]\d| -0\d| -1[0-2](?=${AFTER_ZONE})|(?<=\.\d{3}) -1[0-2]$`,
   // PHP writes the name that it was configured with, and closes its bracket. `date` goes on with the year.
   String.raw` ${AREA_ZONE}| (?:${PLAIN_ZONE})(?=\]| \d{4}\b)`,
-  String.raw`z| ?Z| utc| \(UTC\)| ?(?!(?:${PLAIN_ZONE})\b)[A-Z]{3,4}`,
+  String.raw`z| ?Z| utc| \(UTC\)| ?\[UTC\]| ?(?!(?:${PLAIN_ZONE})\b)[A-Z]{3,4}`,
 ].join("|");
 const CLOCK = new RegExp(
   [

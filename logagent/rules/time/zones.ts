@@ -73,7 +73,7 @@ export function isDatabaseName(text: string): boolean {
 
 /** How far a zone in a line is ahead of UTC. Undefined: the text names no zone. */
 export function offsetMsOf(zone: string): number | undefined {
-  const text = zone.replaceAll(/[ ()]/g, "").toUpperCase();
+  const text = zone.replaceAll(/[ ()[\]]/g, "").toUpperCase();
   const [, sign, hours = NAMED.get(text), minutes = 0] = OFFSET.exec(text) ?? [];
   return hours === undefined
     ? undefined

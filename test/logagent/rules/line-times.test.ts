@@ -46,6 +46,8 @@ suite("LineTimes.of()", () => {
     ["2026-12-01 05:04:05 p.m. +08 a", "000"],
     ["2026-12-01 09:04:05 (UTC) a", "000"],
     ["[01-Dec-2026 18:04:05 Asia/Tokyo] PHP Warning", "000"],
+    ["2026-12-01 09:04:05 [UTC] started", "000"],
+    ["2026-12-01T09:04:05[UTC] started", "000"],
     ["[01-Dec-2026 04:04:05 US/Eastern] PHP Warning", "000"],
     ["[01-Dec-2026 11:04:05 Etc/GMT-2] PHP Warning", "000"],
     ["[01-Dec-2026 06:04:05 Etc/GMT+3] PHP Warning", "000"],
