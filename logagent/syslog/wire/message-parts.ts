@@ -23,7 +23,7 @@ export class MessageParts {
     const { bytes, peer, atMs, isRest } = message;
     const utf8 = bytes.toString();
     const text = this.#guessesLatin1 && isLatin1(bytes) ? bytes.toString("latin1") : utf8;
-    const header = isRest ? undefined : parseHeader(text);
+    const header = isRest ? undefined : parseHeader(text, atMs);
     const time = this.#timeOf(header?.time, atMs);
     // A time that can't be believed stays in the text, where a person can still see it.
     const end = header === undefined || (header.time !== undefined && time === undefined) ? 0 : header.end;

@@ -17,7 +17,7 @@ const PRI_MAX = 191;
 /** Patterns look at no more of a message, except for its structured data. */
 const HEADER_CHARACTERS_MAX = 1_024;
 
-const ISO_TIME = String.raw`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[+-]\d\d:?\d\d)?`;
+const ISO_TIME = String.raw`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[+-]\d\d(?::?\d\d)?)?`;
 const MONTH = "(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)";
 const YEAR = String.raw`(?:19|20)\d\d`;
 const HOST = String.raw`[\w.:-]{0,254}\w`;
@@ -39,7 +39,8 @@ const IS_HOST = new RegExp(`^${HOST}$`);
 /** IOS XR names the card that logs, after the host if it has one. */
 const XR_NODE = new RegExp(String.raw`^(?:(${HOST}) +)?(?:[A-Z]+/)?\d+/\w+/CPU\d$`);
 const AIREOS_TASK = /^\*(\w[\w .-]*)$/;
-const BSD_HOST = new RegExp(`^(${HOST}) +(?:: )?`);
+/** Dell Unity appends `@` and its serial number. BSD syslogd reports repeats without a host. */
+const BSD_HOST = new RegExp(`^(?!last message repeated )(${HOST}(?:@[A-Z0-9]+)?) +(?:: )?`);
 /** A log level, alone or after a syslog facility. */
 const LEVEL =
   /^(?:(?:auth(?:priv)?|cron|daemon|kern|local\d|mail|syslog|user)\.)?(?:trace|debug|info|notice|warn(?:ing)?|err(?:or)?|severe|crit(?:ical)?|fatal|alert|emerg(?:ency)?)(?: +|$)/i;
@@ -50,10 +51,17 @@ const COLON_AND_MNEMONIC = new RegExp(`^ ?: ${MNEMONIC}`);
 /** Without a time, Cisco may have the host, a second counter and the uptime (`00:20:10` or `1w2d`) before the mnemonic. */
 const UPTIME = String.raw`(?:[\d:]+|(?:\d+[ywdh])+): `;
 const CISCO_UNTIMED = new RegExp(`^(?:(?!${UPTIME})(${HOST}): )?(?:${UPTIME}){0,2}(?=${MNEMONIC})`);
-const FORTIGATE = /^(?:logver=\d+ )?(?:timestamp=\d+ )?date=(\d{4}-\d\d-\d\d) time=(\d\d:\d\d:\d\d) /;
+/** FortiGate begins with the date. FortiAnalyzer puts other fields before it. */
+const FORTINET = /^(?:(?:logver|timestamp|devname)=.*? )?date=(\d{4}-\d\d-\d\d) time=(\d\d:\d\d:\d\d) /;
+/** The date, the clock, `GMT` and the host. The text begins with the packet engine. */
+const NETSCALER = new RegExp(
+  String.raw`^ ?(\d\d/\d\d/\d{4}|\d{4}/\d\d/\d\d):(\d\d:\d\d:\d\d)( GMT)? +(?:(${HOST}) +)?(?=\d+-PPE-\d+ )`,
+);
+/** UniFi's tag is its MAC address and model, so the word before it is the host even without a time. */
+const UNIFI_HOST = new RegExp(String.raw`^(${HOST}) (?=[\da-f]{12},\S+: )`);
 
 /** Reads RFC 5424, RFC 3164, and what devices make of them. It never fails: at worst all of the message is text. */
-export function parseHeader(message: string): Header {
+export function parseHeader(message: string, arrivalMs: number): Header {
   const [written = "", digits] = PRI.exec(message) ?? [];
   const pri = Number(digits);
   if (pri > PRI_MAX) return { attributes: {}, time: undefined, end: 0 };
@@ -61,7 +69,12 @@ export function parseHeader(message: string): Header {
   const head = message.slice(from, from + HEADER_CHARACTERS_MAX);
   if (from === 0) return withTime(head, from) ?? { attributes: {}, time: undefined, end: 0 };
   const { attributes, time, end } =
-    rfc5424(message, { head, from }) ?? meraki(head, from) ?? withTime(head, from) ?? withoutTime(head, from);
+    rfc5424(message, { head, from }) ??
+    meraki(head, from) ??
+    withTime(head, from) ??
+    netScaler(head, { from, arrivalMs }) ??
+    fortinet(head, from) ??
+    withoutTime(head, from);
   return { attributes: { priority: pri % 8, facility: pri >> 3, ...attributes }, time, end };
 }
 
@@ -87,6 +100,35 @@ function meraki(head: string, from: number): Header | undefined {
   return { attributes: { host }, time: toRfc3339(instant), end: from + written.length };
 }
 
+function netScaler(
+  head: string,
+  { from, arrivalMs }: { readonly from: number; readonly arrivalMs: number },
+): Header | undefined {
+  const [written, date = "", clock, zone = "", host] = NETSCALER.exec(head) ?? [];
+  if (written === undefined) return undefined;
+  const time = `${nearestDate(date, arrivalMs)} ${clock}${zone}`;
+  return { attributes: { host }, time, end: from + written.length };
+}
+
+/** The date as YYYY-MM-DD. The order of day and month is a setting of the device, so the reading nearer to `nearMs` counts. */
+function nearestDate(date: string, nearMs: number): string {
+  const [first = "", second, third] = date.split("/");
+  if (first.length === 4) return `${first}-${second}-${third}`;
+  const monthFirst = `${third}-${first}-${second}`;
+  const dayFirst = `${third}-${second}-${first}`;
+  const distanceMs = (day: string) => Math.abs(Date.parse(day) - nearMs);
+  return Number(first) > 12 || distanceMs(dayFirst) < distanceMs(monthFirst) ? dayFirst : monthFirst;
+}
+
+/** The fields stay in the text. */
+function fortinet(head: string, from: number): Header | undefined {
+  const [, date, clock] = FORTINET.exec(head) ?? [];
+  if (date === undefined) return undefined;
+  const host = /(?:^| )devname="?([^\s"]+)/.exec(head)?.[1];
+  const zone = / tz="((?:UTC)?[+-]\d\d?:?\d\d)"/.exec(head)?.[1];
+  return { attributes: { host }, time: [date, clock, zone].filter(Boolean).join(" "), end: from };
+}
+
 /** `[device prefix] time [year] [zone] [host] [level] [tag]` */
 function withTime(head: string, from: number): Header | undefined {
   const match = TIME.exec(head);
@@ -96,7 +138,7 @@ function withTime(head: string, from: number): Header | undefined {
   const { iso, day, clock, year1, year2 } = match.groups ?? {};
   const { year, zone, rest } = timeSuffixes(head.slice(match.index + match[0].length), {
     hasYear: (iso ?? year1 ?? year2) !== undefined,
-    hasZone: /(?:Z|[+-]\d\d:?\d\d)$/.test(iso ?? ""),
+    hasZone: /(?:Z|[+-]\d\d(?::?\d\d)?)$/.test(iso ?? ""),
     isCisco: prefix.isCisco,
   });
   const [separator, colon] = TIME_END.exec(rest) ?? [];
@@ -179,7 +221,7 @@ function timeSuffixes(
   }
 }
 
-/** Nothing tells a host from the first word of a text here, unless a Cisco counter and a mnemonic enclose it. */
+/** Nothing tells a host from the first word of a text here, unless Cisco's counter and mnemonic enclose it or UniFi's tag follows. */
 function withoutTime(head: string, from: number): Header {
   const [counter = "", sequenceId] = CISCO_COUNTER.exec(head) ?? [];
   if (sequenceId !== undefined) {
@@ -193,11 +235,9 @@ function withoutTime(head: string, from: number): Header {
       end: fields === "" ? end : from + counter.length,
     };
   }
-  const [, date, clock] = FORTIGATE.exec(head) ?? [];
-  if (date === undefined) return { ...tagged(head, { at: 0, from }), time: undefined };
-  const host = / devname="?([^\s"]+)/.exec(head)?.[1];
-  const zone = / tz="([+-]\d{4})"/.exec(head)?.[1] ?? "";
-  return { attributes: { host }, time: `${date}T${clock}${zone}`, end: from };
+  const [hostText = "", host] = UNIFI_HOST.exec(head) ?? [];
+  const { attributes, end } = tagged(head, { at: hostText.length, from });
+  return { attributes: { host, ...attributes }, time: undefined, end };
 }
 
 /** An index in `head`, and the index of `head` in the message. */

@@ -371,6 +371,16 @@ const DEVICES: readonly (readonly [string, string, ...(string | undefined)[]])[]
     "Error connecting: a",
   ],
   ["a host that begins like a level", "Mar  9 09:08:07 info-1 sshd[1]: a", "info-1", "sshd", undefined, "a"],
+  ["Dell Unity", "Mar  9 09:08:07 san_1@CK0042 health[7]: a", "san_1@CK0042", "health", undefined, "a"],
+  [
+    "a repeat count without a host",
+    "Mar  9 09:08:07 last message repeated 3 times",
+    undefined,
+    undefined,
+    undefined,
+    "last message repeated 3 times",
+  ],
+  ["an offset in whole hours", "2026-03-09T17:08:07+08 web1 shop: a", "web1", "shop", undefined, "a"],
 ];
 
 for (const [name, message, ...expected] of DEVICES) {
@@ -379,6 +389,47 @@ for (const [name, message, ...expected] of DEVICES) {
     assert.deepEqual([time, host, app, messageId, text], [AT_NINE.time, ...expected]);
   });
 }
+
+test("MessageParts.of() reads Fortinet's fields in any order, and keeps them in the text", () => {
+  for (const text of [
+    'logver=7 timestamp=1773047287 tz="UTC+2:00" devname="fw1" vd="root" date=2026-03-09 time=11:08:07 level="notice"',
+    'date=2026-03-09 time=03:38:07 devname="fw1" tz="UTC-5:30" level="notice"',
+    'devname="fw1" devid="FG1" date=2026-03-09 time=09:08:07 level="notice"',
+  ])
+    assert.deepEqual(partsOf(`<13>${text}`), { ...AT_NINE, host: "fw1", text });
+  const text = "job=backup date=2026-03-09 time=09:08:07 done";
+  assert.deepEqual(partsOf(`<13>${text}`), { ...UNTIMED, text });
+});
+
+test("MessageParts.of() reads NetScaler in each date format, with or without zone and host", () => {
+  const text = "0-PPE-1 : default TCP CONN_TERMINATE 7 0 : a";
+  const timeZone = "Asia/Tokyo";
+  for (const date of ["03/09/2026", "09/03/2026", "2026/03/09"]) {
+    assert.deepEqual(partsOf(`<13> ${date}:09:08:07 GMT lb1 ${text}`, { timeZone }), {
+      ...AT_NINE,
+      host: "lb1",
+      text,
+    });
+    assert.deepEqual(partsOf(`<13> ${date}:18:08:07  lb1 ${text}`, { timeZone }), {
+      ...AT_NINE,
+      host: "lb1",
+      text,
+    });
+    assert.deepEqual(partsOf(`<13> ${date}:09:08:07 GMT  ${text}`, { timeZone }), { ...AT_NINE, text });
+    assert.deepEqual(partsOf(`<13>${date}:18:08:07   ${text}`, { timeZone }), { ...AT_NINE, text });
+  }
+  for (const date of ["02/25/2026", "25/02/2026"])
+    assert.equal(partsOf(`<13> ${date}:09:08:07 GMT lb1 ${text}`).time, "2026-02-25T09:08:07.000Z");
+  const invalid = `<13> 25/25/2026:09:08:07 GMT lb1 ${text}`;
+  assert.deepEqual(partsOf(invalid), { ...UNTIMED, host: "lb1", text: invalid });
+});
+
+test("MessageParts.of() reads UniFi alike with and without a time", () => {
+  const message = "attic 02005e10a0b1,USW_MINI-2.1.0.7: LINK: port 3 is up";
+  const expected = { host: "attic", app: "02005e10a0b1,USW_MINI-2.1.0.7", text: "LINK: port 3 is up" };
+  assert.deepEqual(partsOf(`<13>Mar  9 09:08:07 ${message}`), { ...AT_NINE, ...expected });
+  assert.deepEqual(partsOf(`<13>${message}`), { ...UNTIMED, ...expected });
+});
 
 test("MessageParts.of() does not take a tag for a host because its text begins with a time", () => {
   assert.deepEqual(partsOf("<13>backup: Mar  9 09:08:07 done"), {
