@@ -6,17 +6,17 @@ import { systemClock as clock } from "../base/clock.ts";
 import { systemRandom as random } from "../base/random.ts";
 import { OPEN_FILES_DEFAULT_MAX } from "../conf/agent-config.ts";
 import { entrySchema } from "../conf/collect-config.ts";
-import { CheckpointStore } from "../logagent/checkpoint/checkpoint-store.ts";
-import { forgetfulDisk } from "../logagent/checkpoint/forgetful-disk.ts";
-import type { Delivery, Sink } from "../logagent/sink/port.ts";
-import { SourceContext } from "../logagent/source/context/source-context.ts";
-import { compileAllowList } from "../logagent/source/disk/allow-list.ts";
-import { ChunkPool } from "../logagent/source/shared/chunk-pool.ts";
-import { DeletedFiles } from "../logagent/source/shared/deleted-files.ts";
-import { FileClaims } from "../logagent/source/shared/file-claims.ts";
-import { OpenFiles } from "../logagent/source/shared/open-files.ts";
-import { ScanQueue } from "../logagent/source/shared/scan-queue.ts";
-import { TailSource } from "../logagent/source/tail-source.ts";
+import { SourceContext } from "../logagent/inputs/file/context/source-context.ts";
+import { compileAllowList } from "../logagent/inputs/file/disk/allow-list.ts";
+import { ChunkPool } from "../logagent/inputs/file/shared/chunk-pool.ts";
+import { DeletedFiles } from "../logagent/inputs/file/shared/deleted-files.ts";
+import { FileClaims } from "../logagent/inputs/file/shared/file-claims.ts";
+import { OpenFiles } from "../logagent/inputs/file/shared/open-files.ts";
+import { ScanQueue } from "../logagent/inputs/file/shared/scan-queue.ts";
+import { TailSource } from "../logagent/inputs/file/tail-source.ts";
+import type { Delivery, Sink } from "../logagent/outputs/port.ts";
+import { CheckpointStore } from "../logagent/state/checkpoints/checkpoint-store.ts";
+import { forgetfulDisk } from "../logagent/state/checkpoints/forgetful-disk.ts";
 
 /**
  * Reading and framing alone, into a sink that takes everything: `node bench/read-frame.ts [lines] [line bytes] [files] [fields]`.

@@ -4,13 +4,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ensureNodePackages } from "./writer-parts.js";
 
-const FOLDER = join(import.meta.dirname, "../logagent/hot-path/simd");
+const FOLDER = join(import.meta.dirname, "../logagent/pipeline/encode/simd");
 /** 173 pages of 64 KiB hold all areas of lines.as. */
 const FLAGS = "-O3 --runtime stub --enable simd --noAssert --initialMemory 173 --maximumMemory 173".split(
   " ",
 );
 
-/** logagent/hot-path/simd/lines.as as WebAssembly, in base64. The compiler is large, so it is fetched only for this. */
+/** logagent/pipeline/encode/simd/lines.as as WebAssembly, in base64. The compiler is large, so it is fetched only for this. */
 export async function compileSimd(): Promise<string> {
   const packages = await ensureNodePackages(join(import.meta.dirname, "assemblyscript"));
   using work = mkdtempDisposableSync(join(tmpdir(), "logagent-simd-"));

@@ -10,41 +10,41 @@ import type { VersionedFile } from "../base/versioned-file.ts";
 import type { AgentConfig } from "../conf/agent-config.ts";
 import { problem } from "../conf/problems.ts";
 import type { Variables } from "../conf/variables-in-text.ts";
-import { CheckpointStore } from "./checkpoint/checkpoint-store.ts";
-import { listRules, variablesOf } from "./config/entry-checks.ts";
-import { lastGoodFile } from "./config/last-good.ts";
-import { DataFolder } from "./data-folder.ts";
+import { listRules, variablesOf } from "./control/config/entry-checks.ts";
+import { lastGoodFile } from "./control/config/last-good.ts";
+import { FleetMember } from "./control/identity/fleet-member.ts";
+import { linuxMachine } from "./control/identity/linux-machine.ts";
+import type { AnswerDeps } from "./control/queries/answer-of.ts";
+import type { AnswerOf } from "./control/queries/answerer.ts";
+import { Taps } from "./control/queries/taps.ts";
+import type { AgentView, Condition } from "./control/status/agent-view.ts";
+import { buildStatus } from "./control/status/build-status.ts";
+import { NO_CONFIG } from "./control/status/config-state.ts";
+import { HttpKeeper } from "./control/status/http-keeper.ts";
+import { type AgentMetrics, createMetrics } from "./control/status/metrics.ts";
+import { Silence } from "./control/status/silence.ts";
+import { statusLine } from "./control/status/status-line.ts";
+import { Throttling } from "./control/status/throttling.ts";
+import { openStoreClient } from "./control/store-client.ts";
 import type { ExactlyOnceOnDemand } from "./exactly-once-on-demand.ts";
-import { fitSlotsTo } from "./hot-path/slots.ts";
-import { FleetMember } from "./identity/fleet-member.ts";
-import { linuxMachine } from "./identity/linux-machine.ts";
-import { garbageCollector, ownHeap } from "./memory/heap.ts";
-import { keepHeap } from "./memory/heap-keeper.ts";
-import { fullReadingBytes, memoryLimitBytes } from "./memory/limit-bytes.ts";
-import { MemoryLimit } from "./memory/memory-limit.ts";
+import { MountTable } from "./inputs/file/disk/mount-table.ts";
+import { CHUNK_POOL_BYTES, ChunkPool } from "./inputs/file/shared/chunk-pool.ts";
+import { FileClaims } from "./inputs/file/shared/file-claims.ts";
+import { ScanQueue } from "./inputs/file/shared/scan-queue.ts";
 import { openAgentSink, openExactlyOnce, topicsOfBoth } from "./open-sinks.ts";
 import { openSupervisor } from "./open-supervisor.ts";
-import { dataPath } from "./own/data-files.ts";
-import { WrittenFiles } from "./own/written-files.ts";
-import type { AnswerDeps } from "./questions/answer-of.ts";
-import type { AnswerOf } from "./questions/answerer.ts";
-import { Taps } from "./questions/taps.ts";
-import type { BatchedSink } from "./sink/batched-sink.ts";
-import { clientIdOf } from "./sink/kafka/topic-facts.ts";
-import { MountTable } from "./source/disk/mount-table.ts";
-import { CHUNK_POOL_BYTES, ChunkPool } from "./source/shared/chunk-pool.ts";
-import { FileClaims } from "./source/shared/file-claims.ts";
-import { ScanQueue } from "./source/shared/scan-queue.ts";
-import type { AgentView, Condition } from "./status/agent-view.ts";
-import { buildStatus } from "./status/build-status.ts";
-import { NO_CONFIG } from "./status/config-state.ts";
-import { HttpKeeper } from "./status/http-keeper.ts";
-import { type AgentMetrics, createMetrics } from "./status/metrics.ts";
-import { Silence } from "./status/silence.ts";
-import { statusLine } from "./status/status-line.ts";
-import { Throttling } from "./status/throttling.ts";
-import { openStoreClient } from "./store-client.ts";
-import type { Supervisor } from "./task/supervisor.ts";
+import type { BatchedSink } from "./outputs/batched-sink.ts";
+import { clientIdOf } from "./outputs/kafka/topic-facts.ts";
+import { fitSlotsTo } from "./pipeline/encode/slots.ts";
+import { garbageCollector, ownHeap } from "./runtime/memory/heap.ts";
+import { keepHeap } from "./runtime/memory/heap-keeper.ts";
+import { fullReadingBytes, memoryLimitBytes } from "./runtime/memory/limit-bytes.ts";
+import { MemoryLimit } from "./runtime/memory/memory-limit.ts";
+import { dataPath } from "./runtime/own-files/data-files.ts";
+import { WrittenFiles } from "./runtime/own-files/written-files.ts";
+import type { Supervisor } from "./runtime/supervisor.ts";
+import { CheckpointStore } from "./state/checkpoints/checkpoint-store.ts";
+import { DataFolder } from "./state/data-folder.ts";
 
 export interface AgentSignals {
   /** Aborted: stop reading, wait for acknowledgements within `shutdown.drainMs`, write checkpoints, end. */
@@ -229,7 +229,7 @@ function answersOf(
   >,
 ): AnswerOf {
   return async (question, signal) => {
-    const { answerOf } = await import("./questions/answer-of.ts");
+    const { answerOf } = await import("./control/queries/answer-of.ts");
     return answerOf(question, { ...parts, config, rules: listRules(config, { ip }), clock, signal });
   };
 }

@@ -4,12 +4,12 @@ import type { Disk } from "../base/disk.ts";
 import { errorMessage } from "../base/errors.ts";
 import type { Entry, FileEntry } from "../conf/collect-config.ts";
 import { isExactlyOnce } from "../conf/delivery-field.ts";
-import type { Beginning } from "./positions/beginning.ts";
-import type { Beginnings } from "./positions/beginnings.ts";
-import type { ExactlyOnce, ExactlyOnceDeps, StartOn } from "./positions/exactly-once.ts";
-import type { TransactionalSink } from "./sink/transactional-port.ts";
-import type { Condition } from "./status/agent-view.ts";
-import type { Sender, TailDeps, TailTask } from "./task/types.ts";
+import type { Condition } from "./control/status/agent-view.ts";
+import type { TransactionalSink } from "./outputs/transactional-port.ts";
+import type { Sender, TailDeps, TailTask } from "./runtime/types.ts";
+import type { Beginning } from "./state/positions/beginning.ts";
+import type { Beginnings } from "./state/positions/beginnings.ts";
+import type { ExactlyOnce, ExactlyOnceDeps, StartOn } from "./state/positions/exactly-once.ts";
 
 /** It lies beside the checkpoints, which replace it. An older agent leaves it alone. */
 export const BEGINNINGS_FILE = "beginnings.json";
@@ -83,7 +83,7 @@ export class ExactlyOnceOnDemand {
 
   async load(): Promise<(entry: FileEntry, sender: Sender, start: StartOn) => TailTask> {
     const [{ ExactlyOnce }, openSink] = await Promise.all([
-      import("./positions/exactly-once.ts"),
+      import("./state/positions/exactly-once.ts"),
       this.#deps.loadSink(),
     ]);
     this.#loaded ??= new ExactlyOnce({
@@ -110,7 +110,7 @@ export class ExactlyOnceOnDemand {
   /** After a failure the next call tries again. */
   #openBeginnings(): Promise<Beginnings> {
     const isWanted = (path: string) => this.#modeOf(path) === true;
-    this.#opening ??= import("./positions/beginnings.ts")
+    this.#opening ??= import("./state/positions/beginnings.ts")
       .then(async ({ Beginnings }) => {
         this.#beginnings = await Beginnings.open({ ...this.#deps, path: this.#beginningsPath, isWanted });
         return this.#beginnings;

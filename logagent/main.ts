@@ -2,8 +2,8 @@ import { Command, CommanderError } from "commander";
 import { printableLines } from "../base/printable.ts";
 import { redactOptionError } from "../base/redact.ts";
 import { packageVersion } from "../base/version.ts";
-import { printError } from "./commands/terminal.ts";
-import { allowCompilers, keepHeapSmall } from "./memory/heap.ts";
+import { printError } from "./cli/commands/terminal.ts";
+import { allowCompilers, keepHeapSmall } from "./runtime/memory/heap.ts";
 
 /** Only the command that is asked for is loaded. */
 const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
@@ -11,13 +11,13 @@ const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
     // Loading alone would make the heap grow.
     keepHeapSmall();
     allowCompilers(false);
-    return (await import("./commands/run.ts")).runCommand();
+    return (await import("./cli/commands/run.ts")).runCommand();
   },
-  check: async () => (await import("./commands/check.ts")).checkCommand(),
-  preview: async () => (await import("./commands/preview.ts")).previewCommand(),
-  explain: async () => (await import("./commands/explain.ts")).explainCommand(),
-  audit: async () => (await import("./commands/audit.ts")).auditCommand(),
-  doctor: async () => (await import("./commands/doctor.ts")).doctorCommand(),
+  check: async () => (await import("./cli/commands/check.ts")).checkCommand(),
+  preview: async () => (await import("./cli/commands/preview.ts")).previewCommand(),
+  explain: async () => (await import("./cli/commands/explain.ts")).explainCommand(),
+  audit: async () => (await import("./cli/commands/audit.ts")).auditCommand(),
+  doctor: async () => (await import("./cli/commands/doctor.ts")).doctorCommand(),
 };
 
 /** Exit codes of every command. */

@@ -3,11 +3,11 @@ import { nodeDisk as disk } from "../base/node-disk.ts";
 import { systemRandom as random } from "../base/random.ts";
 import type { AgentConfig } from "../conf/agent-config.ts";
 import { ExactlyOnceOnDemand, type OnDemandDeps } from "./exactly-once-on-demand.ts";
-import { dataPath } from "./own/data-files.ts";
-import type { BatchedSink } from "./sink/batched-sink.ts";
-import { openSink } from "./sink/open-sink.ts";
-import type { SinkDeps, SinkOptions } from "./sink/options.ts";
-import type { Sink } from "./sink/port.ts";
+import type { BatchedSink } from "./outputs/batched-sink.ts";
+import { openSink } from "./outputs/open-sink.ts";
+import type { SinkDeps, SinkOptions } from "./outputs/options.ts";
+import type { Sink } from "./outputs/port.ts";
+import { dataPath } from "./runtime/own-files/data-files.ts";
 
 /** The sink of the entries that ship at least once. Throws as {@link openSink} does. */
 export function openAgentSink(
@@ -24,7 +24,7 @@ export function openExactlyOnce(
   deps: Pick<OnDemandDeps, "checkpoints" | "claims" | "isAlone" | "logger">,
 ): ExactlyOnceOnDemand {
   const loadSink = async () => {
-    const { openTransactions } = await import("./sink/transactions/open-transactions.ts");
+    const { openTransactions } = await import("./outputs/transactions/open-transactions.ts");
     return (identity: string) => openTransactions(sinkOptionsOf(config), { host, identity });
   };
   return new ExactlyOnceOnDemand({ ...deps, clock, random, disk, loadSink });

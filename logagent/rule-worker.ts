@@ -2,12 +2,12 @@
 import { deserialize, serialize } from "node:v8";
 import { parentPort } from "node:worker_threads";
 import { systemClock as clock } from "../base/clock.ts";
-import { garbageCollector } from "./memory/heap.ts";
-import { type MessageJob, MessageRules } from "./messages/message-rules.ts";
-import { type LineJob, LinePipeline } from "./rules/line-pipeline.ts";
-import type { JobResult } from "./source/shared/rule-workers.ts";
-import { TimeBudget } from "./source/shared/time-budget.ts";
-import { type SyslogMessage, SyslogParser } from "./syslog/syslog-parser.ts";
+import type { JobResult } from "./inputs/file/shared/rule-workers.ts";
+import { TimeBudget } from "./inputs/file/shared/time-budget.ts";
+import { type MessageJob, MessageRules } from "./inputs/shared/message-rules.ts";
+import { type SyslogMessage, SyslogParser } from "./inputs/syslog/syslog-parser.ts";
+import { type LineJob, LinePipeline } from "./pipeline/rules/line-pipeline.ts";
+import { garbageCollector } from "./runtime/memory/heap.ts";
 
 /** A job ends with the record at which this time is over, so that other entries get the thread and records are delivered. */
 const JOB_MS = 200;

@@ -4,7 +4,7 @@ import path from "node:path";
 import { suite, test } from "node:test";
 import { parseAgentConfig } from "../conf/load.ts";
 import { parseCollectConfig } from "../conf/parse-collect-config.ts";
-import { entryChecks } from "../logagent/config/entry-checks.ts";
+import { entryChecks } from "../logagent/control/config/entry-checks.ts";
 
 const document = path.resolve(import.meta.dirname, "../docs/collect-config.md");
 

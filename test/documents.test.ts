@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { PROBLEM_REFERENCE, problemReference } from "../deploy/problem-reference.ts";
-import { createMetrics } from "../logagent/status/metrics.ts";
+import { createMetrics } from "../logagent/control/status/metrics.ts";
 import { agentView, taskStatus } from "./logagent/status/task-status.ts";
 
 const root = path.resolve(import.meta.dirname, "..");

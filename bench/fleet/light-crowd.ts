@@ -7,14 +7,14 @@ import { systemRandom as random } from "../../base/random.ts";
 import { agentConfigSchema } from "../../conf/agent-config.ts";
 import type { Entry } from "../../conf/collect-config.ts";
 import { agentConfigOf, type Host, hostsOf } from "../../deploy/fleet/hosts.ts";
-import { listRules } from "../../logagent/config/entry-checks.ts";
-import { linuxMachine as machine } from "../../logagent/identity/linux-machine.ts";
-import type { MemberDeps } from "../../logagent/identity/member-deps.ts";
-import { Session } from "../../logagent/identity/session.ts";
-import { buildStatus } from "../../logagent/status/build-status.ts";
-import { openStoreClient } from "../../logagent/store-client.ts";
-import { Supervisor } from "../../logagent/task/supervisor.ts";
-import type { TailTask } from "../../logagent/task/types.ts";
+import { listRules } from "../../logagent/control/config/entry-checks.ts";
+import { linuxMachine as machine } from "../../logagent/control/identity/linux-machine.ts";
+import type { MemberDeps } from "../../logagent/control/identity/member-deps.ts";
+import { Session } from "../../logagent/control/identity/session.ts";
+import { buildStatus } from "../../logagent/control/status/build-status.ts";
+import { openStoreClient } from "../../logagent/control/store-client.ts";
+import { Supervisor } from "../../logagent/runtime/supervisor.ts";
+import type { TailTask } from "../../logagent/runtime/types.ts";
 import { agentView, taskStatus } from "../../test/logagent/status/task-status.ts";
 
 /**

@@ -9,11 +9,11 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import { nodeDisk } from "../../base/node-disk.ts";
-import { CHECKPOINT_INTERVAL_MS } from "../../logagent/checkpoint/checkpoint-pace.ts";
-import { writeNewest } from "../../logagent/checkpoint/write-newest.ts";
-import { SCAN_MS } from "../../logagent/source/context/scan-timing.ts";
-import { LOOK_MS } from "../../logagent/source/held/look-times.ts";
-import { FINGERPRINT_BYTES, TAIL_BYTES } from "../../logagent/source/identity/file-hash.ts";
+import { SCAN_MS } from "../../logagent/inputs/file/context/scan-timing.ts";
+import { LOOK_MS } from "../../logagent/inputs/file/held/look-times.ts";
+import { FINGERPRINT_BYTES, TAIL_BYTES } from "../../logagent/inputs/file/identity/file-hash.ts";
+import { CHECKPOINT_INTERVAL_MS } from "../../logagent/state/checkpoints/checkpoint-pace.ts";
+import { writeNewest } from "../../logagent/state/checkpoints/write-newest.ts";
 
 const ROUND_BYTES_MAX = 16 * 1024 * 1024;
 

@@ -35,7 +35,7 @@ const STATUS = Buffer.alloc(1_200, "s");
 type Range = ReturnType<typeof keyRange>;
 
 /**
- * What logagent/identity/session.ts asks of the store, without the rest of an agent: one connection, a stream and a read for its own
+ * What logagent/control/identity/session.ts asks of the store, without the rest of an agent: one connection, a stream and a read for its own
  * keys and those of the group `all`, the same for rivals, a lease that is renewed on a third stream, and a status under that
  * lease. It does not read again after an event: `fleet-apply` measures that, with the agent's own code.
  */

@@ -3,7 +3,7 @@ import { appendFileSync, mkdirSync, renameSync, symlinkSync, writeFileSync } fro
 import { suite, test } from "node:test";
 import type { FileEntry } from "../../conf/collect-config.ts";
 import { excludedPaths } from "../../conf/excluded-paths.ts";
-import { followPaths } from "../../logagent/source/follow-paths.ts";
+import { followPaths } from "../../logagent/inputs/file/follow-paths.ts";
 import { compress, kernelTick, openCase, rotate } from "../logagent/peer-cases/tail-case.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { errorMessage } from "../../base/errors.ts";
 import { parseCollectConfig } from "../../conf/parse-collect-config.ts";
-import { readLists } from "../../logagent/config/entry-checks.ts";
+import { readLists } from "../../logagent/control/config/entry-checks.ts";
 
 const json = (value: unknown) => Buffer.from(JSON.stringify(value));
 const journal = (field: unknown, more: object = {}) => ({ journal: field, topic: "t", ...more });

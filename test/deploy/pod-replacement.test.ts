@@ -4,7 +4,7 @@ import { appendFileSync, mkdirSync, rmSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { parseAllDocuments } from "yaml";
-import { followPaths } from "../../logagent/source/follow-paths.ts";
+import { followPaths } from "../../logagent/inputs/file/follow-paths.ts";
 import { SourceBed } from "../support/source-bed.ts";
 import { read } from "./deployed-files.ts";
 

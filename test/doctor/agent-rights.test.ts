@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { command } from "../../logagent/doctor/judge/words.ts";
+import { command } from "../../logagent/cli/doctor/checks/words.ts";
 import { inNamespace, must } from "../support/namespace.ts";
 import { startLogstore } from "../support/scene.ts";
 import { Practice } from "./practice.ts";

@@ -5,7 +5,7 @@ import { type AddressInfo, createServer } from "node:net";
 import path from "node:path";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { CHECKS } from "../../logagent/doctor/judge/finding.ts";
+import { CHECKS } from "../../logagent/cli/doctor/checks/finding.ts";
 import { sharedKafka, uniqueTopic, withAdmin } from "../support/kafka.ts";
 import { eventually, runBin } from "../support/process.ts";
 import { startLogstore } from "../support/scene.ts";

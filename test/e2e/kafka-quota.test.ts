@@ -8,7 +8,7 @@ import { pipeline } from "node:stream";
 import { test } from "node:test";
 import { alterClientQuotasV1, Connection } from "@platformatic/kafka";
 import { splitHostPort } from "../../base/host-port.ts";
-import { openSink } from "../../logagent/sink/open-sink.ts";
+import { openSink } from "../../logagent/outputs/open-sink.ts";
 import { RecordedFile, testDeps } from "../logagent/sink/recorded-file.ts";
 import { sinkOptions } from "../logagent/sink/sink-options.ts";
 import { consumeAll } from "../support/consume.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { KafkaConnection } from "../../logagent/sink/kafka/connection/connection.ts";
-import { CODES } from "../../logagent/sink/kafka/outcomes.ts";
-import type { Api } from "../../logagent/sink/kafka/protocol/api.ts";
-import { ProducerLost } from "../../logagent/sink/transaction-log.ts";
+import { KafkaConnection } from "../../logagent/outputs/kafka/connection/connection.ts";
+import { CODES } from "../../logagent/outputs/kafka/outcomes.ts";
+import type { Api } from "../../logagent/outputs/kafka/protocol/api.ts";
+import { ProducerLost } from "../../logagent/outputs/transaction-log.ts";
 import { sharedKafka, withAdmin } from "../support/kafka.ts";
 import { eventually } from "../support/process.ts";
 import { soon, TransactionBed } from "./transaction-bed.ts";

@@ -1,6 +1,6 @@
 import { after } from "node:test";
-import { openSink } from "../../logagent/sink/open-sink.ts";
-import type { SinkOptions } from "../../logagent/sink/options.ts";
+import { openSink } from "../../logagent/outputs/open-sink.ts";
+import type { SinkOptions } from "../../logagent/outputs/options.ts";
 import { type ContractBed, sinkContract } from "../logagent/sink/contract.ts";
 import { testDeps } from "../logagent/sink/recorded-file.ts";
 import { sinkOptions } from "../logagent/sink/sink-options.ts";

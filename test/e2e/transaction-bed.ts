@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { errorMessage } from "../../base/errors.ts";
-import type { Batch } from "../../logagent/sink/destination.ts";
-import { KafkaTransactionLog } from "../../logagent/sink/kafka/transactions/kafka-transaction-log.ts";
-import type { SinkOptions } from "../../logagent/sink/options.ts";
-import type { Producer, TransactionLogOptions } from "../../logagent/sink/transaction-log.ts";
+import type { Batch } from "../../logagent/outputs/destination.ts";
+import { KafkaTransactionLog } from "../../logagent/outputs/kafka/transactions/kafka-transaction-log.ts";
+import type { SinkOptions } from "../../logagent/outputs/options.ts";
+import type { Producer, TransactionLogOptions } from "../../logagent/outputs/transaction-log.ts";
 import { RecordedFile, testDeps } from "../logagent/sink/recorded-file.ts";
 import { sinkOptions } from "../logagent/sink/sink-options.ts";
 import { consumeAll } from "../support/consume.ts";

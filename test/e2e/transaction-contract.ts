@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { test } from "node:test";
 import { CodedError, errorCode } from "../../base/errors.ts";
-import { KafkaConnection } from "../../logagent/sink/kafka/connection/connection.ts";
-import type { Api } from "../../logagent/sink/kafka/protocol/api.ts";
-import { ProducerLost, SKIPPED } from "../../logagent/sink/transaction-log.ts";
+import { KafkaConnection } from "../../logagent/outputs/kafka/connection/connection.ts";
+import type { Api } from "../../logagent/outputs/kafka/protocol/api.ts";
+import { ProducerLost, SKIPPED } from "../../logagent/outputs/transaction-log.ts";
 import { soon, TransactionBed } from "./transaction-bed.ts";
 
 const { request } = KafkaConnection.prototype;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { APPLIED_ENTRIES_MAX, AppliedEntries } from "../../logagent/checkpoint/applied-entries.ts";
+import { APPLIED_ENTRIES_MAX, AppliedEntries } from "../../logagent/state/checkpoints/applied-entries.ts";
 
 suite("AppliedEntries", () => {
   test("mark() forgets the entry that was applied longest ago, when there are too many", () => {

@@ -9,19 +9,23 @@ import type { Disk } from "../../base/disk.ts";
 import { nodeDisk } from "../../base/node-disk.ts";
 import { seededRandom } from "../../base/random.ts";
 import { runAtOnce } from "../../base/steps.ts";
-import { newAccount, newRemovedSums } from "../../logagent/checkpoint/account.ts";
-import { decodeCheckpoints, encodeInSteps, snapshotOf } from "../../logagent/checkpoint/checkpoint-codec.ts";
+import { newAccount, newRemovedSums } from "../../logagent/state/checkpoints/account.ts";
+import {
+  decodeCheckpoints,
+  encodeInSteps,
+  snapshotOf,
+} from "../../logagent/state/checkpoints/checkpoint-codec.ts";
 import {
   CHECKPOINT_BYTES_PER_SECOND_MAX,
   CHECKPOINT_INTERVAL_MAX_MS,
   CHECKPOINT_INTERVAL_MS,
   CheckpointPace,
   NEW_ID_BYTES_PER_SECOND_MAX,
-} from "../../logagent/checkpoint/checkpoint-pace.ts";
-import { CheckpointStore } from "../../logagent/checkpoint/checkpoint-store.ts";
-import { inodesIn } from "../../logagent/checkpoint/inodes-in.ts";
-import { readNewest } from "../../logagent/checkpoint/read-newest.ts";
-import { type CheckpointRecord, NO_BYTES } from "../../logagent/checkpoint/record.ts";
+} from "../../logagent/state/checkpoints/checkpoint-pace.ts";
+import { CheckpointStore } from "../../logagent/state/checkpoints/checkpoint-store.ts";
+import { inodesIn } from "../../logagent/state/checkpoints/inodes-in.ts";
+import { readNewest } from "../../logagent/state/checkpoints/read-newest.ts";
+import { type CheckpointRecord, NO_BYTES } from "../../logagent/state/checkpoints/record.ts";
 import { ManualClock } from "../support/manual-clock.ts";
 
 const FILES = 2_000;

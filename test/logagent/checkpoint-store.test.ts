@@ -18,12 +18,15 @@ import { pino } from "pino";
 import type { Disk } from "../../base/disk.ts";
 import { nodeDisk } from "../../base/node-disk.ts";
 import { seededRandom } from "../../base/random.ts";
-import { readAccounts } from "../../logagent/audit/read-accounts.ts";
-import { CHECKPOINT_INTERVAL_MS, CHECKPOINT_RETRY_MS } from "../../logagent/checkpoint/checkpoint-pace.ts";
-import { CheckpointStore } from "../../logagent/checkpoint/checkpoint-store.ts";
-import { inodesIn } from "../../logagent/checkpoint/inodes-in.ts";
-import { PRUNE_INTERVAL_MS, RECORD_KEEP_MS } from "../../logagent/checkpoint/long-gone.ts";
-import { type CheckpointRecord, NO_BYTES } from "../../logagent/checkpoint/record.ts";
+import { readAccounts } from "../../logagent/cli/audit/read-accounts.ts";
+import {
+  CHECKPOINT_INTERVAL_MS,
+  CHECKPOINT_RETRY_MS,
+} from "../../logagent/state/checkpoints/checkpoint-pace.ts";
+import { CheckpointStore } from "../../logagent/state/checkpoints/checkpoint-store.ts";
+import { inodesIn } from "../../logagent/state/checkpoints/inodes-in.ts";
+import { PRUNE_INTERVAL_MS, RECORD_KEEP_MS } from "../../logagent/state/checkpoints/long-gone.ts";
+import { type CheckpointRecord, NO_BYTES } from "../../logagent/state/checkpoints/record.ts";
 import { ManualClock } from "../support/manual-clock.ts";
 import { MortalDisk } from "../support/mortal-disk.ts";
 

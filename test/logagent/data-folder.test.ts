@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { rootInForeignFolder } from "../../logagent/data-folder.ts";
+import { rootInForeignFolder } from "../../logagent/state/data-folder.ts";
 
 test("rootInForeignFolder() warns root of the folder of another user, and nobody else", () => {
   assert.match(rootInForeignFolder({ user: 0, owner: 999 }) ?? "", /belongs to user 999.*logagent doctor/);

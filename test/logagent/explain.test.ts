@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { zstdCompressSync } from "node:zlib";
 import { nodeDisk } from "../../base/node-disk.ts";
-import { lastGoodFile } from "../../logagent/config/last-good.ts";
+import { lastGoodFile } from "../../logagent/control/config/last-good.ts";
 import { runBin } from "../support/process.ts";
 import type { SourceBed } from "../support/source-bed.ts";
 import { compress, kernelTick, openCase, SETTLED_MS, whileDown } from "./peer-cases/tail-case.ts";

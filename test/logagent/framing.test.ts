@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { findLines, NEWLINE_BYTES_MAX } from "../../logagent/framing/find-lines.ts";
+import { findLines, NEWLINE_BYTES_MAX } from "../../logagent/pipeline/framing/find-lines.ts";
 
 /** Searches as the reader does: in a buffer of `capacity`, from where the last search ended. */
 function frame(

@@ -3,12 +3,12 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { nodeDisk } from "../../base/node-disk.ts";
-import type { IdentityFacts } from "../../logagent/identity/choose-identity.ts";
-import { chooseIdentity } from "../../logagent/identity/choose-identity.ts";
-import { KeptIdentity } from "../../logagent/identity/kept-identity.ts";
-import type { Machine } from "../../logagent/identity/machine.ts";
-import { findAddresses, isOtherMachine, updatedMarks } from "../../logagent/identity/machine.ts";
-import { partitionFor } from "../../logagent/sink/partition-for.ts";
+import type { IdentityFacts } from "../../logagent/control/identity/choose-identity.ts";
+import { chooseIdentity } from "../../logagent/control/identity/choose-identity.ts";
+import { KeptIdentity } from "../../logagent/control/identity/kept-identity.ts";
+import type { Machine } from "../../logagent/control/identity/machine.ts";
+import { findAddresses, isOtherMachine, updatedMarks } from "../../logagent/control/identity/machine.ts";
+import { partitionFor } from "../../logagent/outputs/partition-for.ts";
 import { temporaryFolder } from "../support/process.ts";
 import { recordedLog } from "../support/recorded-log.ts";
 

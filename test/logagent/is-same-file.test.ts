@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { Likeness } from "../../logagent/source/identity/same-file.ts";
-import { isSameFile } from "../../logagent/source/identity/same-file.ts";
+import type { Likeness } from "../../logagent/inputs/file/identity/same-file.ts";
+import { isSameFile } from "../../logagent/inputs/file/identity/same-file.ts";
 
 const AS_IT_WAS: Likeness = {
   holdsAll: true,

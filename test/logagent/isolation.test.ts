@@ -3,11 +3,11 @@ import { appendFileSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { systemClock } from "../../base/clock.ts";
 import { seededRandom } from "../../base/random.ts";
-import { BatchedSink } from "../../logagent/sink/batched-sink.ts";
-import { type Batch, DeliveryError, type Destination } from "../../logagent/sink/destination.ts";
-import { LineBatch, newlineBytes } from "../../logagent/sink/line-batch.ts";
-import type { Delivery, ShippedFile } from "../../logagent/sink/port.ts";
-import { LARGE_CHUNK_BYTES } from "../../logagent/source/shared/chunk-pool.ts";
+import { LARGE_CHUNK_BYTES } from "../../logagent/inputs/file/shared/chunk-pool.ts";
+import { BatchedSink } from "../../logagent/outputs/batched-sink.ts";
+import { type Batch, DeliveryError, type Destination } from "../../logagent/outputs/destination.ts";
+import { LineBatch, newlineBytes } from "../../logagent/outputs/line-batch.ts";
+import type { Delivery, ShippedFile } from "../../logagent/outputs/port.ts";
 import { recordedLog } from "../support/recorded-log.ts";
 import { SourceBed } from "../support/source-bed.ts";
 

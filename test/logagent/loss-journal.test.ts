@@ -16,18 +16,18 @@ import { pino } from "pino";
 import type { Disk } from "../../base/disk.ts";
 import { nodeDisk } from "../../base/node-disk.ts";
 import { seededRandom } from "../../base/random.ts";
-import { audit } from "../../logagent/audit/audit.ts";
-import { readAccounts } from "../../logagent/audit/read-accounts.ts";
-import { decodeCheckpoints } from "../../logagent/checkpoint/checkpoint-codec.ts";
-import { CheckpointStore } from "../../logagent/checkpoint/checkpoint-store.ts";
-import { inodesIn } from "../../logagent/checkpoint/inodes-in.ts";
+import { audit } from "../../logagent/cli/audit/audit.ts";
+import { readAccounts } from "../../logagent/cli/audit/read-accounts.ts";
+import { decodeCheckpoints } from "../../logagent/state/checkpoints/checkpoint-codec.ts";
+import { CheckpointStore } from "../../logagent/state/checkpoints/checkpoint-store.ts";
+import { inodesIn } from "../../logagent/state/checkpoints/inodes-in.ts";
 import {
   LOSSES_NEWEST_MAX,
   LOSSES_PENDING_MAX,
   LossJournal,
-} from "../../logagent/checkpoint/loss-journal.ts";
-import { decodeLosses, encodeLoss } from "../../logagent/checkpoint/loss-line.ts";
-import { type CheckpointRecord, NO_BYTES } from "../../logagent/checkpoint/record.ts";
+} from "../../logagent/state/checkpoints/loss-journal.ts";
+import { decodeLosses, encodeLoss } from "../../logagent/state/checkpoints/loss-line.ts";
+import { type CheckpointRecord, NO_BYTES } from "../../logagent/state/checkpoints/record.ts";
 import { ManualClock } from "../support/manual-clock.ts";
 import { MortalDisk } from "../support/mortal-disk.ts";
 
@@ -300,7 +300,9 @@ suite("the loss journal in a folder", () => {
     });
 
     test("a file that is gone for long with bytes nobody has shipped is in a loss record", async () => {
-      const { PRUNE_INTERVAL_MS, RECORD_KEEP_MS } = await import("../../logagent/checkpoint/long-gone.ts");
+      const { PRUNE_INTERVAL_MS, RECORD_KEEP_MS } = await import(
+        "../../logagent/state/checkpoints/long-gone.ts"
+      );
       const store = await open();
       mint(store, 100);
       await store.persisted();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { OPEN_FILES_DEFAULT_MAX } from "../../conf/agent-config.ts";
-import { openFilesLimit, softLimitIn } from "../../logagent/open-files-limit.ts";
+import { openFilesLimit, softLimitIn } from "../../logagent/runtime/open-files-limit.ts";
 
 suite("openFilesLimit()", () => {
   test("leaves 256 descriptors to the rest of the agent, or half of few, and takes no more than its default", () => {

@@ -11,9 +11,9 @@ import {
 } from "node:fs";
 import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { followPaths } from "../../logagent/source/follow-paths.ts";
-import { HANDOVER_WAIT_MS } from "../../logagent/source/lanes/lane.ts";
-import { LEFT_MS } from "../../logagent/source/shared/left-files.ts";
+import { followPaths } from "../../logagent/inputs/file/follow-paths.ts";
+import { HANDOVER_WAIT_MS } from "../../logagent/inputs/file/lanes/lane.ts";
+import { LEFT_MS } from "../../logagent/inputs/file/shared/left-files.ts";
 import type { Running } from "../support/source-bed.ts";
 import { SourceBed } from "../support/source-bed.ts";
 

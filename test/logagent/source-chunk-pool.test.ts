@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { fitSlotsTo } from "../../logagent/hot-path/slots.ts";
-import { ChunkPool, LARGE_CHUNK_BYTES, SMALL_CHUNK_BYTES } from "../../logagent/source/shared/chunk-pool.ts";
+import {
+  ChunkPool,
+  LARGE_CHUNK_BYTES,
+  SMALL_CHUNK_BYTES,
+} from "../../logagent/inputs/file/shared/chunk-pool.ts";
+import { fitSlotsTo } from "../../logagent/pipeline/encode/slots.ts";
 
 const signal = new AbortController().signal;
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { linkSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { messagesOf } from "../../conf/problems.ts";
-import { OVERLAPS_LOOKED_AT_MAX } from "../../logagent/source/matching/overlaps.ts";
-import { FileClaims } from "../../logagent/source/shared/file-claims.ts";
+import { OVERLAPS_LOOKED_AT_MAX } from "../../logagent/inputs/file/matching/overlaps.ts";
+import { FileClaims } from "../../logagent/inputs/file/shared/file-claims.ts";
 import { SourceBed } from "../support/source-bed.ts";
 
 suite("TailSource and FileClaims", () => {

@@ -3,11 +3,11 @@ import { appendFileSync, renameSync, rmSync, statSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { pino } from "pino";
-import { audit } from "../../logagent/audit/audit.ts";
-import { findPlaces } from "../../logagent/audit/file-places.ts";
-import { readAccounts } from "../../logagent/audit/read-accounts.ts";
-import { inodesIn } from "../../logagent/checkpoint/inodes-in.ts";
-import { DeletedFiles, HELD_WARN_BYTES } from "../../logagent/source/shared/deleted-files.ts";
+import { audit } from "../../logagent/cli/audit/audit.ts";
+import { findPlaces } from "../../logagent/cli/audit/file-places.ts";
+import { readAccounts } from "../../logagent/cli/audit/read-accounts.ts";
+import { DeletedFiles, HELD_WARN_BYTES } from "../../logagent/inputs/file/shared/deleted-files.ts";
+import { inodesIn } from "../../logagent/state/checkpoints/inodes-in.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
 
 const ERROR = 50;

@@ -3,9 +3,9 @@ import { closeSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import type { CheckpointRecord } from "../../logagent/checkpoint/record.ts";
-import { digestOfPacked, holdsRecord } from "../../logagent/source/identity/digest.ts";
-import { hashOf } from "../../logagent/source/identity/file-hash.ts";
+import { digestOfPacked, holdsRecord } from "../../logagent/inputs/file/identity/digest.ts";
+import { hashOf } from "../../logagent/inputs/file/identity/file-hash.ts";
+import type { CheckpointRecord } from "../../logagent/state/checkpoints/record.ts";
 import { temporaryFolder } from "../support/process.ts";
 
 const CONTENT = Buffer.from("first\nsecond\nthird\n");

@@ -3,7 +3,7 @@ import { appendFileSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { CodedError } from "../../base/errors.ts";
 import { messagesOf } from "../../conf/problems.ts";
-import { SCAN_MS } from "../../logagent/source/context/scan-timing.ts";
+import { SCAN_MS } from "../../logagent/inputs/file/context/scan-timing.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
 
 /** Counts the scans that begin from now on. */

@@ -3,9 +3,9 @@ import { appendFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { entrySchema } from "../../conf/collect-config.ts";
 import { messagesOf } from "../../conf/problems.ts";
-import { SourceContext } from "../../logagent/source/context/source-context.ts";
-import { LINGER_MS } from "../../logagent/source/held/rotation-times.ts";
-import { TailSource } from "../../logagent/source/tail-source.ts";
+import { SourceContext } from "../../logagent/inputs/file/context/source-context.ts";
+import { LINGER_MS } from "../../logagent/inputs/file/held/rotation-times.ts";
+import { TailSource } from "../../logagent/inputs/file/tail-source.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
 
 const MARK = "\ufeff";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { SMALL_CHUNK_BYTES } from "../../logagent/source/shared/chunk-pool.ts";
-import { TURN_MS } from "../../logagent/source/shared/open-files.ts";
+import { SMALL_CHUNK_BYTES } from "../../logagent/inputs/file/shared/chunk-pool.ts";
+import { TURN_MS } from "../../logagent/inputs/file/shared/open-files.ts";
 import { SourceBed } from "../support/source-bed.ts";
 
 const NAMES = ["a", "b", "c", "d"];

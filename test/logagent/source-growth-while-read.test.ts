@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { SMALL_CHUNK_BYTES } from "../../logagent/source/shared/chunk-pool.ts";
+import { SMALL_CHUNK_BYTES } from "../../logagent/inputs/file/shared/chunk-pool.ts";
 import { watchFs } from "../model/watched-fs.ts";
 import { SourceBed } from "../support/source-bed.ts";
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { utimesSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { entrySchema } from "../../conf/collect-config.ts";
-import { SourceContext } from "../../logagent/source/context/source-context.ts";
-import { TailSource } from "../../logagent/source/tail-source.ts";
+import { SourceContext } from "../../logagent/inputs/file/context/source-context.ts";
+import { TailSource } from "../../logagent/inputs/file/tail-source.ts";
 import { SourceBed } from "../support/source-bed.ts";
 
 test("the lines of an old file get their year from its modification time", async () => {

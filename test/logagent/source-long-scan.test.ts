@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { appendFileSync, renameSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { SCAN_MS } from "../../logagent/source/context/scan-timing.ts";
-import { Origins } from "../../logagent/source/copies/origins.ts";
-import { LOOK_MS } from "../../logagent/source/held/look-times.ts";
-import { startTailTask } from "../../logagent/task/tail-task.ts";
+import { SCAN_MS } from "../../logagent/inputs/file/context/scan-timing.ts";
+import { Origins } from "../../logagent/inputs/file/copies/origins.ts";
+import { LOOK_MS } from "../../logagent/inputs/file/held/look-times.ts";
+import { startTailTask } from "../../logagent/inputs/file/tail-task.ts";
 import { eventually } from "../support/process.ts";
 import { compress, kernelTick, linesAt, losses, openCase } from "./peer-cases/tail-case.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { seededRandom } from "../../base/random.ts";
-import { LooksDue } from "../../logagent/source/held/looks-due.ts";
+import { LooksDue } from "../../logagent/inputs/file/held/looks-due.ts";
 import { SourceBed } from "../support/source-bed.ts";
 
 suite("LooksDue", () => {

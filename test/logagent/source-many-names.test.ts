@@ -14,12 +14,12 @@ import { afterEach, beforeEach, suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { compileGlob } from "../../base/glob.ts";
 import { messagesOf } from "../../conf/problems.ts";
-import { inodesIn } from "../../logagent/checkpoint/inodes-in.ts";
-import { SCAN_MIN_MS, SCAN_MS, ScanTiming } from "../../logagent/source/context/scan-timing.ts";
-import { findFiles, type WalkOptions } from "../../logagent/source/disk/find-files.ts";
-import { MountTable } from "../../logagent/source/disk/mount-table.ts";
-import { LOOK_MS } from "../../logagent/source/held/look-times.ts";
-import { SMALL_CHUNK_BYTES } from "../../logagent/source/shared/chunk-pool.ts";
+import { SCAN_MIN_MS, SCAN_MS, ScanTiming } from "../../logagent/inputs/file/context/scan-timing.ts";
+import { findFiles, type WalkOptions } from "../../logagent/inputs/file/disk/find-files.ts";
+import { MountTable } from "../../logagent/inputs/file/disk/mount-table.ts";
+import { LOOK_MS } from "../../logagent/inputs/file/held/look-times.ts";
+import { SMALL_CHUNK_BYTES } from "../../logagent/inputs/file/shared/chunk-pool.ts";
+import { inodesIn } from "../../logagent/state/checkpoints/inodes-in.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
 
 const NAMES = 5_000;

@@ -14,9 +14,9 @@ import {
 import { suite, test } from "node:test";
 import { seededRandom } from "../../base/random.ts";
 import { messagesOf } from "../../conf/problems.ts";
-import { SEARCH_MS } from "../../logagent/source/context/scan-timing.ts";
-import { TURN_MS } from "../../logagent/source/shared/open-files.ts";
-import { tailStatus } from "../../logagent/task/tail-status.ts";
+import { SEARCH_MS } from "../../logagent/inputs/file/context/scan-timing.ts";
+import { TURN_MS } from "../../logagent/inputs/file/shared/open-files.ts";
+import { tailStatus } from "../../logagent/inputs/file/tail-status.ts";
 import { watchFs } from "../model/watched-fs.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
 import { kernelTick, openCase } from "./peer-cases/tail-case.ts";

@@ -11,7 +11,7 @@ import {
   ROOM_INTERVAL_MS,
   TURN_MS,
   TURN_PER_FILE_MS,
-} from "../../logagent/source/shared/open-files.ts";
+} from "../../logagent/inputs/file/shared/open-files.ts";
 
 class Held implements DescriptorHolder {
   readonly key: string;

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { SEARCH_MS } from "../../logagent/source/context/scan-timing.ts";
-import { LOOK_MS } from "../../logagent/source/held/look-times.ts";
-import { FINGERPRINT_BYTES } from "../../logagent/source/identity/file-hash.ts";
+import { SEARCH_MS } from "../../logagent/inputs/file/context/scan-timing.ts";
+import { LOOK_MS } from "../../logagent/inputs/file/held/look-times.ts";
+import { FINGERPRINT_BYTES } from "../../logagent/inputs/file/identity/file-hash.ts";
 import { SourceBed } from "../support/source-bed.ts";
 
 const BANNER = `${"#".repeat(FINGERPRINT_BYTES)}\n`;

@@ -4,9 +4,9 @@ import { dirname } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messagesOf } from "../../conf/problems.ts";
-import { TOPIC_KEPT_MS, TOPICS_PER_ENTRY_MAX } from "../../logagent/source/reading/topic-turns.ts";
-import { SMALL_CHUNK_BYTES } from "../../logagent/source/shared/chunk-pool.ts";
-import { tailStatus } from "../../logagent/task/tail-status.ts";
+import { TOPIC_KEPT_MS, TOPICS_PER_ENTRY_MAX } from "../../logagent/inputs/file/reading/topic-turns.ts";
+import { SMALL_CHUNK_BYTES } from "../../logagent/inputs/file/shared/chunk-pool.ts";
+import { tailStatus } from "../../logagent/inputs/file/tail-status.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
 
 const PATTERN = "/pods/(?P<namespace>[^_]+)_(?P<pod>[^_]+)_";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { compileGlob, matchesAny } from "../../base/glob.ts";
 import { seededRandom } from "../../base/random.ts";
-import { PatternIndex } from "../../logagent/source/shared/pattern-index.ts";
+import { PatternIndex } from "../../logagent/inputs/file/shared/pattern-index.ts";
 
 const PATTERNS = [
   "/**",

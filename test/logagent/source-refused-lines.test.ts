@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { REFUSED_SHOWN_MS, REFUSED_TELL_MS } from "../../logagent/source/context/refused-lines.ts";
+import { REFUSED_SHOWN_MS, REFUSED_TELL_MS } from "../../logagent/inputs/file/context/refused-lines.ts";
 import { SourceBed } from "../support/source-bed.ts";
 
 test("RefusedLines.add() says a run of refused lines at once and then once a minute, with their number", async () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, truncateSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { TAIL_BYTES } from "../../logagent/source/identity/file-hash.ts";
+import { TAIL_BYTES } from "../../logagent/inputs/file/identity/file-hash.ts";
 import { watchFs } from "../model/watched-fs.ts";
 import { SourceBed } from "../support/source-bed.ts";
 

@@ -13,11 +13,11 @@ import {
 } from "node:fs";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { RECORD_KEEP_MS } from "../../logagent/checkpoint/long-gone.ts";
-import { identityOf } from "../../logagent/checkpoint/record.ts";
-import { SEARCH_MS } from "../../logagent/source/context/scan-timing.ts";
-import { openAgain } from "../../logagent/source/disk/open-file.ts";
-import { LINGER_MS } from "../../logagent/source/held/rotation-times.ts";
+import { SEARCH_MS } from "../../logagent/inputs/file/context/scan-timing.ts";
+import { openAgain } from "../../logagent/inputs/file/disk/open-file.ts";
+import { LINGER_MS } from "../../logagent/inputs/file/held/rotation-times.ts";
+import { RECORD_KEEP_MS } from "../../logagent/state/checkpoints/long-gone.ts";
+import { identityOf } from "../../logagent/state/checkpoints/record.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
 
 /** Ends the source and starts another on the checkpoints that the first one left. */

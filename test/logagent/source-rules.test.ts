@@ -4,10 +4,10 @@ import { hostname } from "node:os";
 import { suite, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { entrySchema } from "../../conf/collect-config.ts";
-import { TURN_MS } from "../../logagent/rules/token-bucket.ts";
-import { SourceContext } from "../../logagent/source/context/source-context.ts";
-import { SMALL_CHUNK_BYTES } from "../../logagent/source/shared/chunk-pool.ts";
-import { TailSource } from "../../logagent/source/tail-source.ts";
+import { SourceContext } from "../../logagent/inputs/file/context/source-context.ts";
+import { SMALL_CHUNK_BYTES } from "../../logagent/inputs/file/shared/chunk-pool.ts";
+import { TailSource } from "../../logagent/inputs/file/tail-source.ts";
+import { TURN_MS } from "../../logagent/pipeline/rules/token-bucket.ts";
 import { watchFs } from "../model/watched-fs.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
 

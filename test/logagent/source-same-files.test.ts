@@ -13,7 +13,7 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import { afterEach, suite, test } from "node:test";
-import { MountTable } from "../../logagent/source/disk/mount-table.ts";
+import { MountTable } from "../../logagent/inputs/file/disk/mount-table.ts";
 import { watchFs } from "../model/watched-fs.ts";
 import type { BedOptions, SourceBed } from "../support/source-bed.ts";
 import {

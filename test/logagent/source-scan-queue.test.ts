@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { SCANS_AT_ONCE_MAX, ScanQueue } from "../../logagent/source/shared/scan-queue.ts";
+import { SCANS_AT_ONCE_MAX, ScanQueue } from "../../logagent/inputs/file/shared/scan-queue.ts";
 import { SourceBed } from "../support/source-bed.ts";
 
 const signal = new AbortController().signal;

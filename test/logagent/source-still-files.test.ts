@@ -3,9 +3,9 @@ import { closeSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Glance } from "../../logagent/source/disk/glance.ts";
-import { KERNEL_TICK_MS } from "../../logagent/source/disk/kernel-tick.ts";
-import { SeenFile } from "../../logagent/source/held/seen-file.ts";
+import { Glance } from "../../logagent/inputs/file/disk/glance.ts";
+import { KERNEL_TICK_MS } from "../../logagent/inputs/file/disk/kernel-tick.ts";
+import { SeenFile } from "../../logagent/inputs/file/held/seen-file.ts";
 import { temporaryFolder } from "../support/process.ts";
 
 const LATER_MS = 2 * KERNEL_TICK_MS;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { mock, suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { SMALL_CHUNK_BYTES } from "../../logagent/source/shared/chunk-pool.ts";
+import { SMALL_CHUNK_BYTES } from "../../logagent/inputs/file/shared/chunk-pool.ts";
 import { type Running, SourceBed } from "../support/source-bed.ts";
 
 const FILES = 50;

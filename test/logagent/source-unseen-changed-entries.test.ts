@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { appendFileSync, unlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { followPaths } from "../../logagent/source/follow-paths.ts";
-import { LINGER_MS } from "../../logagent/source/held/rotation-times.ts";
+import { followPaths } from "../../logagent/inputs/file/follow-paths.ts";
+import { LINGER_MS } from "../../logagent/inputs/file/held/rotation-times.ts";
 import type { Running, SourceBed } from "../support/source-bed.ts";
 import {
   kernelTick,

@@ -4,9 +4,9 @@ import { suite, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { systemClock } from "../../base/clock.ts";
 import { messagesOf } from "../../conf/problems.ts";
-import { SMALL_CHUNK_BYTES } from "../../logagent/source/shared/chunk-pool.ts";
-import { startTailTask } from "../../logagent/task/tail-task.ts";
-import type { TailTask } from "../../logagent/task/types.ts";
+import { SMALL_CHUNK_BYTES } from "../../logagent/inputs/file/shared/chunk-pool.ts";
+import { startTailTask } from "../../logagent/inputs/file/tail-task.ts";
+import type { TailTask } from "../../logagent/runtime/types.ts";
 import { SourceBed } from "../support/source-bed.ts";
 
 const NEVER = new AbortController().signal;

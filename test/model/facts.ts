@@ -1,7 +1,7 @@
 import { pino } from "pino";
 import { compileGlob, matchesAny } from "../../base/glob.ts";
-import type { LossRecord } from "../../logagent/checkpoint/loss.ts";
-import type { CheckpointRecord } from "../../logagent/checkpoint/record.ts";
+import type { LossRecord } from "../../logagent/state/checkpoints/loss.ts";
+import type { CheckpointRecord } from "../../logagent/state/checkpoints/record.ts";
 import type { Content } from "./content.ts";
 import { IdBook } from "./id-book.ts";
 import type { Plan } from "./plan.ts";

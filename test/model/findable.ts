@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
-import { type CheckpointRecord, isDistinct } from "../../logagent/checkpoint/record.ts";
-import { KNOWN_BYTES_MIN } from "../../logagent/source/copies/made-of.ts";
+import { KNOWN_BYTES_MIN } from "../../logagent/inputs/file/copies/made-of.ts";
+import { type CheckpointRecord, isDistinct } from "../../logagent/state/checkpoints/record.ts";
 import type { Content } from "./content.ts";
 import { isRenumberedAndMoved } from "./exceptions.ts";
 import type { Facts } from "./facts.ts";

@@ -1,4 +1,4 @@
-import type { CheckpointRecord } from "../../logagent/checkpoint/record.ts";
+import type { CheckpointRecord } from "../../logagent/state/checkpoints/record.ts";
 import { hold } from "../support/violation.ts";
 import type { AgentLife } from "./agent-life.ts";
 import type { Content } from "./content.ts";

@@ -1,6 +1,6 @@
 import { type Random, seededRandom } from "../../base/random.ts";
 import type { Entry } from "../../conf/collect-config.ts";
-import { CHUNK_POOL_BYTES, SMALL_CHUNK_BYTES } from "../../logagent/source/shared/chunk-pool.ts";
+import { CHUNK_POOL_BYTES, SMALL_CHUNK_BYTES } from "../../logagent/inputs/file/shared/chunk-pool.ts";
 
 /** What may happen, and how often, beside each other. */
 export const WEIGHTS = {

@@ -1,11 +1,11 @@
 import { readWholeFile } from "../../base/atomic-file.ts";
 import type { Disk } from "../../base/disk.ts";
 import { errorCode } from "../../base/errors.ts";
-import { audit } from "../../logagent/audit/audit.ts";
-import { decodeCheckpoints } from "../../logagent/checkpoint/checkpoint-codec.ts";
-import { decodeJournal } from "../../logagent/checkpoint/decode-journal.ts";
-import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../../logagent/checkpoint/loss-journal.ts";
-import { CURRENT_FILE, PREVIOUS_FILE } from "../../logagent/checkpoint/read-newest.ts";
+import { audit } from "../../logagent/cli/audit/audit.ts";
+import { decodeCheckpoints } from "../../logagent/state/checkpoints/checkpoint-codec.ts";
+import { decodeJournal } from "../../logagent/state/checkpoints/decode-journal.ts";
+import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../../logagent/state/checkpoints/loss-journal.ts";
+import { CURRENT_FILE, PREVIOUS_FILE } from "../../logagent/state/checkpoints/read-newest.ts";
 import { hold } from "../support/violation.ts";
 
 /** What is on the agent's disk adds up, wherever it ended. `mayRepeatLoss`: positions have vanished, so a removed record may come back. */

@@ -1,6 +1,6 @@
 import { untilAborted } from "../../base/until-aborted.ts";
-import type { PartMark } from "../../logagent/framing/types.ts";
-import type { Delivery, ShippedFile, Sink, TopicStatus } from "../../logagent/sink/port.ts";
+import type { Delivery, ShippedFile, Sink, TopicStatus } from "../../logagent/outputs/port.ts";
+import type { PartMark } from "../../logagent/pipeline/framing/types.ts";
 import { waitingTopic } from "./waiting-topic.ts";
 
 /** One line as it arrived. */

@@ -1,5 +1,5 @@
 import { problem } from "../../conf/problems.ts";
-import type { TopicStatus } from "../../logagent/sink/port.ts";
+import type { TopicStatus } from "../../logagent/outputs/port.ts";
 
 /** The status of a topic that accepts no records, with this message. */
 export function waitingTopic(reason: string): Extract<TopicStatus, { kind: "waiting" }> {

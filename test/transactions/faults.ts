@@ -1,12 +1,12 @@
 import type { TestContext } from "node:test";
-import { FETCH, LIST_OFFSETS } from "../../logagent/sink/kafka/protocol/fetch.ts";
-import { KafkaProducer } from "../../logagent/sink/kafka/transactions/kafka-producer.ts";
-import { KafkaTransactionLog } from "../../logagent/sink/kafka/transactions/kafka-transaction-log.ts";
-import { ProducerEpoch } from "../../logagent/sink/kafka/transactions/producer-epoch.ts";
-import { Committer } from "../../logagent/sink/transactions/committer.ts";
-import { SessionProducers } from "../../logagent/sink/transactions/session-producers.ts";
-import { TopicParcels } from "../../logagent/sink/transactions/topic-parcels.ts";
-import { Transaction } from "../../logagent/sink/transactions/transaction.ts";
+import { FETCH, LIST_OFFSETS } from "../../logagent/outputs/kafka/protocol/fetch.ts";
+import { KafkaProducer } from "../../logagent/outputs/kafka/transactions/kafka-producer.ts";
+import { KafkaTransactionLog } from "../../logagent/outputs/kafka/transactions/kafka-transaction-log.ts";
+import { ProducerEpoch } from "../../logagent/outputs/kafka/transactions/producer-epoch.ts";
+import { Committer } from "../../logagent/outputs/transactions/committer.ts";
+import { SessionProducers } from "../../logagent/outputs/transactions/session-producers.ts";
+import { TopicParcels } from "../../logagent/outputs/transactions/topic-parcels.ts";
+import { Transaction } from "../../logagent/outputs/transactions/transaction.ts";
 
 type Mock = TestContext["mock"];
 

@@ -1,4 +1,4 @@
-import type { LineSpans } from "../../logagent/framing/types.ts";
+import type { LineSpans } from "../../logagent/pipeline/framing/types.ts";
 import { POISON } from "./broker/cluster.ts";
 
 /** No topic of the model takes a batch of this size. */

@@ -1,10 +1,10 @@
 import { pino } from "pino";
 import { seededRandom } from "../../base/random.ts";
-import { FairBytes } from "../../logagent/sink/fair-bytes.ts";
-import type { KafkaOptions } from "../../logagent/sink/kafka/topic-facts.ts";
-import { KafkaTransactionLog } from "../../logagent/sink/kafka/transactions/kafka-transaction-log.ts";
-import type { TransactionalSink } from "../../logagent/sink/transactional-port.ts";
-import { TransactionSink } from "../../logagent/sink/transactions/transaction-sink.ts";
+import { FairBytes } from "../../logagent/outputs/fair-bytes.ts";
+import type { KafkaOptions } from "../../logagent/outputs/kafka/topic-facts.ts";
+import { KafkaTransactionLog } from "../../logagent/outputs/kafka/transactions/kafka-transaction-log.ts";
+import type { TransactionalSink } from "../../logagent/outputs/transactional-port.ts";
+import { TransactionSink } from "../../logagent/outputs/transactions/transaction-sink.ts";
 import { sinkOptions } from "../logagent/sink/sink-options.ts";
 import { FIRST_PORT } from "./broker/cluster.ts";
 import { POSITIONS_TOPIC } from "./laws.ts";

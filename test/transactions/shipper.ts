@@ -3,7 +3,7 @@ import type {
   PositionWrite,
   StagedChanges,
   TransactionalSink,
-} from "../../logagent/sink/transactional-port.ts";
+} from "../../logagent/outputs/transactional-port.ts";
 import { hold } from "../support/violation.ts";
 import { positionKey } from "./laws.ts";
 import type { LogFile } from "./log-file.ts";

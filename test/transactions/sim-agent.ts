@@ -1,4 +1,4 @@
-import type { Session, SessionLoss, TransactionalSink } from "../../logagent/sink/transactional-port.ts";
+import type { Session, SessionLoss, TransactionalSink } from "../../logagent/outputs/transactional-port.ts";
 import { hold } from "../support/violation.ts";
 import { positionKey } from "./laws.ts";
 import type { LogFile } from "./log-file.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { CheckpointRecord } from "../../logagent/checkpoint/record.ts";
+import type { CheckpointRecord } from "../../logagent/state/checkpoints/record.ts";
 import { type Arrival, accountOf } from "./account.ts";
 import { headHash, PLAIN } from "./lines.ts";
 import { mayRepeat } from "./repeats.ts";

@@ -2,8 +2,8 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { pino } from "pino";
 import { nodeDisk } from "../../base/node-disk.ts";
-import { readNewest } from "../../logagent/checkpoint/read-newest.ts";
-import type { CheckpointRecord } from "../../logagent/checkpoint/record.ts";
+import { readNewest } from "../../logagent/state/checkpoints/read-newest.ts";
+import type { CheckpointRecord } from "../../logagent/state/checkpoints/record.ts";
 import { type RunningProcess, runBin, spawnBin } from "../support/process.ts";
 import type { Arrival } from "./account.ts";
 

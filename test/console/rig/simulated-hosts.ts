@@ -4,7 +4,7 @@ import type { HostLists } from "../../../conf/fleet/host-lists.ts";
 import { LIST_FIELDS, parseLists } from "../../../conf/parse-collect-config.ts";
 import { listsMeantFor } from "../../../ctl/fleet/hosts.ts";
 import { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
-import { appliedConfig } from "../../../logagent/config/applied-config.ts";
+import { appliedConfig } from "../../../logagent/control/config/applied-config.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { statusOf } from "../../ctl/fleet-keys.ts";
 

@@ -5,7 +5,7 @@ import path from "node:path";
 import { suite, test } from "node:test";
 import { PROBLEM_SECTIONS, type Problem, type ProblemCode, problem } from "../../../conf/problems.ts";
 import * as current from "../../../ctl/rollout/gates/gates.ts";
-import { buildStatus, encodeStatus } from "../../../logagent/status/build-status.ts";
+import { buildStatus, encodeStatus } from "../../../logagent/control/status/build-status.ts";
 import { agentView, taskStatus } from "../../logagent/status/task-status.ts";
 import { checkOut } from "../../support/release.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { after, before, beforeEach, suite, test } from "node:test";
-import type { Check, Status } from "../../../logagent/doctor/judge/finding.ts";
+import type { Check, Status } from "../../../logagent/cli/doctor/checks/finding.ts";
 import { collect } from "../../installs/shipping.ts";
 import { PATIENCE, System } from "../../installs/system.ts";
 import { eventually, run } from "../../support/process.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { CheckpointStore } from "../../../logagent/checkpoint/checkpoint-store.ts";
-import { KeyFollower } from "../../../logagent/config/key-follower.ts";
-import { Supervisor } from "../../../logagent/task/supervisor.ts";
+import { KeyFollower } from "../../../logagent/control/config/key-follower.ts";
+import { Supervisor } from "../../../logagent/runtime/supervisor.ts";
+import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
 import { configKey } from "./events.ts";
 import { Fleet } from "./fleet.ts";
 import { runningOf } from "./laws.ts";

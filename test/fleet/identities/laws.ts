@@ -1,6 +1,6 @@
 import type { AgentReport } from "../../../ctl/agents/report.ts";
 import { fleetReport } from "../../../ctl/agents/report.ts";
-import { NO_CONFIG } from "../../../logagent/status/config-state.ts";
+import { NO_CONFIG } from "../../../logagent/control/status/config-state.ts";
 import { hold } from "../../support/violation.ts";
 import { configKey } from "./events.ts";
 import type { Fleet } from "./fleet.ts";

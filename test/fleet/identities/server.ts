@@ -1,5 +1,5 @@
 import { writeFileAtomically } from "../../../base/atomic-file.ts";
-import type { Machine, MachineMarks } from "../../../logagent/identity/machine.ts";
+import type { Machine, MachineMarks } from "../../../logagent/control/identity/machine.ts";
 import { MemoryDisk } from "../../support/memory-disk.ts";
 
 export const DATA_DIR = "/data";

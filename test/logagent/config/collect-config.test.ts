@@ -7,7 +7,7 @@ import { insideAllow } from "../../../conf/inside-allow.ts";
 import { findJsonError } from "../../../conf/json-syntax.ts";
 import { nearestName } from "../../../conf/nearest.ts";
 import { ENTRIES_MAX, ENTRY_FIELDS, parseCollectConfig } from "../../../conf/parse-collect-config.ts";
-import { compileAllowList } from "../../../logagent/source/disk/allow-list.ts";
+import { compileAllowList } from "../../../logagent/inputs/file/disk/allow-list.ts";
 
 const parse = (text: string): readonly Entry[] => parseCollectConfig(Buffer.from(text)).entries;
 const PREFIX = "Cannot use collect config: ";

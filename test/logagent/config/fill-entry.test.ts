@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { hostname } from "node:os";
 import { suite, test } from "node:test";
-import { entryChecks, readLists } from "../../../logagent/config/entry-checks.ts";
-import { textsOfFile } from "../../../logagent/rules/file-texts.ts";
-import { keyOfAll, recordKeys } from "../../../logagent/rules/record-key.ts";
+import { entryChecks, readLists } from "../../../logagent/control/config/entry-checks.ts";
+import { textsOfFile } from "../../../logagent/pipeline/rules/file-texts.ts";
+import { keyOfAll, recordKeys } from "../../../logagent/pipeline/rules/record-key.ts";
 import { ownList } from "./own-list.ts";
 
 const CONFIG = {

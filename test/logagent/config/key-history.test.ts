@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { hostKeys, seenKey } from "../../../conf/fleet/keys.ts";
-import { lostKeys } from "../../../logagent/config/key-history.ts";
+import { lostKeys } from "../../../logagent/control/config/key-history.ts";
 import type { RangeOptions } from "../../../store/client/operations.ts";
 import { History } from "../../fleet/store/history.ts";
 

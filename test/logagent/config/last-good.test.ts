@@ -6,7 +6,7 @@ import { nodeDisk } from "../../../base/node-disk.ts";
 import { hostLists } from "../../../conf/fleet/host-lists.ts";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
 import { parseLists } from "../../../conf/parse-collect-config.ts";
-import { keptSources, lastGoodFile, lastGoodOf } from "../../../logagent/config/last-good.ts";
+import { keptSources, lastGoodFile, lastGoodOf } from "../../../logagent/control/config/last-good.ts";
 import { temporaryFolder } from "../../support/process.ts";
 
 suite("lastGoodFile()", () => {

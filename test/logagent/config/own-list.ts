@@ -1,4 +1,4 @@
-import type { readLists } from "../../../logagent/config/entry-checks.ts";
+import type { readLists } from "../../../logagent/control/config/entry-checks.ts";
 
 /** Of a host that has this list and no other. */
 export function ownList(value: Uint8Array): Parameters<typeof readLists>[0] {

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { checkConfig } from "../../../ctl/lists/check-config.ts";
-import { listRules, readLists } from "../../../logagent/config/entry-checks.ts";
-import { textsOfFile } from "../../../logagent/rules/file-texts.ts";
-import { keyOfAll, recordKeys } from "../../../logagent/rules/record-key.ts";
-import { shownRules } from "../../../logagent/status/shown-rules.ts";
+import { listRules, readLists } from "../../../logagent/control/config/entry-checks.ts";
+import { shownRules } from "../../../logagent/control/status/shown-rules.ts";
+import { textsOfFile } from "../../../logagent/pipeline/rules/file-texts.ts";
+import { keyOfAll, recordKeys } from "../../../logagent/pipeline/rules/record-key.ts";
 import { alive, planOf } from "../../ctl/plan/planned-fleet.ts";
 import { ownList } from "./own-list.ts";
 

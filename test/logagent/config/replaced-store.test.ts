@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
-import { HostFollower } from "../../../logagent/config/host-follower.ts";
+import { HostFollower } from "../../../logagent/control/config/host-follower.ts";
 import { History } from "../../fleet/store/history.ts";
 import { StoreLink } from "../../fleet/store/store-link.ts";
 import { SettlingClock } from "../../support/settling-clock.ts";

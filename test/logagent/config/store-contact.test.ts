@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { STORE_AWAY_AFTER_MS, StoreContact } from "../../../logagent/config/store-contact.ts";
+import { STORE_AWAY_AFTER_MS, StoreContact } from "../../../logagent/control/config/store-contact.ts";
 import { recordedLog } from "../../support/recorded-log.ts";
 import { SettlingClock } from "../../support/settling-clock.ts";
 

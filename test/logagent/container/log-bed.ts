@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import type { RowFormat } from "../../../logagent/container/find-rows.ts";
-import { type LogRules, readLog } from "../../../logagent/container/read-log.ts";
-import { lineCoding } from "../../../logagent/framing/line-coding.ts";
-import { lineJoiner } from "../../../logagent/framing/line-joiner.ts";
-import type { LogPosition } from "../../../logagent/framing/log-position.ts";
-import { STREAM_NAMES } from "../../../logagent/framing/runtime-stamps.ts";
-import { FINAL_FLUSH, type Flush, NO_FLUSH } from "../../../logagent/framing/types.ts";
+import type { RowFormat } from "../../../logagent/pipeline/container/find-rows.ts";
+import { type LogRules, readLog } from "../../../logagent/pipeline/container/read-log.ts";
+import { lineCoding } from "../../../logagent/pipeline/framing/line-coding.ts";
+import { lineJoiner } from "../../../logagent/pipeline/framing/line-joiner.ts";
+import type { LogPosition } from "../../../logagent/pipeline/framing/log-position.ts";
+import { STREAM_NAMES } from "../../../logagent/pipeline/framing/runtime-stamps.ts";
+import { FINAL_FLUSH, type Flush, NO_FLUSH } from "../../../logagent/pipeline/framing/types.ts";
 
 export interface LogRecord {
   readonly stream: string;

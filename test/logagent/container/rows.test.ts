@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { findRows, type RowFormat } from "../../../logagent/container/find-rows.ts";
-import { closingQuote, writeJsonText } from "../../../logagent/container/json-text.ts";
-import { timeEnd, timeMs } from "../../../logagent/container/row-time.ts";
-import { STREAM_NAMES } from "../../../logagent/framing/runtime-stamps.ts";
+import { findRows, type RowFormat } from "../../../logagent/pipeline/container/find-rows.ts";
+import { closingQuote, writeJsonText } from "../../../logagent/pipeline/container/json-text.ts";
+import { timeEnd, timeMs } from "../../../logagent/pipeline/container/row-time.ts";
+import { STREAM_NAMES } from "../../../logagent/pipeline/framing/runtime-stamps.ts";
 
 /** What each row says: its stream, its tag as CRI has it, its text. */
 function rowsOf(log: string, format: RowFormat = "auto"): string[] {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ignoredInFile, unitIn, variablesInFile } from "../../../logagent/doctor/facts/unit.ts";
+import { ignoredInFile, unitIn, variablesInFile } from "../../../logagent/cli/doctor/facts/unit.ts";
 
 test("variablesInFile() reads quotes, escapes and comments as systemd.exec(5) says", () => {
   const lines = [

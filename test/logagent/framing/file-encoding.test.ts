@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { encodingOfFile, HEAD_BYTES, otherEncoding } from "../../../logagent/framing/file-encoding.ts";
+import {
+  encodingOfFile,
+  HEAD_BYTES,
+  otherEncoding,
+} from "../../../logagent/pipeline/framing/file-encoding.ts";
 
 const TEXT = "2030-01-02 03:04:05 ann é 漢字 😀 logged in, and out again\n";
 const utf16le = (text: string) => Buffer.from(text, "utf16le");

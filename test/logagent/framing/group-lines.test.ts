@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { DOUBTED_LINES_MAX } from "../../../logagent/framing/group-lines.ts";
-import { FINAL_FLUSH } from "../../../logagent/framing/types.ts";
+import { DOUBTED_LINES_MAX } from "../../../logagent/pipeline/framing/group-lines.ts";
+import { FINAL_FLUSH } from "../../../logagent/pipeline/framing/types.ts";
 import { entryOf, ship, values } from "../rules/pipeline-bed.ts";
 
 const fileOf = (records: readonly string[]): Buffer =>

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { FINAL_FLUSH } from "../../../logagent/framing/types.ts";
+import { FINAL_FLUSH } from "../../../logagent/pipeline/framing/types.ts";
 import { entryOf, ship, values } from "../rules/pipeline-bed.ts";
 import { capturedTraces, type LoggedTrace, tracesOf } from "./logged-traces.ts";
 

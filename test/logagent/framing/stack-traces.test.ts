@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { FINAL_FLUSH } from "../../../logagent/framing/types.ts";
+import { FINAL_FLUSH } from "../../../logagent/pipeline/framing/types.ts";
 import { entryOf, ship, values } from "../rules/pipeline-bed.ts";
 
 /** Each string is one record. */

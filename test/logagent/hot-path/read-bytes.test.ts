@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { test } from "node:test";
-import { LargeReads, PROMPT_MS, PROMPT_READS_MIN } from "../../../logagent/hot-path/read-bytes.ts";
+import { LargeReads, PROMPT_MS, PROMPT_READS_MIN } from "../../../logagent/pipeline/encode/read-bytes.ts";
 
 const text = readFileSync(import.meta.filename);
 

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { compileSimd } from "../../../deploy/compile-simd.ts";
-import { encodeRecords } from "../../../logagent/hot-path/encode-records.ts";
-import { scanLines } from "../../../logagent/hot-path/scan-lines.ts";
-import { COMPILED } from "../../../logagent/hot-path/simd/compiled.ts";
-import { simdModule } from "../../../logagent/hot-path/simd/module.ts";
+import { encodeRecords } from "../../../logagent/pipeline/encode/encode-records.ts";
+import { scanLines } from "../../../logagent/pipeline/encode/scan-lines.ts";
+import { COMPILED } from "../../../logagent/pipeline/encode/simd/compiled.ts";
+import { simdModule } from "../../../logagent/pipeline/encode/simd/module.ts";
 import { run } from "../../support/process.ts";
 import { digestOfSeed, SEEDS } from "./random-batches.ts";
 

@@ -2,17 +2,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32c } from "@node-rs/crc32";
 import { seededRandom } from "../../../base/random.ts";
-import { checksum } from "../../../logagent/hot-path/checksum.ts";
-import { simdModule } from "../../../logagent/hot-path/simd/module.ts";
+import { ChunkPool } from "../../../logagent/inputs/file/shared/chunk-pool.ts";
+import { RecordBuffers } from "../../../logagent/outputs/kafka/records/record-buffers.ts";
+import { checksum } from "../../../logagent/pipeline/encode/checksum.ts";
+import { simdModule } from "../../../logagent/pipeline/encode/simd/module.ts";
 import {
   CHUNK_SLOTS,
   fitSlotsTo,
   returnSlot,
   SLOT_BYTES,
   takeSlot,
-} from "../../../logagent/hot-path/slots.ts";
-import { RecordBuffers } from "../../../logagent/sink/kafka/records/record-buffers.ts";
-import { ChunkPool } from "../../../logagent/source/shared/chunk-pool.ts";
+} from "../../../logagent/pipeline/encode/slots.ts";
 
 const simd = simdModule() ?? assert.fail("no module");
 

@@ -5,7 +5,7 @@ import {
   FIELD_BYTES_MAX,
   fieldOf,
   JOURNAL_MESSAGE_BYTES_MAX,
-} from "../../../logagent/journal/export-parser.ts";
+} from "../../../logagent/inputs/journal/export-parser.ts";
 
 function binary(name: string, value: string): string {
   const size = Buffer.alloc(8);

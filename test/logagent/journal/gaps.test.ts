@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { cursorAt } from "../../../logagent/journal/cursor.ts";
-import type { JournalFile } from "../../../logagent/journal/file-header.ts";
-import { kindOfGap, missingBefore } from "../../../logagent/journal/gaps.ts";
-import { firstPlace, movedTo } from "../../../logagent/journal/place.ts";
+import { cursorAt } from "../../../logagent/inputs/journal/cursor.ts";
+import type { JournalFile } from "../../../logagent/inputs/journal/file-header.ts";
+import { kindOfGap, missingBefore } from "../../../logagent/inputs/journal/gaps.ts";
+import { firstPlace, movedTo } from "../../../logagent/inputs/journal/place.ts";
 
 const [SYSTEM, USER, BOOT] = ["a".repeat(32), "c".repeat(32), "b".repeat(32)];
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { GenerationName } from "../../../base/generation-name.ts";
 import { namesBefore, unmarkedNamesBefore } from "../../../base/generation-name.ts";
-import type { Verdict } from "../../../logagent/source/lanes/evidence.ts";
-import { judgeSuspects } from "../../../logagent/source/lanes/evidence.ts";
+import type { Verdict } from "../../../logagent/inputs/file/lanes/evidence.ts";
+import { judgeSuspects } from "../../../logagent/inputs/file/lanes/evidence.ts";
 
 const SECOND = 1_000_000_000n;
 

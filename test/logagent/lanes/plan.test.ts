@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { newAccount } from "../../../logagent/checkpoint/account.ts";
-import type { CheckpointRecord } from "../../../logagent/checkpoint/record.ts";
-import { identityOf, NO_BYTES } from "../../../logagent/checkpoint/record.ts";
-import { NS_PER_MS } from "../../../logagent/source/disk/kernel-tick.ts";
-import { ageOf, compareAges } from "../../../logagent/source/lanes/age.ts";
-import { Generation } from "../../../logagent/source/lanes/generation.ts";
-import { Lanes } from "../../../logagent/source/lanes/lanes.ts";
-import type { Action, Circumstances, Step } from "../../../logagent/source/lanes/plan.ts";
-import { planLane } from "../../../logagent/source/lanes/plan.ts";
-import type { Place, Sighting } from "../../../logagent/source/lanes/sighting.ts";
+import { NS_PER_MS } from "../../../logagent/inputs/file/disk/kernel-tick.ts";
+import { ageOf, compareAges } from "../../../logagent/inputs/file/lanes/age.ts";
+import { Generation } from "../../../logagent/inputs/file/lanes/generation.ts";
+import { Lanes } from "../../../logagent/inputs/file/lanes/lanes.ts";
+import type { Action, Circumstances, Step } from "../../../logagent/inputs/file/lanes/plan.ts";
+import { planLane } from "../../../logagent/inputs/file/lanes/plan.ts";
+import type { Place, Sighting } from "../../../logagent/inputs/file/lanes/sighting.ts";
+import { newAccount } from "../../../logagent/state/checkpoints/account.ts";
+import type { CheckpointRecord } from "../../../logagent/state/checkpoints/record.ts";
+import { identityOf, NO_BYTES } from "../../../logagent/state/checkpoints/record.ts";
 
 const LANE = "/log/app.log";
 const STATS = {

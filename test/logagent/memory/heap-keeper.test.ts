@@ -8,7 +8,7 @@ import {
   keepHeap,
   LARGE_HEAP_BYTES,
   SHRINK_AGAIN_MS,
-} from "../../../logagent/memory/heap-keeper.ts";
+} from "../../../logagent/runtime/memory/heap-keeper.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
 const CALM_MS = CALM_LOOKS * HEAP_LOOK_MS;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { run } from "../../support/process.ts";
 
 const PROGRAM = `
-  const { allowCompilers } = await import(${JSON.stringify(import.meta.resolve("../../../logagent/memory/heap.ts"))});
+  const { allowCompilers } = await import(${JSON.stringify(import.meta.resolve("../../../logagent/runtime/memory/heap.ts"))});
   const isInterpreted = new Function("work", "return %ActiveTierIsIgnition(work)");
   const work = (number) => Math.imul(number, 3) % 7;
   for (const isAllowed of [false, true]) {

@@ -7,8 +7,8 @@ import {
   type MemoryLimitOptions,
   SAMPLE_MS,
   SAY_AGAIN_MS,
-} from "../../../logagent/memory/memory-limit.ts";
-import { HALVINGS_MAX, READING_BYTES_MIN, STOPPED_MAX_MS } from "../../../logagent/memory/reading.ts";
+} from "../../../logagent/runtime/memory/memory-limit.ts";
+import { HALVINGS_MAX, READING_BYTES_MIN, STOPPED_MAX_MS } from "../../../logagent/runtime/memory/reading.ts";
 import { SettlingClock } from "../../support/settling-clock.ts";
 
 const FULL = 64 * 1024 * 1024;

@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { CGROUP_SHARE, fullReadingBytes, memoryLimitBytes } from "../../../logagent/memory/limit-bytes.ts";
+import {
+  CGROUP_SHARE,
+  fullReadingBytes,
+  memoryLimitBytes,
+} from "../../../logagent/runtime/memory/limit-bytes.ts";
 import {
   FIRST_READING,
   GROW_BELOW,
@@ -12,7 +16,7 @@ import {
   type Reading,
   readingBytes,
   STOPPED_MAX_MS,
-} from "../../../logagent/memory/reading.ts";
+} from "../../../logagent/runtime/memory/reading.ts";
 
 const MIB = 1024 * 1024;
 const LIMIT = 1_000;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { REST_MAX_MS, ScanTiming, SEARCH_MS } from "../../../logagent/source/context/scan-timing.ts";
+import { REST_MAX_MS, ScanTiming, SEARCH_MS } from "../../../logagent/inputs/file/context/scan-timing.ts";
 import type { Running, SourceBed } from "../../support/source-bed.ts";
 import {
   compress,

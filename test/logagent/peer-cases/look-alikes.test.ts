@@ -11,9 +11,9 @@ import {
 } from "node:fs";
 import { test } from "node:test";
 import { messagesOf } from "../../../conf/problems.ts";
-import { SEARCH_MS } from "../../../logagent/source/context/scan-timing.ts";
-import { Origins } from "../../../logagent/source/copies/origins.ts";
-import { Relatives } from "../../../logagent/source/finding/relatives.ts";
+import { SEARCH_MS } from "../../../logagent/inputs/file/context/scan-timing.ts";
+import { Origins } from "../../../logagent/inputs/file/copies/origins.ts";
+import { Relatives } from "../../../logagent/inputs/file/finding/relatives.ts";
 import type { Running, SourceBed } from "../../support/source-bed.ts";
 import {
   compress,

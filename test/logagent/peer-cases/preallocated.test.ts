@@ -10,7 +10,7 @@ import {
   writeSync,
 } from "node:fs";
 import { suite, test } from "node:test";
-import { ZEROS_PER_LOOK_BYTES } from "../../../logagent/source/identity/written-end.ts";
+import { ZEROS_PER_LOOK_BYTES } from "../../../logagent/inputs/file/identity/written-end.ts";
 import type { SourceBed } from "../../support/source-bed.ts";
 import {
   compress,

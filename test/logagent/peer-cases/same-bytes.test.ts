@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, unlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { LINGER_MS } from "../../../logagent/source/held/rotation-times.ts";
+import { LINGER_MS } from "../../../logagent/inputs/file/held/rotation-times.ts";
 import { real } from "../../model/watched-fs.ts";
 import type { SourceBed } from "../../support/source-bed.ts";
 import { Days } from "./days.ts";

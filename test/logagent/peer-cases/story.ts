@@ -3,7 +3,7 @@ import { appendFileSync, mkdirSync, renameSync } from "node:fs";
 import { dirname } from "node:path";
 import { isCompressedName, uncompressedPath } from "../../../base/generation-name.ts";
 import { messagesOf } from "../../../conf/problems.ts";
-import { SEARCH_MS } from "../../../logagent/source/context/scan-timing.ts";
+import { SEARCH_MS } from "../../../logagent/inputs/file/context/scan-timing.ts";
 import type { Running, SourceBed } from "../../support/source-bed.ts";
 import { compress, kernelTick, losses, openCase, SETTLED_MS, whileDown } from "./tail-case.ts";
 

@@ -13,8 +13,8 @@ import {
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messagesOf } from "../../../conf/problems.ts";
-import { LINGER_MS } from "../../../logagent/source/held/rotation-times.ts";
-import { UNPACKED_MAX } from "../../../logagent/source/scanning/scanner.ts";
+import { LINGER_MS } from "../../../logagent/inputs/file/held/rotation-times.ts";
+import { UNPACKED_MAX } from "../../../logagent/inputs/file/scanning/scanner.ts";
 import { real, watchFs } from "../../model/watched-fs.ts";
 import type { Running, SourceBed } from "../../support/source-bed.ts";
 import {

@@ -17,7 +17,7 @@ import { nodeDisk } from "../../../base/node-disk.ts";
 import type { FileEntry } from "../../../conf/collect-config.ts";
 import { messagesOf } from "../../../conf/problems.ts";
 import { BEGINNINGS_FILE } from "../../../logagent/exactly-once-on-demand.ts";
-import { DeliveryError } from "../../../logagent/sink/destination.ts";
+import { DeliveryError } from "../../../logagent/outputs/destination.ts";
 import { eventually } from "../../support/process.ts";
 import { type Agent, ExactlyOnceBed } from "./exactly-once-bed.ts";
 

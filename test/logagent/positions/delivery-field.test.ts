@@ -3,11 +3,11 @@ import { suite, test } from "node:test";
 import { agentConfigSchema } from "../../../conf/agent-config.ts";
 import { LIST_FIELDS } from "../../../conf/parse-collect-config.ts";
 import { checkConfig, checkKnownFields } from "../../../ctl/lists/check-config.ts";
-import { listRules, readLists } from "../../../logagent/config/entry-checks.ts";
-import type { TopicFacts } from "../../../logagent/doctor/judge/topics.ts";
-import { judgeTransactions } from "../../../logagent/doctor/judge/transactions.ts";
-import { explained } from "../../../logagent/sink/kafka/transactions/transaction-errors.ts";
-import { shownRules } from "../../../logagent/status/shown-rules.ts";
+import type { TopicFacts } from "../../../logagent/cli/doctor/checks/topics.ts";
+import { judgeTransactions } from "../../../logagent/cli/doctor/checks/transactions.ts";
+import { listRules, readLists } from "../../../logagent/control/config/entry-checks.ts";
+import { shownRules } from "../../../logagent/control/status/shown-rules.ts";
+import { explained } from "../../../logagent/outputs/kafka/transactions/transaction-errors.ts";
 
 const listOf = (entry: object) =>
   Buffer.from(JSON.stringify([{ topic: "t", delivery: "exactly-once", ...entry }]));

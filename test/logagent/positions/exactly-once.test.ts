@@ -12,7 +12,7 @@ import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import type { FileEntry } from "../../../conf/collect-config.ts";
 import { messagesOf } from "../../../conf/problems.ts";
-import { DeliveryError } from "../../../logagent/sink/destination.ts";
+import { DeliveryError } from "../../../logagent/outputs/destination.ts";
 import { eventually } from "../../../test/support/process.ts";
 import { type Agent, ExactlyOnceBed, IDENTITY } from "./exactly-once-bed.ts";
 

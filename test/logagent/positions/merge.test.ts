@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, renameSync, rmSync, truncateSync, utimesSync } from "node:fs";
 import { suite, test } from "node:test";
 import { messagesOf } from "../../../conf/problems.ts";
-import { DeliveryError } from "../../../logagent/sink/destination.ts";
+import { DeliveryError } from "../../../logagent/outputs/destination.ts";
 import { eventually } from "../../../test/support/process.ts";
 import { compress } from "../peer-cases/tail-case.ts";
 import { type Agent, ExactlyOnceBed, IDENTITY } from "./exactly-once-bed.ts";

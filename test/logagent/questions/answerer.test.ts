@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pino } from "pino";
-import { Answerer, WAITING_MAX } from "../../../logagent/questions/answerer.ts";
+import { Answerer, WAITING_MAX } from "../../../logagent/control/queries/answerer.ts";
 import type { Transaction } from "../../../store/client/operations.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
 import { keyValue } from "../../ctl/fleet-keys.ts";

@@ -5,7 +5,7 @@ import path from "node:path";
 import { suite, test } from "node:test";
 import type { Clock } from "../../../base/clock.ts";
 import { type AskedEntry, QUESTION_BYTES_MAX, readAnswer } from "../../../conf/fleet/question.ts";
-import { type MatchDeps, matchFiles } from "../../../logagent/questions/match-files.ts";
+import { type MatchDeps, matchFiles } from "../../../logagent/control/queries/match-files.ts";
 import { temporaryFolder } from "../../support/process.ts";
 
 const logs = temporaryFolder("logs");

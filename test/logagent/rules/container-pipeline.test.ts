@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { FINAL_FLUSH, NO_FLUSH } from "../../../logagent/framing/types.ts";
-import { LinePipeline } from "../../../logagent/rules/line-pipeline.ts";
+import { FINAL_FLUSH, NO_FLUSH } from "../../../logagent/pipeline/framing/types.ts";
+import { LinePipeline } from "../../../logagent/pipeline/rules/line-pipeline.ts";
 import { runtimeLog } from "../container/runtime-log.ts";
 import { entryOf, ORIGIN, ship, values } from "./pipeline-bed.ts";
 

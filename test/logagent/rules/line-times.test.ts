@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { JsonLine } from "../../../logagent/rules/json-line.ts";
-import { toRfc3339 } from "../../../logagent/rules/time/instant.ts";
-import { LineTimes } from "../../../logagent/rules/time/line-times.ts";
+import { JsonLine } from "../../../logagent/pipeline/rules/json-line.ts";
+import { toRfc3339 } from "../../../logagent/pipeline/rules/time/instant.ts";
+import { LineTimes } from "../../../logagent/pipeline/rules/time/line-times.ts";
 
 const READ_AT = "2026-12-25T12:00:00Z";
 

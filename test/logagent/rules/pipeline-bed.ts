@@ -1,8 +1,13 @@
 import assert from "node:assert/strict";
 import { type Entry, entrySchema } from "../../../conf/collect-config.ts";
-import { type Flush, type LinePosition, NO_FLUSH, type PartMark } from "../../../logagent/framing/types.ts";
-import { LinePipeline } from "../../../logagent/rules/line-pipeline.ts";
-import type { WorkBudget } from "../../../logagent/rules/work-budget.ts";
+import {
+  type Flush,
+  type LinePosition,
+  NO_FLUSH,
+  type PartMark,
+} from "../../../logagent/pipeline/framing/types.ts";
+import { LinePipeline } from "../../../logagent/pipeline/rules/line-pipeline.ts";
+import type { WorkBudget } from "../../../logagent/pipeline/rules/work-budget.ts";
 
 export const ORIGIN = {
   host: "web-1",

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { flushDue, timeoutsOfFile } from "../../../logagent/rules/flush-due.ts";
-import { isIgnoredByAge } from "../../../logagent/rules/ignored-by-age.ts";
-import { RateLimit } from "../../../logagent/rules/rate-limit.ts";
-import { TokenBucket } from "../../../logagent/rules/token-bucket.ts";
+import { flushDue, timeoutsOfFile } from "../../../logagent/pipeline/rules/flush-due.ts";
+import { isIgnoredByAge } from "../../../logagent/pipeline/rules/ignored-by-age.ts";
+import { RateLimit } from "../../../logagent/pipeline/rules/rate-limit.ts";
+import { TokenBucket } from "../../../logagent/pipeline/rules/token-bucket.ts";
 import { entryOf } from "./pipeline-bed.ts";
 
 suite("TokenBucket", () => {

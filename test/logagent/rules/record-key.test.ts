@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FINAL_FLUSH } from "../../../logagent/framing/types.ts";
+import { FINAL_FLUSH } from "../../../logagent/pipeline/framing/types.ts";
 import { entryOf, ship } from "./pipeline-bed.ts";
 
 test("field:<name> is the field with the whole name, before that of one within another", () => {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { entrySchema } from "../../../conf/collect-config.ts";
-import { NO_FLUSH } from "../../../logagent/framing/types.ts";
-import { LinePipeline } from "../../../logagent/rules/line-pipeline.ts";
+import { NO_FLUSH } from "../../../logagent/pipeline/framing/types.ts";
+import { LinePipeline } from "../../../logagent/pipeline/rules/line-pipeline.ts";
 import { ORIGIN } from "./pipeline-bed.ts";
 
 const pipeline = new LinePipeline(entrySchema.parse({ path: "/a.log", topic: "t", format: "json" }));

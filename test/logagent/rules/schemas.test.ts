@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { entrySchema } from "../../../conf/collect-config.ts";
-import { jsonEnvelopes } from "../../../logagent/rules/json-envelope.ts";
+import { jsonEnvelopes } from "../../../logagent/pipeline/rules/json-envelope.ts";
 import { entryOf, ORIGIN, ship, values } from "./pipeline-bed.ts";
 
 const TIME = "2026-12-01T09:04:05.123Z";

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { systemRandom } from "../../../base/random.ts";
-import type { LineSpans } from "../../../logagent/framing/types.ts";
-import { BatchedSink } from "../../../logagent/sink/batched-sink.ts";
-import { DeliveryError, type Destination } from "../../../logagent/sink/destination.ts";
-import { MESSAGE_OVERHEAD_BYTES, MessageBatch } from "../../../logagent/sink/kafkajs/message-batch.ts";
-import { LineBatch, newlineBytes } from "../../../logagent/sink/line-batch.ts";
-import { DESCRIBE_AGAIN_MS } from "../../../logagent/sink/topic-queues.ts";
+import { BatchedSink } from "../../../logagent/outputs/batched-sink.ts";
+import { DeliveryError, type Destination } from "../../../logagent/outputs/destination.ts";
+import { MESSAGE_OVERHEAD_BYTES, MessageBatch } from "../../../logagent/outputs/kafkajs/message-batch.ts";
+import { LineBatch, newlineBytes } from "../../../logagent/outputs/line-batch.ts";
+import { DESCRIBE_AGAIN_MS } from "../../../logagent/outputs/topic-queues.ts";
+import type { LineSpans } from "../../../logagent/pipeline/framing/types.ts";
 import { recordedLog } from "../../support/recorded-log.ts";
 import { SettlingClock } from "../../support/settling-clock.ts";
 import { RecordedFile, spansOf, testDeps } from "./recorded-file.ts";

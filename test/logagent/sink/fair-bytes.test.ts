@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { FairBytes } from "../../../logagent/sink/fair-bytes.ts";
+import { FairBytes } from "../../../logagent/outputs/fair-bytes.ts";
 
 const signal = new AbortController().signal;
 const isPaused = () => false;

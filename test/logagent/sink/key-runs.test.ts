@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import type { LineSpans, PartMark } from "../../../logagent/framing/types.ts";
-import { keyRuns } from "../../../logagent/sink/key-runs.ts";
+import { keyRuns } from "../../../logagent/outputs/key-runs.ts";
+import type { LineSpans, PartMark } from "../../../logagent/pipeline/framing/types.ts";
 import { spansOf } from "./recorded-file.ts";
 
 interface Line {

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { pino } from "pino";
 import { systemClock } from "../../../base/clock.ts";
 import { systemRandom } from "../../../base/random.ts";
-import type { LineSpans } from "../../../logagent/framing/types.ts";
-import type { SinkDeps } from "../../../logagent/sink/options.ts";
-import type { Delivery, Rejection, ShippedFile } from "../../../logagent/sink/port.ts";
+import type { SinkDeps } from "../../../logagent/outputs/options.ts";
+import type { Delivery, Rejection, ShippedFile } from "../../../logagent/outputs/port.ts";
+import type { LineSpans } from "../../../logagent/pipeline/framing/types.ts";
 
 interface Settled {
   readonly from: number;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { seededRandom } from "../../../base/random.ts";
-import { DeliveryError, type DeliveryRemedy } from "../../../logagent/sink/destination.ts";
-import { SENT_MAX, SendWindow, type Step } from "../../../logagent/sink/send-window.ts";
+import { DeliveryError, type DeliveryRemedy } from "../../../logagent/outputs/destination.ts";
+import { SENT_MAX, SendWindow, type Step } from "../../../logagent/outputs/send-window.ts";
 import { WindowWorld } from "./kafka/window-world.ts";
 
 const SEEDS = Number(process.env.SEND_WINDOW_SEEDS ?? 1_000);

@@ -4,9 +4,9 @@ import { once } from "node:events";
 import { Writable } from "node:stream";
 import { describe, it } from "node:test";
 import { CodedError } from "../../../base/errors.ts";
-import { BatchedSink } from "../../../logagent/sink/batched-sink.ts";
-import { LineBatch } from "../../../logagent/sink/line-batch.ts";
-import { StreamDestination } from "../../../logagent/sink/stream-destination.ts";
+import { BatchedSink } from "../../../logagent/outputs/batched-sink.ts";
+import { LineBatch } from "../../../logagent/outputs/line-batch.ts";
+import { StreamDestination } from "../../../logagent/outputs/stream-destination.ts";
 import { type ContractBed, sinkContract } from "./contract.ts";
 import { RecordedFile, testDeps } from "./recorded-file.ts";
 

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { systemRandom } from "../../../base/random.ts";
-import { BatchedSink } from "../../../logagent/sink/batched-sink.ts";
-import { DeliveryError, type Destination } from "../../../logagent/sink/destination.ts";
-import { LineBatch } from "../../../logagent/sink/line-batch.ts";
-import { TOPIC_LINES_MAX, TroubleLog } from "../../../logagent/sink/trouble-log.ts";
+import { BatchedSink } from "../../../logagent/outputs/batched-sink.ts";
+import { DeliveryError, type Destination } from "../../../logagent/outputs/destination.ts";
+import { LineBatch } from "../../../logagent/outputs/line-batch.ts";
+import { TOPIC_LINES_MAX, TroubleLog } from "../../../logagent/outputs/trouble-log.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { recordedLog } from "../../support/recorded-log.ts";
 import { SettlingClock } from "../../support/settling-clock.ts";

@@ -3,10 +3,10 @@ import { suite, test } from "node:test";
 import { agentStatusSchema, STATUS_BYTES_MAX, STATUS_WORST_TASKS_MAX } from "../../../conf/agent-status.ts";
 import { LIST_FIELDS } from "../../../conf/parse-collect-config.ts";
 import { problem } from "../../../conf/problems.ts";
-import type { LossRecord } from "../../../logagent/checkpoint/loss.ts";
-import type { TopicStatus } from "../../../logagent/sink/port.ts";
-import { buildStatus, encodeStatus } from "../../../logagent/status/build-status.ts";
-import { unreadyReasons } from "../../../logagent/status/readiness.ts";
+import { buildStatus, encodeStatus } from "../../../logagent/control/status/build-status.ts";
+import { unreadyReasons } from "../../../logagent/control/status/readiness.ts";
+import type { TopicStatus } from "../../../logagent/outputs/port.ts";
+import type { LossRecord } from "../../../logagent/state/checkpoints/loss.ts";
 import { waitingTopic } from "../../support/waiting-topic.ts";
 import { APPLIED, agentView, taskStatus } from "./task-status.ts";
 

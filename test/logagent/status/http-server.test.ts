@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { AgentView } from "../../../logagent/status/agent-view.ts";
-import { startStatusServer } from "../../../logagent/status/http-server.ts";
-import { createMetrics } from "../../../logagent/status/metrics.ts";
+import type { AgentView } from "../../../logagent/control/status/agent-view.ts";
+import { startStatusServer } from "../../../logagent/control/status/http-server.ts";
+import { createMetrics } from "../../../logagent/control/status/metrics.ts";
 import { recordedLog } from "../../support/recorded-log.ts";
 import { APPLIED, agentView, taskStatus } from "./task-status.ts";
 

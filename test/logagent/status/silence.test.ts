@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Silence } from "../../../logagent/status/silence.ts";
+import { Silence } from "../../../logagent/control/status/silence.ts";
 
 /** Seconds from the start. */
 interface Life {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Throttling } from "../../../logagent/status/throttling.ts";
+import { Throttling } from "../../../logagent/control/status/throttling.ts";
 
 test("Throttling counts overlapping throttle times once, and only as they pass", () => {
   let nowMs = 0;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { copyFileSync, truncateSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { createMetrics } from "../../../logagent/status/metrics.ts";
-import { tailStatus } from "../../../logagent/task/tail-status.ts";
+import { createMetrics } from "../../../logagent/control/status/metrics.ts";
+import { tailStatus } from "../../../logagent/inputs/file/tail-status.ts";
 import { SourceBed } from "../../support/source-bed.ts";
 import { agentView } from "./task-status.ts";
 

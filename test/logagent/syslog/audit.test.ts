@@ -3,10 +3,10 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { audit } from "../../../logagent/audit/audit.ts";
-import { auditText } from "../../../logagent/audit/audit-text.ts";
-import { readAccounts } from "../../../logagent/audit/read-accounts.ts";
-import { dataPath } from "../../../logagent/own/data-files.ts";
+import { audit } from "../../../logagent/cli/audit/audit.ts";
+import { auditText } from "../../../logagent/cli/audit/audit-text.ts";
+import { readAccounts } from "../../../logagent/cli/audit/read-accounts.ts";
+import { dataPath } from "../../../logagent/runtime/own-files/data-files.ts";
 import { eventually } from "../../support/process.ts";
 import { SLOW, SyslogBed } from "./syslog-bed.ts";
 

@@ -3,8 +3,8 @@ import { suite, test } from "node:test";
 import { pino } from "pino";
 import { type Entry, entrySchema } from "../../../conf/collect-config.ts";
 import { messagesOf } from "../../../conf/problems.ts";
-import { idleStatus, startLoadedTask } from "../../../logagent/task/loaded-task.ts";
-import type { TailTask } from "../../../logagent/task/types.ts";
+import { idleStatus, startLoadedTask } from "../../../logagent/runtime/loaded-task.ts";
+import type { TailTask } from "../../../logagent/runtime/types.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { eventually } from "../../support/process.ts";
 

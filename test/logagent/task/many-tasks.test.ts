@@ -6,10 +6,10 @@ import { systemClock } from "../../../base/clock.ts";
 import { nodeDisk } from "../../../base/node-disk.ts";
 import { seededRandom } from "../../../base/random.ts";
 import { type Entry, isFileEntry } from "../../../conf/collect-config.ts";
-import { followPaths } from "../../../logagent/source/follow-paths.ts";
-import { Pulse } from "../../../logagent/task/pulse.ts";
-import { Supervisor } from "../../../logagent/task/supervisor.ts";
-import { startTailTask } from "../../../logagent/task/tail-task.ts";
+import { followPaths } from "../../../logagent/inputs/file/follow-paths.ts";
+import { startTailTask } from "../../../logagent/inputs/file/tail-task.ts";
+import { Pulse } from "../../../logagent/runtime/pulse.ts";
+import { Supervisor } from "../../../logagent/runtime/supervisor.ts";
 import { recordedLog } from "../../support/recorded-log.ts";
 import { SourceBed } from "../../support/source-bed.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pino } from "pino";
-import { BEAT_MIN_MS, Pulse, type PulseMember } from "../../../logagent/task/pulse.ts";
+import { BEAT_MIN_MS, Pulse, type PulseMember } from "../../../logagent/runtime/pulse.ts";
 import { SettlingClock } from "../../support/settling-clock.ts";
 
 /** A clock that counts how often somebody slept. */

@@ -1,10 +1,10 @@
 import type { TestContext } from "node:test";
-import { CheckpointStore } from "../../../logagent/checkpoint/checkpoint-store.ts";
-import { Graves } from "../../../logagent/checkpoint/graves.ts";
-import { Mirror } from "../../../logagent/positions/mirror.ts";
-import { SessionSink } from "../../../logagent/positions/session-sink.ts";
-import { SessionTask } from "../../../logagent/positions/session-task.ts";
-import { ContentLedger } from "../../../logagent/source/context/content-ledger.ts";
+import { ContentLedger } from "../../../logagent/inputs/file/context/content-ledger.ts";
+import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
+import { Graves } from "../../../logagent/state/checkpoints/graves.ts";
+import { Mirror } from "../../../logagent/state/positions/mirror.ts";
+import { SessionSink } from "../../../logagent/state/positions/session-sink.ts";
+import { SessionTask } from "../../../logagent/state/positions/session-task.ts";
 
 export interface Fault {
   /** The search begins at the seed that showed it last, which saves time. If that shows it no more, all others are tried. */

@@ -1,7 +1,7 @@
 import type { Random } from "../../../base/random.ts";
 import { untilAborted } from "../../../base/until-aborted.ts";
-import type { TopicStatus } from "../../../logagent/sink/port.ts";
-import type { Position } from "../../../logagent/sink/transactional-port.ts";
+import type { TopicStatus } from "../../../logagent/outputs/port.ts";
+import type { Position } from "../../../logagent/outputs/transactional-port.ts";
 import { waitingTopic } from "../../support/waiting-topic.ts";
 import type { Parcel, SteeredSink } from "../model-sink.ts";
 import type { Lines, ModelProducer, Transaction } from "./model-producer.ts";

@@ -1,5 +1,5 @@
 import { untilAborted } from "../../../base/until-aborted.ts";
-import type { Delivery, ShippedFile, TopicStatus } from "../../../logagent/sink/port.ts";
+import type { Delivery, ShippedFile, TopicStatus } from "../../../logagent/outputs/port.ts";
 import type {
   PositionedFile,
   PositionWrite,
@@ -8,7 +8,7 @@ import type {
   SessionState,
   StagedChanges,
   TransactionalSink,
-} from "../../../logagent/sink/transactional-port.ts";
+} from "../../../logagent/outputs/transactional-port.ts";
 import type { Parcel } from "../model-sink.ts";
 import type { ModelLog } from "./model-log.ts";
 

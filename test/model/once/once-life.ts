@@ -1,9 +1,9 @@
 import type { Logger } from "../../../base/log.ts";
 import type { Random } from "../../../base/random.ts";
 import { entrySchema, type FileEntry } from "../../../conf/collect-config.ts";
-import { Sessions } from "../../../logagent/positions/sessions.ts";
-import { idleStatus } from "../../../logagent/task/loaded-task.ts";
-import type { TailDeps, TailTask } from "../../../logagent/task/types.ts";
+import { idleStatus } from "../../../logagent/runtime/loaded-task.ts";
+import type { TailDeps, TailTask } from "../../../logagent/runtime/types.ts";
+import { Sessions } from "../../../logagent/state/positions/sessions.ts";
 import type { ProcessClock } from "../../fleet/rollouts/world-clock.ts";
 import type { AgentLife, ModelEntry } from "../agent-life.ts";
 import type { Facts } from "../facts.ts";

@@ -1,4 +1,4 @@
-import { ALONE_MS } from "../../../logagent/positions/sessions.ts";
+import { ALONE_MS } from "../../../logagent/state/positions/sessions.ts";
 import { ProcessClock } from "../../fleet/rollouts/world-clock.ts";
 import type { MemoryDisk } from "../../support/memory-disk.ts";
 import { hold } from "../../support/violation.ts";

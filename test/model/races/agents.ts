@@ -1,9 +1,9 @@
 import { pino } from "pino";
 import type { Clock } from "../../../base/clock.ts";
 import type { Random } from "../../../base/random.ts";
-import type { LossRecord } from "../../../logagent/checkpoint/loss.ts";
-import type { CheckpointRecord } from "../../../logagent/checkpoint/record.ts";
-import { CHUNK_POOL_BYTES } from "../../../logagent/source/shared/chunk-pool.ts";
+import { CHUNK_POOL_BYTES } from "../../../logagent/inputs/file/shared/chunk-pool.ts";
+import type { LossRecord } from "../../../logagent/state/checkpoints/loss.ts";
+import type { CheckpointRecord } from "../../../logagent/state/checkpoints/record.ts";
 import { ProcessClock } from "../../fleet/rollouts/world-clock.ts";
 import type { MemoryDisk } from "../../support/memory-disk.ts";
 import { AgentLife } from "../agent-life.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { CheckpointStore } from "../../../logagent/checkpoint/checkpoint-store.ts";
+import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
 import { Violation } from "../../support/violation.ts";
 import { runRace } from "./run-race.ts";
 

@@ -30,7 +30,7 @@ const AGENT_STEPS: readonly (readonly string[])[] = [
   ["commands", "doctor", "."],
 ];
 
-/** The folders of logagent/source/, and the files above them. */
+/** The folders of logagent/inputs/file/, and the files above them. */
 const SOURCE_STEPS: readonly (readonly string[])[] = [
   ["disk"],
   ["shared"],
@@ -88,7 +88,7 @@ const OUTSIDE = ["test", "bench", "deploy"];
 
 /** Packages that only some folders may name. */
 const PACKAGE_OWNERS: readonly { readonly packages: RegExp; readonly folders: readonly string[] }[] = [
-  { packages: /^(?:kafkajs|@platformatic\/kafka)(?:\/|$)/, folders: ["logagent/sink"] },
+  { packages: /^(?:kafkajs|@platformatic\/kafka)(?:\/|$)/, folders: ["logagent/outputs"] },
   { packages: /^@grpc\/grpc-js(?:\/|$)/, folders: ["store/server", "store/client"] },
   { packages: /^(?:@peculiar\/x509|reflect-metadata)$/, folders: ["store/tls"] },
   { packages: /^lmdb(?:\/|$)/, folders: ["store/backend"] },
@@ -125,28 +125,28 @@ const PURE = [
   "store/backup/etcd-log.ts",
   "store/backup/etcd-wal.ts",
   "store/backup/import-content.ts",
-  "logagent/framing/",
-  "logagent/container/",
-  "logagent/rules/",
-  "logagent/source/lanes/",
-  "logagent/doctor/judge/",
-  "logagent/syslog/wire/",
-  "logagent/syslog/buffer/frame.ts",
-  "logagent/task/diff.ts",
-  "logagent/messages/message-rules.ts",
-  "logagent/journal/export-parser.ts",
-  "logagent/journal/gaps.ts",
-  "logagent/journal/journal-filter.ts",
-  "logagent/journal/place.ts",
-  "logagent/identity/choose-identity.ts",
-  "logagent/identity/machine.ts",
-  "logagent/memory/reading.ts",
-  "logagent/sink/send-window.ts",
-  "logagent/sink/transactions/schedule.ts",
-  "logagent/sink/transactions/run-mark.ts",
-  "logagent/sink/copy-bytes.ts",
-  "logagent/sink/kafka/records/record-batch.ts",
-  "logagent/sink/kafka/records/record-headers.ts",
+  "logagent/pipeline/framing/",
+  "logagent/pipeline/container/",
+  "logagent/pipeline/rules/",
+  "logagent/inputs/file/lanes/",
+  "logagent/cli/doctor/checks/",
+  "logagent/inputs/syslog/wire/",
+  "logagent/inputs/syslog/buffer/frame.ts",
+  "logagent/runtime/diff.ts",
+  "logagent/inputs/shared/message-rules.ts",
+  "logagent/inputs/journal/export-parser.ts",
+  "logagent/inputs/journal/gaps.ts",
+  "logagent/inputs/journal/journal-filter.ts",
+  "logagent/inputs/journal/place.ts",
+  "logagent/control/identity/choose-identity.ts",
+  "logagent/control/identity/machine.ts",
+  "logagent/runtime/memory/reading.ts",
+  "logagent/outputs/send-window.ts",
+  "logagent/outputs/transactions/schedule.ts",
+  "logagent/outputs/transactions/run-mark.ts",
+  "logagent/outputs/copy-bytes.ts",
+  "logagent/outputs/kafka/records/record-batch.ts",
+  "logagent/outputs/kafka/records/record-headers.ts",
 ];
 const PURE_MODULES = ["node:buffer", "node:assert", "node:assert/strict"];
 /** These files use only a pure part of a module: a hash, and the late loading of a pure library. */

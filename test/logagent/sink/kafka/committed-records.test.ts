@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { committedRecords } from "../../../../logagent/sink/kafka/records/committed-records.ts";
-import { positionBatches } from "../../../../logagent/sink/kafka/records/position-batches.ts";
+import { committedRecords } from "../../../../logagent/outputs/kafka/records/committed-records.ts";
+import { positionBatches } from "../../../../logagent/outputs/kafka/records/position-batches.ts";
 
 const CHANGES = [
   { key: Buffer.from("full"), value: Buffer.from("value") },

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { CodecContexts } from "../../../../logagent/hot-path/codec-contexts.ts";
-import { CODECS } from "../../../../logagent/hot-path/codecs.ts";
-import { AT_ONCE_BATCHES_MAX, compress, decompress } from "../../../../logagent/hot-path/compress.ts";
-import { KafkaDestination } from "../../../../logagent/sink/kafka/kafka-destination.ts";
-import { KafkaBatch } from "../../../../logagent/sink/kafka/records/kafka-batch.ts";
+import { KafkaDestination } from "../../../../logagent/outputs/kafka/kafka-destination.ts";
+import { KafkaBatch } from "../../../../logagent/outputs/kafka/records/kafka-batch.ts";
+import { CodecContexts } from "../../../../logagent/pipeline/encode/codec-contexts.ts";
+import { CODECS } from "../../../../logagent/pipeline/encode/codecs.ts";
+import { AT_ONCE_BATCHES_MAX, compress, decompress } from "../../../../logagent/pipeline/encode/compress.ts";
 import { SinkBed, within } from "./sink-bed.ts";
 
 test("a zstd frame says how long it is unpacked", async () => {

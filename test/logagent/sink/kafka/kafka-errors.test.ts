@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { connectionError } from "../../../../logagent/sink/kafka/kafka-errors.ts";
+import { connectionError } from "../../../../logagent/outputs/kafka/kafka-errors.ts";
 
 suite("connectionError()", () => {
   const remedyOf = (code: string, message = code) =>

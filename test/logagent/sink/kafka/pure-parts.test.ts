@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { Leaders } from "../../../../logagent/sink/kafka/cluster/leaders.ts";
+import { Leaders } from "../../../../logagent/outputs/kafka/cluster/leaders.ts";
 import {
   LIMIT_KEPT_MS,
   REQUEST_BYTES_MAX,
   RequestLimit,
-} from "../../../../logagent/sink/kafka/cluster/request-limit.ts";
-import { FrameReader } from "../../../../logagent/sink/kafka/connection/frame-reader.ts";
-import { scram } from "../../../../logagent/sink/kafka/connection/scram.ts";
-import { NO_UUID } from "../../../../logagent/sink/kafka/protocol/wire.ts";
+} from "../../../../logagent/outputs/kafka/cluster/request-limit.ts";
+import { FrameReader } from "../../../../logagent/outputs/kafka/connection/frame-reader.ts";
+import { scram } from "../../../../logagent/outputs/kafka/connection/scram.ts";
+import { NO_UUID } from "../../../../logagent/outputs/kafka/protocol/wire.ts";
 
 test("scram() makes the messages of RFC 7677, and refuses a wrong signature", async () => {
   const nonce = "rOprNGfwEbeRWgbNEkqO";

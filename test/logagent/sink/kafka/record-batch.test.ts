@@ -3,17 +3,17 @@ import { createRequire } from "node:module";
 import { describe, it } from "node:test";
 import { createRecordsBatch, jsCRC32C } from "@platformatic/kafka";
 import fc from "fast-check";
-import { NO_PRODUCER, sealBatchHeader } from "../../../../logagent/hot-path/batch-header.ts";
-import { readRecords, writeRecords } from "../../../../logagent/sink/kafka/records/decoded-records.ts";
-import { HeaderTemplate } from "../../../../logagent/sink/kafka/records/header-template.ts";
-import { HeaderTemplates, newKafkaBatch } from "../../../../logagent/sink/kafka/records/kafka-batch.ts";
+import { readRecords, writeRecords } from "../../../../logagent/outputs/kafka/records/decoded-records.ts";
+import { HeaderTemplate } from "../../../../logagent/outputs/kafka/records/header-template.ts";
+import { HeaderTemplates, newKafkaBatch } from "../../../../logagent/outputs/kafka/records/kafka-batch.ts";
 import {
   RECORD_OVERHEAD_BYTES_MAX,
   RecordBatchEncoder,
-} from "../../../../logagent/sink/kafka/records/record-batch.ts";
-import { RecordBuffers } from "../../../../logagent/sink/kafka/records/record-buffers.ts";
-import { halvesOf } from "../../../../logagent/sink/mend.ts";
-import type { Delivery } from "../../../../logagent/sink/port.ts";
+} from "../../../../logagent/outputs/kafka/records/record-batch.ts";
+import { RecordBuffers } from "../../../../logagent/outputs/kafka/records/record-buffers.ts";
+import { halvesOf } from "../../../../logagent/outputs/mend.ts";
+import type { Delivery } from "../../../../logagent/outputs/port.ts";
+import { NO_PRODUCER, sealBatchHeader } from "../../../../logagent/pipeline/encode/batch-header.ts";
 import { RecordedFile, spansOf } from "../recorded-file.ts";
 
 interface DecodedBatch {

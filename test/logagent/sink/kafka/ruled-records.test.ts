@@ -2,17 +2,17 @@ import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import type { LineSpans, PartMark } from "../../../../logagent/framing/types.ts";
-import { NO_PRODUCER } from "../../../../logagent/hot-path/batch-header.ts";
 import {
   HeaderTemplates,
   type KafkaBatch,
   newKafkaBatch,
-} from "../../../../logagent/sink/kafka/records/kafka-batch.ts";
-import { RecordBuffers } from "../../../../logagent/sink/kafka/records/record-buffers.ts";
-import { MessageBatch } from "../../../../logagent/sink/kafkajs/message-batch.ts";
-import { keptBytesPerLine } from "../../../../logagent/sink/line-overhead.ts";
-import { halvesOf } from "../../../../logagent/sink/mend.ts";
+} from "../../../../logagent/outputs/kafka/records/kafka-batch.ts";
+import { RecordBuffers } from "../../../../logagent/outputs/kafka/records/record-buffers.ts";
+import { MessageBatch } from "../../../../logagent/outputs/kafkajs/message-batch.ts";
+import { keptBytesPerLine } from "../../../../logagent/outputs/line-overhead.ts";
+import { halvesOf } from "../../../../logagent/outputs/mend.ts";
+import { NO_PRODUCER } from "../../../../logagent/pipeline/encode/batch-header.ts";
+import type { LineSpans, PartMark } from "../../../../logagent/pipeline/framing/types.ts";
 import { RecordedFile } from "../recorded-file.ts";
 
 interface Decoded {

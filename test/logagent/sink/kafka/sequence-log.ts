@@ -1,4 +1,4 @@
-import type { ProducerStamp } from "../../../../logagent/sink/destination.ts";
+import type { ProducerStamp } from "../../../../logagent/outputs/destination.ts";
 
 /** Error codes of the Kafka protocol. */
 export const NONE = 0;

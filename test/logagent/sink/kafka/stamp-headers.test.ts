@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { STREAM_NAMES } from "../../../../logagent/framing/runtime-stamps.ts";
-import type { LineSpans, PartMark } from "../../../../logagent/framing/types.ts";
-import { NO_PRODUCER } from "../../../../logagent/hot-path/batch-header.ts";
-import { HeaderTemplates, newKafkaBatch } from "../../../../logagent/sink/kafka/records/kafka-batch.ts";
-import { RecordBuffers } from "../../../../logagent/sink/kafka/records/record-buffers.ts";
-import { MessageBatch } from "../../../../logagent/sink/kafkajs/message-batch.ts";
+import { HeaderTemplates, newKafkaBatch } from "../../../../logagent/outputs/kafka/records/kafka-batch.ts";
+import { RecordBuffers } from "../../../../logagent/outputs/kafka/records/record-buffers.ts";
+import { MessageBatch } from "../../../../logagent/outputs/kafkajs/message-batch.ts";
+import { NO_PRODUCER } from "../../../../logagent/pipeline/encode/batch-header.ts";
+import { STREAM_NAMES } from "../../../../logagent/pipeline/framing/runtime-stamps.ts";
+import type { LineSpans, PartMark } from "../../../../logagent/pipeline/framing/types.ts";
 import { RecordedFile } from "../recorded-file.ts";
 
 const require = createRequire(import.meta.url);

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import type { Random } from "../../../../base/random.ts";
-import { NO_PRODUCER } from "../../../../logagent/hot-path/batch-header.ts";
-import type { DeliveryError, ProducerStamp } from "../../../../logagent/sink/destination.ts";
-import { connectionError, protocolError } from "../../../../logagent/sink/kafka/kafka-errors.ts";
-import { SENT_MAX, SendWindow, type Step } from "../../../../logagent/sink/send-window.ts";
+import type { DeliveryError, ProducerStamp } from "../../../../logagent/outputs/destination.ts";
+import { connectionError, protocolError } from "../../../../logagent/outputs/kafka/kafka-errors.ts";
+import { SENT_MAX, SendWindow, type Step } from "../../../../logagent/outputs/send-window.ts";
+import { NO_PRODUCER } from "../../../../logagent/pipeline/encode/batch-header.ts";
 import { NONE, SequenceLog } from "./sequence-log.ts";
 
 type Lines = readonly number[];

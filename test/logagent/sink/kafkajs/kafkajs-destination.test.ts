@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { mock, suite, test } from "node:test";
 import kafkajs from "kafkajs";
-import { KafkajsDestination } from "../../../../logagent/sink/kafkajs/kafkajs-destination.ts";
-import { MessageBatch } from "../../../../logagent/sink/kafkajs/message-batch.ts";
+import { KafkajsDestination } from "../../../../logagent/outputs/kafkajs/kafkajs-destination.ts";
+import { MessageBatch } from "../../../../logagent/outputs/kafkajs/message-batch.ts";
 import { RecordedFile, testDeps } from "../recorded-file.ts";
 import { sinkOptions } from "../sink-options.ts";
 

@@ -1,14 +1,14 @@
 import { seededRandom } from "../../../../base/random.ts";
-import type { DeliveryRemedy } from "../../../../logagent/sink/destination.ts";
-import { DeliveryError } from "../../../../logagent/sink/destination.ts";
-import type { Delivery } from "../../../../logagent/sink/port.ts";
+import type { DeliveryRemedy } from "../../../../logagent/outputs/destination.ts";
+import { DeliveryError } from "../../../../logagent/outputs/destination.ts";
+import type { Delivery } from "../../../../logagent/outputs/port.ts";
 import type {
   PositionedFile,
   PositionWrite,
   SessionLoss,
-} from "../../../../logagent/sink/transactional-port.ts";
-import type { TransactionSinkOptions } from "../../../../logagent/sink/transactions/transaction-sink.ts";
-import { TransactionSink } from "../../../../logagent/sink/transactions/transaction-sink.ts";
+} from "../../../../logagent/outputs/transactional-port.ts";
+import type { TransactionSinkOptions } from "../../../../logagent/outputs/transactions/transaction-sink.ts";
+import { TransactionSink } from "../../../../logagent/outputs/transactions/transaction-sink.ts";
 import { SettlingClock } from "../../../support/settling-clock.ts";
 import { RecordedFile, testDeps } from "../recorded-file.ts";
 import { MemoryBroker } from "./memory-log.ts";

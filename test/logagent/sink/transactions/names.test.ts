@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { transactionsSection } from "../../../../conf/transactions-section.ts";
-import { logOptionsOf } from "../../../../logagent/sink/transactions/names.ts";
+import { logOptionsOf } from "../../../../logagent/outputs/transactions/names.ts";
 
 describe("logOptionsOf()", () => {
   const topicOf = (identity: string) => logOptionsOf(transactionsSection.parse({}), identity).positionsTopic;

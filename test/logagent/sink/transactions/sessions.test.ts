@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { TopicStatus } from "../../../../logagent/sink/port.ts";
-import { ProducerLost } from "../../../../logagent/sink/transaction-log.ts";
-import { SETBACKS_IN_A_ROW } from "../../../../logagent/sink/transactions/setbacks.ts";
-import { LAST_ABORT_MS } from "../../../../logagent/sink/transactions/transaction-sink.ts";
+import type { TopicStatus } from "../../../../logagent/outputs/port.ts";
+import { ProducerLost } from "../../../../logagent/outputs/transaction-log.ts";
+import { SETBACKS_IN_A_ROW } from "../../../../logagent/outputs/transactions/setbacks.ts";
+import { LAST_ABORT_MS } from "../../../../logagent/outputs/transactions/transaction-sink.ts";
 import { Bed, failing, LINGER_MS, NEVER, once, PlacedFile, refusal } from "./bed.ts";
 
 const NO_ANSWER = new ProducerLost("ETIMEDOUT", "The coordinator does not answer");

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { BatchedSink } from "../../../../logagent/sink/batched-sink.ts";
-import { DeadLetters } from "../../../../logagent/sink/dead-letters.ts";
-import { FairBytes } from "../../../../logagent/sink/fair-bytes.ts";
-import { KafkaDestination } from "../../../../logagent/sink/kafka/kafka-destination.ts";
+import { BatchedSink } from "../../../../logagent/outputs/batched-sink.ts";
+import { DeadLetters } from "../../../../logagent/outputs/dead-letters.ts";
+import { FairBytes } from "../../../../logagent/outputs/fair-bytes.ts";
+import { KafkaDestination } from "../../../../logagent/outputs/kafka/kafka-destination.ts";
 import { MemoryDisk } from "../../../support/memory-disk.ts";
 import { sinkOptions } from "../sink-options.ts";
 import { Bed, failing, LINGER_MS, NEVER, once, PlacedFile, refusal } from "./bed.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { type Random, seededRandom } from "../../../../base/random.ts";
-import { DiskBuffer } from "../../../../logagent/syslog/buffer/disk-buffer.ts";
+import { DiskBuffer } from "../../../../logagent/inputs/syslog/buffer/disk-buffer.ts";
 import { MemoryDisk } from "../../../support/memory-disk.ts";
 import { recordedLog } from "../../../support/recorded-log.ts";
 import { seedsFrom } from "../../../support/seeds-from.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { toRfc3339 } from "../../../../logagent/rules/time/instant.ts";
-import { MessageParts } from "../../../../logagent/syslog/wire/message-parts.ts";
+import { MessageParts } from "../../../../logagent/inputs/syslog/wire/message-parts.ts";
+import { toRfc3339 } from "../../../../logagent/pipeline/rules/time/instant.ts";
 
 const ARRIVAL = "2026-03-10T12:00:00.000Z";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { StreamFramer } from "../../../../logagent/syslog/wire/stream-framer.ts";
+import { StreamFramer } from "../../../../logagent/inputs/syslog/wire/stream-framer.ts";
 
 const WRONG_COUNT = "wrong count";
 

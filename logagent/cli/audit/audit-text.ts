@@ -1,0 +1,91 @@
+import { printable } from "../../../base/printable.ts";
+import { lostBytes } from "../../state/checkpoints/loss.ts";
+import { lossText } from "../../state/checkpoints/lost-entries.ts";
+import type { Audit, AuditRow } from "./audit.ts";
+import type { PortAccount } from "./port-accounts.ts";
+import type { JournalAccount } from "./read-cursors.ts";
+
+const COLUMNS = [
+  "ID",
+  "SIZE",
+  "SEEN",
+  "READ",
+  "FRAMED",
+  "ACKED",
+  "HELD",
+  "LOST",
+  "UNKNOWN",
+  "DROPPED",
+  "TRUNCATED",
+  "REFUSED",
+] as const;
+/** Of each port. The JSON has all. */
+const PORT_LOSSES_SHOWN_MAX = 20;
+
+export function auditText(audit: Audit): string {
+  return filesText(audit) + audit.journals.map(journalText).join("") + audit.ports.map(portText).join("");
+}
+
+/** A line for the port, and one for each of its newest losses. */
+function portText({ entry, held, lost, lossesUnknown, losses }: PortAccount): string {
+  const where = losses.length > 0 ? ' (in the row "long gone")' : "";
+  const lines = losses.slice(0, PORT_LOSSES_SHOWN_MAX).map((loss) => {
+    const extent = loss.to === "unknown" ? "unknown extent" : `${lostBytes(loss)} bytes`;
+    return `  ${new Date(loss.noticedAtMs).toISOString()}  ${extent}: ${loss.reason}\n`;
+  });
+  if (losses.length > lines.length)
+    lines.push(`  and ${losses.length - lines.length} more: -o json has all\n`);
+  return `${printable(entry)}: ${held} bytes wait in its buffer, ${lost} bytes lost, ${lossesUnknown} losses of unknown extent${where}\n${lines.join("")}`;
+}
+
+/** A line for the entry, and one for each of its losses, the newest first. */
+function journalText({ entry, ackedTo, losses }: JournalAccount): string {
+  const acked = ackedTo === undefined ? "nothing is acknowledged yet" : `acknowledged to ${ackedTo}`;
+  const records = losses.records.map(
+    (loss) => `  ${new Date(loss.noticedAtMs).toISOString()}  ${lossText(loss)}\n`,
+  );
+  return `${printable(entry)}: ${acked}, ${losses.entries} entries lost, ${losses.unknown} losses of unknown extent\n${records.join("")}`;
+}
+
+/** The table: a row for each content of a file, one for those long gone, and the totals. */
+function filesText({ rows, removed, totals, unaccounted }: Audit): string {
+  const lines = [
+    ["PATH", ...COLUMNS, "STATE"],
+    ...rows.map(cellsOf),
+    ...(removed.files === 0
+      ? []
+      : [figures(`${removed.files} long gone`, { ...removed, held: 0, id: "", size: undefined }, "")]),
+    figures(`total of ${totals.files}`, { ...totals, id: "", size: undefined }, ""),
+  ];
+  const widths = lines[0]?.map((_, column) =>
+    Math.max(...lines.map((line) => [...(line[column] ?? "")].length)),
+  );
+  const table = lines.map((line) => line.map((cell, column) => padded(cell, column, widths?.[column] ?? 0)));
+  const text = table.map((line) => `${line.join("  ").trimEnd()}\n`).join("");
+  const { records, bytes, unknown } = unaccounted;
+  if (records === 0) return text;
+  return (
+    `${text}Not in these sums: ${bytes} bytes and ${unknown} losses of unknown extent, in ${records} loss records that were written ` +
+    "since the checkpoints, or right before the agent died\n"
+  );
+}
+
+type Figures = Omit<AuditRow, "path" | "entry" | "topic" | "state">;
+
+function cellsOf(row: AuditRow): string[] {
+  return figures(printable(row.path), row, row.state);
+}
+
+function figures(name: string, row: Figures, state: string): string[] {
+  const { id, size, seen, read, framed, acked, held, lost, lossesUnknown } = row;
+  const { linesDropped, bytesTruncated, bytesRefused } = row;
+  const bytes = [seen, read, framed, acked, held, lost];
+  const numbers = [...bytes, lossesUnknown, linesDropped, bytesTruncated, bytesRefused].map(String);
+  return [name, id, size === undefined ? "-" : `${size}`, ...numbers, state];
+}
+
+/** Names to the left, numbers to the right. */
+function padded(cell: string, column: number, width: number): string {
+  const space = " ".repeat(width - [...cell].length);
+  return column >= 2 && column <= COLUMNS.length ? space + cell : cell + space;
+}

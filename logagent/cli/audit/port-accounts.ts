@@ -1,0 +1,29 @@
+import { type JournaledLoss, weightOf } from "../../state/checkpoints/loss-line.ts";
+import type { WrittenAccounts } from "./read-accounts.ts";
+import type { BufferAccount } from "./read-buffers.ts";
+
+/** Of a syslog port that has a buffer, or has lost something. */
+export interface PortAccount extends BufferAccount {
+  /** Sums of `losses`. */
+  readonly lost: number;
+  readonly lossesUnknown: number;
+  /** The newest first. The oldest may be forgotten. */
+  readonly losses: readonly JournaledLoss[];
+}
+
+export function portAccounts({ buffers = [], losses }: WrittenAccounts): readonly PortAccount[] {
+  const held = new Map(buffers.map((buffer) => [buffer.entry, buffer.held]));
+  const ofPorts = [...losses.values()].filter(({ reason }) => String(reason).startsWith("syslog:"));
+  const byEntry = Map.groupBy(ofPorts.reverse(), ({ entry }) => entry);
+  return [...new Set([...held.keys(), ...byEntry.keys()])].sort().map((entry) => {
+    const own = byEntry.get(entry) ?? [];
+    const weights = own.map(weightOf);
+    return {
+      entry,
+      held: held.get(entry) ?? 0,
+      lost: weights.reduce((sum, { bytes }) => sum + bytes, 0),
+      lossesUnknown: weights.reduce((sum, { unknown }) => sum + unknown, 0),
+      losses: own,
+    };
+  });
+}

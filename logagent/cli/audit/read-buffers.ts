@@ -1,0 +1,79 @@
+import { readdir, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { z } from "zod";
+import { CodedError, errorCode, errorMessage } from "../../../base/errors.ts";
+import { nodeDisk } from "../../../base/node-disk.ts";
+import { versionedFile } from "../../../base/versioned-file.ts";
+import { fileProblem } from "../../../conf/file-problem.ts";
+
+// docs/file-formats.md has the layout of the folders. The audit reads only names, sizes and one position.
+const BUFFERS_FOLDER = "syslog-buffers";
+const FOLDER_NAME = /^(tcp|udp|tls)-(.+)-(\d+)$/;
+const SEGMENT_NAME = /^(\d{16})-[0-9a-z]+\.seg$/;
+const STATE_VERSION = 1;
+const stateSchema = z.object({ acked: z.int().min(0) });
+
+/** Of a syslog port that has a buffer on disk. */
+export interface BufferAccount {
+  readonly entry: string;
+  /** Bytes of the buffer that are not acknowledged, with its own headers. */
+  readonly held: number;
+}
+
+/** Adds a sentence to `damaged` for each state that is. Throws CodedError "EUNREADABLE", and "EVERSION" for a newer agent's. */
+export async function readBuffers(dataDir: string, damaged: string[]): Promise<readonly BufferAccount[]> {
+  const buffers = join(dataDir, BUFFERS_FOLDER);
+  const accounts: BufferAccount[] = [];
+  try {
+    for (const name of await namesIn(buffers)) {
+      const [, protocol, host, port] = FOLDER_NAME.exec(name) ?? [];
+      if (host === undefined) continue;
+      const held = await heldIn(join(buffers, name), damaged);
+      const entry = `syslog:${protocol}://${host.includes(":") ? `[${host}]` : host}:${port}`;
+      if (held !== undefined) accounts.push({ entry, held });
+    }
+  } catch (error) {
+    if (error instanceof CodedError) throw error;
+    throw new CodedError("EUNREADABLE", `Cannot read syslog buffers ${buffers}: ${fileProblem(error)}`, {
+      cause: error,
+    });
+  }
+  return accounts;
+}
+
+/** Undefined: the folder is empty. A removed entry leaves it so. */
+async function heldIn(folder: string, damaged: string[]): Promise<number | undefined> {
+  const names = await namesIn(folder);
+  if (names.length === 0) return undefined;
+  const acked = await ackedIn(folder, damaged);
+  let held = 0;
+  for (const name of names) {
+    const base = SEGMENT_NAME.exec(name)?.[1];
+    if (base === undefined) continue;
+    const size = (await stat(join(folder, name)).catch(ifAbsent))?.size ?? 0;
+    held += Math.max(0, size - Math.max(0, acked - Number(base)));
+  }
+  return held;
+}
+
+/** Without a state the agent sends all of the buffer. */
+async function ackedIn(folder: string, damaged: string[]): Promise<number> {
+  const path = join(folder, "state.json");
+  const parse = (value: unknown) => stateSchema.parse(value);
+  try {
+    return (await versionedFile({ disk: nodeDisk, path, version: STATE_VERSION, parse }).read())?.acked ?? 0;
+  } catch (error) {
+    if (errorCode(error) !== "EDAMAGED") throw error;
+    damaged.push(errorMessage(error));
+    return 0;
+  }
+}
+
+async function namesIn(folder: string): Promise<readonly string[]> {
+  return (await readdir(folder).catch(ifAbsent)) ?? [];
+}
+
+/** An agent that runs removes what is acknowledged. */
+function ifAbsent(error: unknown): undefined {
+  if (errorCode(error) !== "ENOENT" && errorCode(error) !== "ENOTDIR") throw error;
+}

@@ -1,0 +1,34 @@
+import { readdir } from "node:fs/promises";
+import { join } from "node:path";
+import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { nodeDisk } from "../../../base/node-disk.ts";
+import { cannotRead } from "../../state/checkpoints/cannot-read.ts";
+import { cursorFile, isCursorFileName } from "../../state/checkpoints/cursor-file.ts";
+import type { JournalLosses } from "../../state/checkpoints/lost-entries.ts";
+
+/** Of an entry that ships the systemd journal, or once did. */
+export interface JournalAccount {
+  readonly entry: string;
+  /** The last entry of the journal that is acknowledged or left out, and when it was written. Undefined: none yet. */
+  readonly cursor: string | undefined;
+  readonly ackedTo: string | undefined;
+  readonly losses: JournalLosses;
+}
+
+/** Adds a sentence to `damaged` for each file that is. Throws CodedError "EUNREADABLE", also for the file of a newer agent. */
+export async function readCursors(folder: string, damaged: string[]): Promise<readonly JournalAccount[]> {
+  const accounts: JournalAccount[] = [];
+  for (const name of (await readdir(folder)).filter(isCursorFileName)) {
+    const path = join(folder, name);
+    try {
+      const stored = await cursorFile(nodeDisk, path).read();
+      if (stored === undefined) continue;
+      const { entry, place, losses } = stored;
+      accounts.push({ entry, cursor: place?.cursor, ackedTo: place?.at, losses });
+    } catch (error) {
+      if (errorCode(error) !== "EDAMAGED") throw cannotRead("checkpoints", path, error);
+      damaged.push(errorMessage(error));
+    }
+  }
+  return accounts.sort((a, b) => a.entry.localeCompare(b.entry));
+}

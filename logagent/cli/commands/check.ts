@@ -1,0 +1,127 @@
+import { readFile } from "node:fs/promises";
+import { buffer } from "node:stream/consumers";
+import { Command } from "commander";
+import { CodedError, errorMessage } from "../../../base/errors.ts";
+import { readNamedTlsFiles, type TlsFileProblem } from "../../../base/tls-files.ts";
+import type { AgentConfig } from "../../../conf/agent-config.ts";
+import { shownValue } from "../../../conf/field-issues.ts";
+import { fileProblem } from "../../../conf/file-problem.ts";
+import { mergeLists } from "../../../conf/fleet/merge-lists.ts";
+import { type MergedConfig, parseCollectConfig, readEntries } from "../../../conf/parse-collect-config.ts";
+import { isAboutFiles } from "../../../conf/written-entry.ts";
+import { entryChecks } from "../../control/config/entry-checks.ts";
+import { literalNameProblem } from "../../inputs/file/disk/literal-name.ts";
+import { MountTable } from "../../inputs/file/disk/mount-table.ts";
+import { readTokenFile } from "../../outputs/kafka/connection/oauth-tokens.ts";
+import { withConfig } from "./config-option.ts";
+import { loadConfig } from "./load-config.ts";
+import { printLines, printNote } from "./terminal.ts";
+
+interface CheckOptions {
+  readonly config: string;
+  readonly collect?: string;
+}
+
+/** `logagent check`: validates the agent's file, and a collect config against it; runs nothing. */
+export function checkCommand(): Command {
+  return withConfig(new Command("check"))
+    .description("validate the agent's file, and a collect config with it; runs nothing")
+    .option("--collect <file>", "a collect config (JSON), as it would be put into the store; - is stdin")
+    .action(check);
+}
+
+async function check(options: CheckOptions): Promise<void> {
+  const { config, warnings } = await loadConfig(options.config);
+  await readPemFiles(config, options.config);
+  const { mechanism, tokenFile } = config.sink.sasl;
+  if (mechanism === "oauthbearer" && tokenFile !== undefined) await readTokenFile(tokenFile);
+  for (const warning of warnings) printNote(warning);
+  printLines([`${options.config}: valid`]);
+  if (options.collect === undefined) return;
+  const list = await readCollect(options.collect, config);
+  for (const slip of [
+    ...list.warnings,
+    ...literalNames(list, config),
+    ...portsWithoutCertificate(list, config),
+  ])
+    printNote(`${options.collect}: warning: ${slip}`);
+  printLines([`${options.collect}: valid, ${summary(list, config)}`]);
+}
+
+/** Those that `run` would read. */
+async function readPemFiles({ store, sink, syslog }: AgentConfig, file: string): Promise<void> {
+  const unreadable =
+    (section: string) =>
+    ({ name, path, cause }: TlsFileProblem) => {
+      const field = `field "${section}.${name}" is ${shownValue(path)}: ${fileProblem(cause)}`;
+      return new CodedError("EBADCONFIG", `Cannot use config file ${file}: ${field}`, { cause });
+    };
+  const isKafka = sink.type === "kafka" || sink.type === "kafkajs";
+  const sections = {
+    "store.tls": store.tls,
+    "syslog.tls": syslog.tls,
+    ...(isKafka && sink.tls.enabled && { "sink.tls": sink.tls }),
+  };
+  for (const [name, paths] of Object.entries(sections)) {
+    const { cert, key } = await readNamedTlsFiles(paths, unreadable(name));
+    if ((cert === undefined) === (key === undefined)) continue;
+    const [there, missing] = cert === undefined ? ["key", "cert"] : ["cert", "key"];
+    printNote(
+      `${file}: warning: ${name}.${there} is set without ${name}.${missing}: no certificate is shown to the other side`,
+    );
+  }
+}
+
+async function readCollect(path: string, config: AgentConfig): Promise<MergedConfig> {
+  const value = await readInput(path);
+  try {
+    // Only the store knows the groups that an `off` is meant for, so the list is checked alone.
+    const checked = parseCollectConfig(value, { checks: entryChecks(config) });
+    return { ...checked, merged: mergeLists([{ group: undefined, entries: readEntries(value) }]) };
+  } catch (error) {
+    throw new CodedError("EBADCONFIG", `${path}: ${errorMessage(error)}`, { cause: error });
+  }
+}
+
+/** What only a look at this machine's files tells. */
+function literalNames({ merged }: MergedConfig, { networkMounts }: AgentConfig): readonly string[] {
+  const mounts = new MountTable({ allowsNetwork: networkMounts });
+  const slips: string[] = [];
+  for (const { path = "", number, written } of merged.entries) {
+    if (!isAboutFiles(written)) continue;
+    const problem = literalNameProblem(path, mounts);
+    if (problem !== undefined) slips.push(`entry ${number} (${shownValue(path)}): ${problem}`);
+  }
+  return slips;
+}
+
+/** The agent takes such a list, and the port stays closed. */
+function portsWithoutCertificate(
+  { entries }: MergedConfig,
+  { syslog: { tls } }: AgentConfig,
+): readonly string[] {
+  if (tls.cert !== undefined && tls.key !== undefined) return [];
+  return entries
+    .filter(({ syslog }) => syslog?.listen.startsWith("tls:"))
+    .map(
+      ({ path }) =>
+        `${shownValue(path)} stays closed: set syslog.tls.cert and syslog.tls.key in the agent's file`,
+    );
+}
+
+async function readInput(path: string): Promise<Buffer> {
+  try {
+    return await (path === "-" ? buffer(process.stdin) : readFile(path));
+  } catch (error) {
+    throw new CodedError("EBADCONFIG", `Cannot read collect config ${path}: ${fileProblem(error)}`, {
+      cause: error,
+    });
+  }
+}
+
+function summary({ entries, merged: { off } }: MergedConfig, config: AgentConfig): string {
+  const topics = new Set(entries.map((entry) => entry.topic));
+  const plural = (count: number, one: string, many: string) => `${count} ${count === 1 ? one : many}`;
+  const rest = off.length === 0 ? "" : `; ${plural(off.length, "more is", "more are")} off`;
+  return `${plural(entries.length, "entry", "entries")}, ${plural(topics.size, "topic", "topics")} of sink ${config.sink.type}${rest}`;
+}

@@ -1,0 +1,61 @@
+import { styleText } from "node:util";
+import { Command, InvalidArgumentError, Option } from "commander";
+import { CodedError } from "../../../base/errors.ts";
+import { countsOf, reportJson, reportText, summaryOf } from "../doctor/checks/report.ts";
+import { diagnose } from "../doctor/diagnose.ts";
+import { wholeLimitMs } from "../doctor/examination.ts";
+import { beExaminer, EXAMINER_OPTION } from "../doctor/examiner.ts";
+import { type Asked, PACKAGED } from "../doctor/facts/find-subject.ts";
+
+const TIMEOUT_SECONDS = { default: 5, max: 600 } as const;
+const COLORS = { ok: "green", warning: "yellow", failed: "red", skipped: "gray" } as const;
+
+interface DoctorOptions extends Asked {
+  readonly timeout: number;
+  readonly json?: true;
+  readonly examiner?: true;
+}
+
+/** `logagent doctor`: says what keeps the agent of this machine from its work, and the command that mends it. */
+export function doctorCommand(): Command {
+  const wholeSeconds = wholeLimitMs(TIMEOUT_SECONDS.default * 1000) / 1000;
+  return new Command("doctor")
+    .description(
+      "check all that the agent needs, with its rights, and say how to mend what is wrong; changes nothing",
+    )
+    .addOption(
+      new Option(
+        "--config <file>",
+        `the agent's YAML file (default: its unit's, or ${PACKAGED.configFile})`,
+      ).env("LOGAGENT_CONFIG"),
+    )
+    .option("--unit <name>", "the agent's systemd unit", PACKAGED.unit)
+    .option("--user <name>", "the agent's user, if it does not run and has no unit")
+    .option(
+      "--timeout <seconds>",
+      `the wait for each step; by default all ends within ${wholeSeconds} s`,
+      seconds,
+      TIMEOUT_SECONDS.default,
+    )
+    .option("--json", "print one JSON object")
+    .addOption(new Option(EXAMINER_OPTION).hideHelp())
+    .action((options: DoctorOptions) => (options.examiner ? beExaminer() : doctor(options)));
+}
+
+async function doctor(options: DoctorOptions): Promise<void> {
+  const words = process.argv.slice(process.argv.indexOf("doctor") + 1);
+  const results = await diagnose({ ...options, timeoutMs: options.timeout * 1000, words });
+  process.stdout.write(
+    options.json
+      ? reportJson(results)
+      : reportText(results, (status, label) => styleText(COLORS[status], label)),
+  );
+  if (countsOf(results).failed > 0) throw new CodedError("EUNWELL", summaryOf(results));
+  if (!options.json) process.stdout.write(`${summaryOf(results)}\n`);
+}
+
+function seconds(text: string): number {
+  const value = Number(text.replace(/s$/, ""));
+  if (value > 0 && value <= TIMEOUT_SECONDS.max) return value;
+  throw new InvalidArgumentError(`Expected seconds above 0, ${TIMEOUT_SECONDS.max} at most.`);
+}

@@ -1,0 +1,102 @@
+import { pino } from "pino";
+import { systemClock } from "../../../base/clock.ts";
+import { systemRandom } from "../../../base/random.ts";
+import type { AgentConfig } from "../../../conf/agent-config.ts";
+import { type Entry, isFileEntry } from "../../../conf/collect-config.ts";
+import { prefixOfTemplate } from "../../../conf/fleet/keys.ts";
+import type { MergedList } from "../../../conf/fleet/merge-lists.ts";
+import type { Variables } from "../../../conf/variables-in-text.ts";
+import { readLists, variablesOf } from "../../control/config/entry-checks.ts";
+import { keptLists, lastGoodFile } from "../../control/config/last-good.ts";
+import { identityFile } from "../../control/identity/kept-identity.ts";
+import type { TailDeps } from "../../inputs/file/context/tail-deps.ts";
+import { compileAllowList } from "../../inputs/file/disk/allow-list.ts";
+import { MountTable } from "../../inputs/file/disk/mount-table.ts";
+import { followPaths } from "../../inputs/file/follow-paths.ts";
+import { ChunkPool } from "../../inputs/file/shared/chunk-pool.ts";
+import { DeletedFiles } from "../../inputs/file/shared/deleted-files.ts";
+import { FileClaims } from "../../inputs/file/shared/file-claims.ts";
+import { OpenFiles } from "../../inputs/file/shared/open-files.ts";
+import { ScanQueue } from "../../inputs/file/shared/scan-queue.ts";
+import { openFilesLimit } from "../../runtime/open-files-limit.ts";
+import { dataPath } from "../../runtime/own-files/data-files.ts";
+import { WrittenFiles } from "../../runtime/own-files/written-files.ts";
+import type { CheckpointStoreOptions } from "../../state/checkpoints/checkpoint-store.ts";
+import { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
+import { readOnlyDisk } from "../../state/checkpoints/forgetful-disk.ts";
+
+/** What tasks need, for a command that must leave no trace. Close its checkpoints in the end. */
+export async function dryDeps(
+  parts: Pick<TailDeps, "ip" | "sink" | "logger"> &
+    Pick<AgentConfig, "allow" | "networkMounts"> &
+    Pick<CheckpointStoreOptions, "disk" | "folder">,
+): Promise<TailDeps> {
+  const { ip, sink, logger, disk, folder } = parts;
+  const clock = systemClock;
+  const scans = new ScanQueue(new MountTable({ allowsNetwork: parts.networkMounts }));
+  return {
+    ip,
+    sink,
+    checkpoints: await CheckpointStore.open({
+      folder,
+      disk,
+      folders: scans.folders,
+      clock,
+      random: systemRandom,
+      logger,
+    }),
+    claims: new FileClaims(),
+    openFiles: new OpenFiles(openFilesLimit(undefined).limit),
+    chunks: new ChunkPool(),
+    deletedFiles: new DeletedFiles({ logger }),
+    scans,
+    allow: compileAllowList(parts.allow),
+    clock,
+    logger,
+  };
+}
+
+/** An agent as its data folder shows it. */
+export interface AgentOnDisk extends AsyncDisposable {
+  /** Of its last good config. */
+  readonly entries: readonly Entry[];
+  /** Where each of them is written, and which are off. */
+  readonly merged: MergedList;
+  readonly variables: Variables;
+  readonly deps: TailDeps;
+}
+
+/** Only reads, so the agent may be running. Undefined: it has not applied a collect config yet. */
+export async function readAgent(config: AgentConfig): Promise<AgentOnDisk | undefined> {
+  const { dataDir, allow, networkMounts } = config;
+  const disk = readOnlyDisk;
+  const lastGood = await lastGoodFile(disk, dataPath(dataDir, "lastGood")).read();
+  if (lastGood === undefined) return undefined;
+  const ip =
+    (config.ip === "auto" ? (await identityFile({ disk, dataDir }).read())?.ip : undefined) ?? config.ip;
+  const lists = keptLists(lastGood, prefixOfTemplate(config.store.key) ?? "");
+  const { entries, merged } = readLists({ lists, refusal: undefined }, config, { ip, isLastGood: true });
+  const folder = dataPath(dataDir, "checkpoints");
+  const deps = await dryDeps({
+    ip,
+    sink: NO_SINK,
+    logger: pino({ level: "silent" }),
+    allow,
+    networkMounts,
+    disk,
+    folder,
+  });
+  await followPaths(entries.filter(isFileEntry), deps);
+  return {
+    entries,
+    merged,
+    variables: variablesOf(config, ip),
+    deps: { ...deps, own: WrittenFiles.open(config, { isAgent: false }) },
+    [Symbol.asyncDispose]: () => deps.checkpoints.close(),
+  };
+}
+
+const NO_SINK: TailDeps["sink"] = {
+  deliver: () => Promise.reject(new Error("an inspection ships nothing")),
+  topic: () => ({ kind: "ready", warnings: [] }),
+};

@@ -1,0 +1,36 @@
+/** What `logagent explain` says of the lists that entries come from. */
+import { compileGlob, GlobError, matchesAny } from "../../../base/glob.ts";
+import type { Entry } from "../../../conf/collect-config.ts";
+import { type PlacedEntry, pathValues } from "../../../conf/fleet/merge-lists.ts";
+import { fillIn } from "../../../conf/variables-in-text.ts";
+import type { AgentOnDisk } from "./dry-run.ts";
+
+/** A sentence for an entry of a group, and none for one of the agent's own list. */
+export function originNotes(entry: Entry, { entries, merged }: AgentOnDisk): readonly string[] {
+  const placed = merged.entries[entries.indexOf(entry)];
+  if (placed?.group === undefined) return [];
+  return [`The entry ${entry.path} is number ${placed.number} in the list of group ${placed.group}.`];
+}
+
+/** Undefined: no entry that is off matches the file. */
+export function whyOff(file: string, { merged, variables }: AgentOnDisk): string | undefined {
+  const values = pathValues(variables);
+  const off = merged.off.find(({ path = "" }) => matches({ pattern: fillIn(path, values), file }));
+  return off && offText(file, off);
+}
+
+/** A sentence on a file, or on a derived path. */
+export function offText(subject: string, off: PlacedEntry): string {
+  const list = off.group === undefined ? "the agent's own list" : `group ${off.group}`;
+  return `${subject} is not shipped: entry ${off.number} of ${list} turns ${off.path} off.`;
+}
+
+function matches({ pattern, file }: { readonly pattern: string; readonly file: string }): boolean {
+  try {
+    return matchesAny(compileGlob(pattern), file);
+  } catch (error) {
+    // Nobody has checked the path of an entry that is off.
+    if (error instanceof GlobError) return false;
+    throw error;
+  }
+}

@@ -1,0 +1,64 @@
+/** What `logagent explain` says of entries that ship the journal or syslog. */
+
+import type { JournalEntry, MessageEntry } from "../../../conf/collect-config.ts";
+import { isFileEntry } from "../../../conf/collect-config.ts";
+import { JOURNAL_DIRECTORY_DEFAULT } from "../../../conf/journal-field.ts";
+import { fillIn } from "../../../conf/variables-in-text.ts";
+import { isDerivedPath, MESSAGE_SOURCES } from "../../../conf/written-entry.ts";
+import { statOf } from "../../inputs/file/disk/stat-of.ts";
+import type { AgentOnDisk } from "./dry-run.ts";
+import { offText, originNotes } from "./entry-origins.ts";
+
+/** `journal:nginx.service` is one entry, and `journal` stands for all of the kind. A file of that name counts first: /var/log has `syslog`. */
+export function isAboutMessages(typed: string): boolean {
+  const isName = isDerivedPath(typed) || MESSAGE_SOURCES.some((name) => name === typed);
+  return isName && statOf(typed)?.isFile() !== true;
+}
+
+/** Paragraphs on the entries that are meant, also those that are off. */
+export function messageBlocks(typed: string, agent: AgentOnDisk): readonly string[] {
+  const isMeant = (path: string) => path === typed || (!isDerivedPath(typed) && path.startsWith(`${typed}:`));
+  const all = messageEntries(agent);
+  const blocks = [
+    ...all.filter(({ path }) => isMeant(path)).flatMap((entry) => entryBlocks(entry, agent)),
+    ...agent.merged.off.flatMap((off) => {
+      const path = fillIn(off.path ?? "", agent.variables);
+      return isMeant(path) ? offText(path, off) : [];
+    }),
+  ];
+  if (blocks.length > 0) return blocks;
+  const others = all.length === 0 ? "" : ` It has ${all.map(({ path }) => path).join(" and ")}.`;
+  return [`${typed} is not shipped: the agent has no such entry.${others}`];
+}
+
+/** Paragraphs on the entries that read the journal which a file or a folder belongs to. */
+export function journalBlocks(path: string, agent: AgentOnDisk): readonly string[] {
+  const isRead = ({ journal }: MessageEntry) =>
+    journal !== undefined &&
+    `${path}/`.startsWith((journal.directory ?? JOURNAL_DIRECTORY_DEFAULT).replace(/\/*$/, "/"));
+  return messageEntries(agent)
+    .filter(isRead)
+    .flatMap((entry) => entryBlocks(entry, agent));
+}
+
+function messageEntries({ entries }: AgentOnDisk): readonly MessageEntry[] {
+  return entries.filter((entry) => !isFileEntry(entry));
+}
+
+function entryBlocks(entry: MessageEntry, agent: AgentOnDisk): readonly string[] {
+  const what =
+    entry.journal === undefined ? `the messages that arrive at ${entry.syslog.listen}` : journalText(entry);
+  return [`The entry ${entry.path} ships to topic ${entry.topic}: ${what}.`, ...originNotes(entry, agent)];
+}
+
+function journalText({ journal: { directory, units, identifiers, priority } }: JournalEntry): string {
+  const filters = [
+    ...(units === undefined ? [] : [`unit ${units.join(" or ")}`]),
+    ...(identifiers === undefined ? [] : [`identifier ${identifiers.join(" or ")}`]),
+    ...(priority === undefined ? [] : [`priority ${priority} or a graver one`]),
+  ];
+  const journal = directory === undefined ? "this machine's journal" : `the journal in ${directory}`;
+  return filters.length === 0
+    ? `all messages of ${journal}`
+    : `the messages of ${journal} that have ${filters.join(", and ")}`;
+}

@@ -1,0 +1,151 @@
+import { closeSync } from "node:fs";
+import { dirname, relative } from "node:path";
+import { isCompressedName } from "../../../base/generation-name.ts";
+import { printable } from "../../../base/printable.ts";
+import type { FileEntry } from "../../../conf/collect-config.ts";
+import { isCompressed } from "../../inputs/file/compressed/unpack.ts";
+import type { TailDeps } from "../../inputs/file/context/tail-deps.ts";
+import { openLogFile, peek } from "../../inputs/file/disk/open-file.ts";
+import type { Relative } from "../../inputs/file/finding/findings.ts";
+import { mayGoOn } from "../../inputs/file/identity/record-of-file.ts";
+import type { Inspection } from "../../inputs/file/inspect.ts";
+import { compareAges } from "../../inputs/file/lanes/age.ts";
+import type { Action, Decision, Step } from "../../inputs/file/lanes/plan.ts";
+import type { UnclearFile } from "../../inputs/file/scanning/unclear-files.ts";
+import { howToShip } from "../../inputs/file/scanning/unclear-files.ts";
+import { topicOfFile } from "../../pipeline/rules/file-texts.ts";
+import type { CheckpointRecord } from "../../state/checkpoints/record.ts";
+
+/** One file of a log, as `logagent explain` shows it. */
+export interface ExplainedFile {
+  readonly lane: string;
+  /** Undefined: it is gone. */
+  readonly path: string | undefined;
+  readonly kind: string;
+  /** Acknowledged bytes, of how many. */
+  readonly shipped: string;
+  readonly action: Action;
+  readonly why: string;
+}
+
+/** The generations of each lane, the oldest first, and then the files that only look like generations. */
+export function rowsOf(
+  { steps, relatives, unclear, missed }: Inspection,
+  deps: TailDeps,
+): readonly ExplainedFile[] {
+  const named = new Set([
+    ...relatives.map(({ path }) => path),
+    ...steps.flatMap(({ sighting: { place } }) => (place.kind === "compressed" ? place.path : [])),
+  ]);
+  // A compressed file that the pattern matches is shown with the log that it belongs to.
+  const isShownElsewhere = ({ sighting: { isMatched, lane } }: Step) =>
+    isMatched && isCompressedName(lane) && named.has(lane);
+  const generations = steps
+    .filter(
+      (step) =>
+        !isShownElsewhere(step) &&
+        (step.sighting.place.kind !== "gone" ||
+          step.action !== "rest" ||
+          step.sighting.record?.account.seen !== 0),
+    )
+    .sort(shippedByAge)
+    .map((step) => rowOfStep(step, relatives, deps));
+  const others = new Map<string | undefined, ExplainedFile>();
+  const add = ({ path, lane }: UnclearFile, kind: string, why: string) =>
+    others.set(path, { lane, path, kind, shipped: "-", action: "leave", why });
+  for (const file of relatives)
+    add(file, file.origin.kind === "copy" ? "compressed" : "other", whyLeft(file));
+  for (const file of missed)
+    add(file, "missed", `it is a rotated file that no agent has shipped; ${howToShip(file.path)}`);
+  for (const file of unclear)
+    add(file, "unclear", `it may be another program's log; ${howToShip(file.path)}`);
+  for (const { path } of generations) others.delete(path);
+  return [...generations, ...others.values()];
+}
+
+export function laneLines(entry: FileEntry, lane: string, rows: readonly ExplainedFile[]): readonly string[] {
+  const nameOf = (path: string | undefined) => (path === undefined ? "-" : relative(dirname(lane), path));
+  const cells = rows
+    .filter((row) => row.lane === lane)
+    .map(({ path, kind, shipped, action, why }) => [printable(nameOf(path)), kind, shipped, action, why]);
+  const heading = ["FILE", "IS", "BYTES SHIPPED", "PLAN", "WHY"];
+  const table = [heading, ...cells];
+  const widths = heading.map((_, column) =>
+    table.reduce((width, row) => Math.max(width, row[column]?.length ?? 0), 0),
+  );
+  const lines = table.map((row) =>
+    row
+      .map((cell, column) => cell.padEnd(widths[column] ?? 0))
+      .join("  ")
+      .trimEnd(),
+  );
+  return [
+    `${lane} goes to topic ${topicOfFile(entry, lane)}, by the entry ${entry.path}. Its files, the oldest first:`,
+    ...lines,
+  ];
+}
+
+/** A lane keeps no order among the files that are shipped. They are shown before the others. */
+function shippedByAge(a: Step, b: Step): number {
+  const isShipped = ({ action, generation }: Step) => action === "rest" && !generation.isLive;
+  if (isShipped(a) && isShipped(b)) return compareAges(a.generation.age, b.generation.age);
+  return Number(isShipped(b)) - Number(isShipped(a));
+}
+
+function rowOfStep(
+  { sighting: { lane, place, record }, action, why }: Step,
+  relatives: readonly Relative[],
+  deps: TailDeps,
+): ExplainedFile {
+  const path = "path" in place ? place.path : undefined;
+  const isPlain = place.kind === "live" || place.kind === "moved";
+  const size = isPlain
+    ? place.stats.size
+    : record?.isPacked === true && record.furthest === undefined
+      ? "?"
+      : record?.seen;
+  const row = { lane, path, kind: place.kind, shipped: `${record?.offset ?? 0} of ${size ?? "?"}`, action };
+  const opened = isPlain && action === "open" ? onOpening(place.path, record, deps) : undefined;
+  if (opened !== undefined) return { ...row, ...opened };
+  const evidence =
+    record === undefined && place.kind === "moved"
+      ? relatives.find((one) => one.path === path)?.verdict
+      : undefined;
+  const hasLoss = record !== undefined && record.account.lost + record.account.lossesUnknown > 0;
+  return {
+    ...row,
+    why: [why, evidence?.why ?? [], hasLoss ? "it has a loss record: see logagent audit" : []]
+      .flat()
+      .join("; "),
+  };
+}
+
+/** What the agent learns only when it opens a file. Undefined: nothing that changes the plan. */
+function onOpening(
+  path: string,
+  record: CheckpointRecord | undefined,
+  { allow, scans }: TailDeps,
+): Decision | undefined {
+  const limits = { allow, mounts: scans.mounts };
+  const opened = openLogFile(path, limits);
+  if (opened.kind === "refused") return { action: "leave", why: opened.problem.message };
+  if (opened.kind === "open") closeSync(opened.fd);
+  return peek(path, limits, ({ fd, stats }): Decision | undefined => {
+    if (isCompressed(fd))
+      return { action: "leave", why: "it is compressed, and no rotated file that the agent has missed" };
+    if (record === undefined || mayGoOn(record, fd, Number(stats.size))) return undefined;
+    return {
+      action: "open",
+      why: "it was truncated or rewritten; the old content is read on in its copy, if there is one",
+    };
+  });
+}
+
+function whyLeft({ origin, verdict }: Relative): string {
+  if (origin.kind === "copy" || origin.kind === "being made")
+    return "it is a copy of another file of this log";
+  if (origin.kind === "unreadable") return origin.problem.message;
+  if (origin.kind === "changing")
+    return "it, or the live file, has just changed; the agent's next search judges it";
+  return verdict?.why ?? "it was not created while the agent could have missed a file of this log";
+}

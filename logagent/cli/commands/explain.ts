@@ -1,0 +1,91 @@
+import { dirname, join, resolve } from "node:path";
+import { Command } from "commander";
+import { CodedError } from "../../../base/errors.ts";
+import { namesBefore, uncompressedPath } from "../../../base/generation-name.ts";
+import { type FileEntry, isFileEntry } from "../../../conf/collect-config.ts";
+import { messagesOf } from "../../../conf/problems.ts";
+import type { TailDeps } from "../../inputs/file/context/tail-deps.ts";
+import { statOf } from "../../inputs/file/disk/stat-of.ts";
+import { inspect } from "../../inputs/file/inspect.ts";
+import { howToShip } from "../../inputs/file/scanning/unclear-files.ts";
+import { LEFT_OUT } from "../../inputs/file/shared/file-claims.ts";
+import { foldersOf } from "../../state/checkpoints/gone-records.ts";
+import { keyOf } from "../../state/checkpoints/record.ts";
+import { withConfig } from "./config-option.ts";
+import type { AgentOnDisk } from "./dry-run.ts";
+import { readAgent } from "./dry-run.ts";
+import { originNotes, whyOff } from "./entry-origins.ts";
+import { isAboutMessages, journalBlocks, messageBlocks } from "./explain-messages.ts";
+import { laneLines, rowsOf } from "./explain-text.ts";
+import { loadConfig } from "./load-config.ts";
+import { printLines } from "./terminal.ts";
+
+/** One line, or the lines of a table. */
+type Paragraph = string | readonly string[];
+
+/** `logagent explain PATH`: the plan for the files of one log, as an agent that started now would make it. */
+export function explainCommand(): Command {
+  return withConfig(new Command("explain"))
+    .description("say why a file is or is not shipped, and list the rotated files of its log; only reads")
+    .argument("<path>", "a log, or one of its rotated files; journal or syslog for the entries of that kind")
+    .action(explain);
+}
+
+async function explain(typed: string, flags: { readonly config: string }): Promise<void> {
+  const path = isAboutMessages(typed) ? typed : resolve(typed);
+  const { config } = await loadConfig(flags.config);
+  await using agent = await readAgent(config);
+  if (agent === undefined) {
+    const why = `no agent has applied a collect config in ${config.dataDir} yet. Start the agent, and put its list`;
+    throw new CodedError("ENOCONFIG", `Cannot explain ${path}: ${why}`);
+  }
+  const blocks = isAboutMessages(typed) ? messageBlocks(typed, agent) : await fileBlocks(path, agent);
+  printLines(blocks.flatMap((block, index) => (index === 0 ? block : [""].concat(block))));
+}
+
+async function fileBlocks(path: string, agent: AgentOnDisk): Promise<readonly Paragraph[]> {
+  const blocks: Paragraph[] = [...journalBlocks(path, agent)];
+  for (const entry of entriesNear(path, agent)) {
+    const inspection = await inspect(entry, agent.deps);
+    const rows = rowsOf(inspection, agent.deps);
+    const lanes = new Set(
+      rows
+        .filter((row) => path === entry.path || row.lane === path || isSameFileAs(row.path, path))
+        .map(({ lane }) => lane),
+    );
+    for (const lane of lanes) blocks.push(laneLines(entry, lane, rows));
+    const isOwner = agent.deps.claims.ownerOf(path) === entry.path;
+    if (isOwner && lanes.size === 0)
+      blocks.push(`${path} belongs to the entry ${entry.path}, which finds no file there.`);
+    if (isOwner || lanes.size > 0)
+      blocks.push(...originNotes(entry, agent), ...messagesOf(inspection.problems));
+  }
+  if (blocks.length === 0) blocks.push(whyOff(path, agent) ?? whyUnclaimed(path, agent.deps));
+  return blocks;
+}
+
+/** The entry that matches a path, and those whose logs may have been rotated to there. */
+function entriesNear(path: string, { entries, deps }: AgentOnDisk): readonly FileEntry[] {
+  const folders = [dirname(path), dirname(dirname(path))];
+  const logs = folders.flatMap((folder) => namesBefore(path).map(({ before }) => join(folder, before)));
+  const near = new Set([path, uncompressedPath(path), ...logs].map((one) => deps.claims.ownerOf(one)));
+  for (const record of deps.checkpoints.records())
+    if (foldersOf(record).some((folder) => folders.includes(folder))) near.add(record.entry);
+  return entries.filter(isFileEntry).filter((entry) => near.has(entry.path));
+}
+
+function isSameFileAs(found: string | undefined, asked: string): boolean {
+  if (found === undefined || found === asked) return found === asked;
+  const [one, other] = [statOf(found), statOf(asked)];
+  return one !== undefined && other !== undefined && keyOf(one) === keyOf(other);
+}
+
+function whyUnclaimed(path: string, { claims }: TailDeps): string {
+  if (claims.ownerOf(path) === LEFT_OUT)
+    return `${path} is not shipped: the excludePaths of its entry leave it out.`;
+  const stats = statOf(path);
+  if (stats === undefined)
+    return `${path} is not there, and no entry matches it. Name one file, not a pattern.`;
+  if (!stats.isFile()) return `${path} is no regular file. Name one log file.`;
+  return `${path} is not shipped: no entry matches it, and it is no rotated file of a log that is shipped; ${howToShip(path)}`;
+}

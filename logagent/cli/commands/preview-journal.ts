@@ -1,0 +1,46 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { CodedError } from "../../../base/errors.ts";
+import type { JournalEntry } from "../../../conf/collect-config.ts";
+import { startJournalTask } from "../../inputs/journal/journal-task.ts";
+import type { TailDeps, TaskStatus } from "../../runtime/types.ts";
+
+/** The task is asked this often how far it is. */
+const ASK_EVERY_MS = 50;
+const STOP_SIGNALS = ["SIGINT", "SIGTERM"] as const;
+
+/**
+ * Runs the real task until it has come to the end of the journal, or the signal is aborted, and returns its last figures. Its cursor lies
+ * in a folder that is removed afterwards. Throws CodedError "ENOJOURNAL" with the task's first problem.
+ */
+export async function previewJournal(
+  entry: JournalEntry,
+  deps: TailDeps,
+  options: { readonly follow: boolean; readonly signal: AbortSignal },
+): Promise<TaskStatus> {
+  await using stack = new AsyncDisposableStack();
+  const dataDir = await mkdtemp(join(tmpdir(), "logagent-preview-"));
+  stack.defer(() => rm(dataDir, { recursive: true, force: true }));
+  const interrupted = new AbortController();
+  const interrupt = () => interrupted.abort();
+  for (const name of STOP_SIGNALS) {
+    process.once(name, interrupt);
+    stack.defer(() => void process.off(name, interrupt));
+  }
+  const signal = AbortSignal.any([options.signal, interrupted.signal]);
+  const task = startJournalTask(entry, { ...deps, config: { dataDir, sink: { type: "stdout" } } });
+  stack.defer(() => task.stop({ drain: false, signal }));
+  for (;;) {
+    await sleepUnlessAborted(deps.clock, ASK_EVERY_MS, { signal });
+    const { status } = task;
+    const [problem] = status.problems;
+    if (problem !== undefined) throw new CodedError("ENOJOURNAL", problem.message);
+    if (signal.aborted || (!options.follow && isAtEnd(status))) return status;
+  }
+}
+
+function isAtEnd({ state, bytesBehind }: TaskStatus): boolean {
+  return state === "running" && bytesBehind === 0;
+}

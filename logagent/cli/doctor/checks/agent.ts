@@ -1,0 +1,147 @@
+import { someOf } from "../../../../base/some-of.ts";
+import { type Finding, failed, ok, warning } from "./finding.ts";
+import { edit, restart } from "./mends.ts";
+import type { Subject } from "./subject.ts";
+import { command } from "./words.ts";
+
+/** What was noticed on the way to the subject. */
+export interface AgentFacts {
+  readonly unreadableVariableFiles: readonly { readonly path: string; readonly why: string }[];
+  /** Those that a file names in a way that systemd does not read. */
+  readonly ignoredVariables: readonly { readonly path: string; readonly names: readonly string[] }[];
+  /** The name of the agent's unit, if that is masked. */
+  readonly maskedUnit: string | undefined;
+  /** The value of `--user`. */
+  readonly askedUser: string | undefined;
+  readonly isConfigNewer: boolean;
+  /** The file and the variables can be loaded. */
+  readonly isConfigUsable: boolean;
+  /** The doctor's own command line, for a second run. */
+  readonly words: readonly string[];
+}
+
+/** Does the agent run, and whose rights do the other checks go by? */
+export function judgeAgent(subject: Subject, facts: AgentFacts): readonly Finding[] {
+  if (subject.isUnseen) {
+    const advice = "Run the doctor as root, or in the agent's container.";
+    return [failed("a process that cannot be seen from here holds the data folder", { advice })];
+  }
+  return [
+    ...stateOf(subject, facts),
+    rightsOf(subject, facts),
+    ...facts.unreadableVariableFiles.map(({ path, why }) =>
+      failed(`cannot read the agent's variables in ${path}: ${why}`, {
+        commands: [command("ls", "-l", path)],
+      }),
+    ),
+    ...facts.ignoredVariables.map(({ path, names }) =>
+      warning(`systemd ignores ${someOf(names)} in ${path}`, {
+        advice: 'Write NAME=value, without "export".',
+        commands: [edit(path), ...(facts.isConfigUsable ? restart(subject) : [])],
+      }),
+    ),
+    ...staleness(subject, facts),
+  ];
+}
+
+function stateOf(subject: Subject, { maskedUnit }: AgentFacts): readonly Finding[] {
+  const { running, unit } = subject;
+  if (running?.isStopped) {
+    const commands = [command("kill", "-CONT", running.pid)];
+    return [failed(`process ${running.pid} is stopped by a signal or a debugger`, { commands })];
+  }
+  if (running !== undefined) {
+    const runs = ok(`runs as process ${running.pid}${unit === undefined ? "" : ` of ${unit.name}`}`);
+    if (unit === undefined || unit.isEnabled) return [runs];
+    const commands = [command("systemctl", "enable", unit.name)];
+    return [runs, warning(`${unit.name} does not start at the next boot`, { commands })];
+  }
+  if (maskedUnit !== undefined) {
+    const commands = [
+      command("systemctl", "unmask", maskedUnit),
+      command("systemctl", "enable", "--now", maskedUnit),
+    ];
+    return [failed(`${maskedUnit} is masked, so nothing can start it`, { commands })];
+  }
+  if (unit === undefined) {
+    const advice = "Start it as its user, when nothing else fails.";
+    const commands = [command(...asItsUser(subject), "logagent", "run", "--config", subject.configFile)];
+    return [warning("no running agent is found", { advice, commands })];
+  }
+  if (unit.state.startsWith("inactive")) {
+    const commands = [command("systemctl", "enable", "--now", unit.name)];
+    if (unit.isEnabled) return [failed(`${unit.name} is enabled, and is not started`, { commands })];
+    return [warning(`${unit.name} is not started`, { commands })];
+  }
+  return [
+    failed(`${unit.name} does not run: it is ${unit.state}`, {
+      advice: "Mend what else fails here. Its log says why it ended.",
+      commands: [
+        command("journalctl", "--no-pager", "-n", 20, "-u", unit.name),
+        command("systemctl", "restart", unit.name),
+      ],
+    }),
+  ];
+}
+
+/** A run as root leaves files in the data folder with which the agent's own user cannot start. */
+function asItsUser({ origin, user, account: { uid, gid } }: Subject): readonly string[] {
+  if (origin === "caller" || uid === 0) return [];
+  const hasName = user !== String(uid);
+  return hasName
+    ? ["runuser", "-u", user, "--"]
+    : ["setpriv", `--reuid=${uid}`, `--regid=${gid}`, "--clear-groups"];
+}
+
+function rightsOf(subject: Subject, { askedUser, words }: AgentFacts): Finding {
+  const { user, account, groupNames, origin, running, unit } = subject;
+  const whose = {
+    process: `process ${running?.pid}`,
+    unit: unit?.name,
+    option: "--user",
+    package: "the package",
+    caller: "this shell",
+  }[origin];
+  const capabilities = account.capabilities.map((name) => `CAP_${name.toUpperCase()}`);
+  const more =
+    account.uid === 0 && account.capabilities.includes("dac_override")
+      ? []
+      : [capabilities.join(", ") || "no capabilities"];
+  const who = `user ${user} (${[`groups ${groupNames.join(", ")}`, ...more].join("; ")}), from ${whose}`;
+  if (!subject.hasRights) {
+    const commands = [command("sudo", "logagent", "doctor", ...words)];
+    return failed(`cannot take the rights of ${who}`, { advice: "Only root can.", commands });
+  }
+  if (origin === "caller" && account.uid === 0) {
+    return warning(`checked as ${who}, who may read every file`, {
+      advice: "If the agent will run as another user, name it with --user.",
+    });
+  }
+  const unused = askedUser !== undefined && origin !== "option" ? "; --user is not used" : "";
+  return ok(`checked as ${who}${subject.hasMounts ? ", with its mounts" : ""}${unused}`);
+}
+
+/** The checks go by what the next start would read. */
+function staleness(subject: Subject, { isConfigNewer, isConfigUsable }: AgentFacts): readonly Finding[] {
+  const { running, variables, configFile } = subject;
+  if (running === undefined) return [];
+  const started = running.variables ?? variables;
+  const names = Object.keys({ ...started, ...variables }).filter(
+    (name) => name.startsWith("LOGAGENT_") && started[name] !== variables[name],
+  );
+  const changed = [...(isConfigNewer ? [configFile] : []), ...names];
+  if (changed.length === 0) return [];
+  const text = `changed since the agent started: ${someOf(changed)}`;
+  if (!isConfigUsable)
+    return [
+      warning(text, {
+        advice: "Mend the config before you restart the agent. It would not start with this one.",
+      }),
+    ];
+  return [
+    warning(text, {
+      advice: "The checks go by the new values. Restart the agent, so that it does too.",
+      commands: restart(subject),
+    }),
+  ];
+}

@@ -1,0 +1,72 @@
+import type { HostPort } from "../../../../base/host-port.ts";
+import { hostPortText } from "../../../../base/host-port.ts";
+import type { AgentConfig } from "../../../../conf/agent-config.ts";
+import { connectionMend } from "./connections.ts";
+import { type Finding, failed, type Mend, ok, type Trouble, warning } from "./finding.ts";
+import { editConfig, editOption } from "./mends.ts";
+import type { Subject } from "./subject.ts";
+import { command } from "./words.ts";
+
+export interface BrokerFacts {
+  readonly address: HostPort;
+  /** It is one of `sink.brokers`. */
+  readonly isConfigured: boolean;
+  /** Undefined: the cluster advertises no broker at this address. */
+  readonly nodeId: number | undefined;
+  readonly answer: { readonly clusterId: string } | { readonly trouble: Trouble };
+}
+
+export interface ClusterFacts {
+  readonly brokers: readonly BrokerFacts[];
+  /** The only cluster that gets lines, and the file that says so if the config does not. */
+  readonly pin: { readonly clusterId: string; readonly file: string | undefined } | undefined;
+}
+
+interface Context {
+  readonly sink: AgentConfig["sink"];
+  readonly subject: Subject;
+}
+
+/** Lines go to the addresses that the brokers advertise. Those of the config only lead there, and one of them is enough. */
+export function judgeBrokers({ brokers, pin }: ClusterFacts, context: Context): readonly Finding[] {
+  const ids = brokers.flatMap(({ answer }) => ("clusterId" in answer ? answer.clusterId : []));
+  const ours = pin?.clusterId ?? ids[0];
+  const { tls, sasl } = context.sink;
+  const how = [
+    tls.enabled && "TLS",
+    sasl.mechanism !== "none" && `${sasl.mechanism} ${sasl.username}`.trim(),
+  ].filter(Boolean);
+  return brokers.map((broker) => {
+    const { address, nodeId, isConfigured, answer } = broker;
+    const name = `broker ${nodeId === undefined ? "" : `${nodeId} at `}${hostPortText(address)}`;
+    if ("trouble" in answer) {
+      const bad = nodeId === undefined && ids.length > 0 ? warning : failed;
+      const advertised = isConfigured ? "" : " (the address that it advertises)";
+      return bad(`${name}${advertised}: ${answer.trouble.message}`, mendOf(broker, answer.trouble, context));
+    }
+    if (answer.clusterId === ours)
+      return ok(`${name} answers${how.length === 0 ? "" : ` (${how.join(", ")})`}`);
+    const text = `${name} belongs to cluster ${answer.clusterId}, expected ${ours}`;
+    if (pin?.file === undefined || ids.includes(pin.clusterId))
+      return failed(text, editConfig(context.subject, "Correct sink.brokers or sink.clusterId."));
+    const advice = "See where sink.brokers lead. Only if that cluster is yours, accept it:";
+    return failed(text, { advice, commands: [command("rm", pin.file)] });
+  });
+}
+
+function mendOf({ address, isConfigured }: BrokerFacts, trouble: Trouble, { subject }: Context): Mend {
+  const { code, option } = trouble;
+  if (option === "sink.sasl.mechanism")
+    return editConfig(subject, "Set sink.sasl.mechanism to one that the broker offers at this port.");
+  if (code === "SASL_AUTHENTICATION_FAILED" || code === "ETOKEN")
+    return editOption(subject, {
+      variable: "LOGAGENT_SINK_SASL_PASSWORD",
+      advice: "Correct the login under sink.sasl.",
+    });
+  const mend = connectionMend(trouble, { section: "sink", address }, subject);
+  if (isConfigured || !/ENOTFOUND|EAI_AGAIN|ECONNREFUSED|UNREACH|ETIMEDOUT/.test(code ?? "")) return mend;
+  // Kafka's own tools would be sent to the same address.
+  const advice =
+    "Open the way to that address, or set advertised.listeners of the broker to one that this machine reaches.";
+  return { ...mend, advice };
+}

@@ -1,0 +1,89 @@
+import { counted } from "../../../../base/counted.ts";
+import { hiddenBy, letReadFile, type Obstacle, obstacleText } from "./access.ts";
+import { type Finding, failed, ok, warning } from "./finding.ts";
+import { edit, editConfig } from "./mends.ts";
+import type { Subject } from "./subject.ts";
+import { command } from "./words.ts";
+
+/** The agent's file, or one that it names. */
+export interface FileProblem {
+  readonly path: string;
+  /** A sentence that names the file. */
+  readonly message: string;
+  readonly obstacle: Obstacle | undefined;
+  readonly isMissing: boolean;
+  /** A LOGAGENT_* variable has a wrong value. */
+  readonly isFromVariable: boolean;
+}
+
+export type ConfigFacts =
+  | { readonly kind: "refused"; readonly problem: FileProblem }
+  | {
+      readonly kind: "valid";
+      readonly warnings: readonly string[];
+      readonly variableWarnings: readonly string[];
+      /** Certificates, keys and tokens. */
+      readonly namedFiles: readonly string[];
+      readonly problems: readonly FileProblem[];
+      /** An edited config that rpm has put aside at a removal. */
+      readonly savedFile: string | undefined;
+    };
+
+export function judgeConfig(facts: ConfigFacts, subject: Subject): readonly Finding[] {
+  if (facts.kind === "refused") return [judgeFile(facts.problem, subject)];
+  const { configFile, variables, variablesFrom } = subject;
+  const count = Object.keys(variables).filter((name) => name.startsWith("LOGAGENT_")).length;
+  const overrides = count === 0 ? "" : `, with ${counted(count, "variable")} from ${variablesFrom}`;
+  const unseen = facts.namedFiles.filter((path) => !facts.problems.some((one) => one.path === path));
+  return [
+    ok(`${configFile} is valid${overrides}`),
+    ...(facts.savedFile === undefined ? [] : [judgeSaved(facts.savedFile, subject)]),
+    ...facts.problems.map((problem) => judgeFile(problem, subject)),
+    ...(subject.hasMounts ? [] : [configFile, ...unseen].flatMap((path) => judgeHidden(path, subject) ?? [])),
+    ...facts.warnings.map((text) =>
+      facts.variableWarnings.includes(text)
+        ? warning(text, { advice: `Correct it in ${variablesFrom}.`, commands: editVariables(subject) })
+        : warning(text, editConfig(subject, "Correct it, or leave it if it is meant so.")),
+    ),
+  ];
+}
+
+function judgeFile(
+  { path, message, obstacle, isMissing, isFromVariable }: FileProblem,
+  subject: Subject,
+): Finding {
+  const hidden = judgeHidden(path, subject);
+  if (hidden !== undefined) return hidden;
+  if (obstacle !== undefined) {
+    const text = `user ${subject.user} may not read ${path}: ${obstacleText(obstacle, path)}`;
+    return failed(text, letReadFile(subject, obstacle));
+  }
+  if (path !== subject.configFile)
+    return failed(message, editConfig(subject, "Put the right file there, or correct its name."));
+  if (isMissing) {
+    const advice = "Write the file, or name another one with --config.";
+    return failed(message, { advice, commands: [edit(path)] });
+  }
+  const byVariable = isFromVariable ? editVariables(subject) : [];
+  const commands = [
+    ...(byVariable.length > 0 ? byVariable : [edit(path)]),
+    command("logagent", "doctor", "--config", path),
+  ];
+  return failed(message, { commands });
+}
+
+function judgeSaved(savedFile: string, { configFile }: Subject): Finding {
+  return warning(`rpm has put an edited config aside as ${savedFile}, and the agent does not read it`, {
+    advice: "Take over what you need of it, and delete it.",
+    commands: [command("diff", configFile, savedFile)],
+  });
+}
+
+function judgeHidden(path: string, subject: Subject): Finding | undefined {
+  const hidden = hiddenBy(subject, path);
+  return hidden && failed(`${hidden.setting} hides ${path} from the agent`, hidden.mend);
+}
+
+function editVariables({ variablesFrom }: Subject): readonly string[] {
+  return variablesFrom.startsWith("/") ? [edit(variablesFrom)] : [];
+}

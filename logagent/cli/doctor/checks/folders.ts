@@ -1,0 +1,130 @@
+/** The folders that the agent writes into: its rights there, and the room. */
+
+import { someOf } from "../../../../base/some-of.ts";
+import { hiddenBy, isReadOnlyByUnit, letRead, type Obstacle, obstacleText } from "./access.ts";
+import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
+import { changeUnit, editConfig, unitPath } from "./mends.ts";
+import type { Subject } from "./subject.ts";
+import { command, sizeText } from "./words.ts";
+
+const MIB = 1024 * 1024;
+/** Below the first a checkpoint may not fit. The second leaves a person some time. */
+const FREE_BYTES = { least: MIB, low: 100 * MIB } as const;
+const FREE_INODES = { least: 10, low: 1_000 } as const;
+/** Paths in one command. */
+const STRANGERS_NAMED_MAX = 50;
+
+export type FolderState =
+  | { readonly kind: "writable" | "read-only" }
+  /** `mayMake`: the nearest folder that is there is writable. */
+  | { readonly kind: "missing"; readonly mayMake: boolean }
+  | { readonly kind: "denied"; readonly obstacle: Obstacle }
+  | { readonly kind: "unusable"; readonly message: string };
+
+export interface Room {
+  /** For the agent's user: root has some more. */
+  readonly freeBytes: number;
+  /** Undefined: the file system makes them as it needs them. */
+  readonly freeInodes: number | undefined;
+  readonly mountPoint: string;
+}
+
+export interface FolderFacts {
+  readonly path: string;
+  readonly state: FolderState;
+  readonly room: Room | undefined;
+}
+
+export interface DataFacts extends FolderFacts {
+  /** The agent's own files and folders that it may not read or write, as a run as root leaves them. */
+  readonly strangers: readonly string[];
+  /** What a start would refuse or lose. */
+  readonly unreadable: readonly {
+    readonly path: string;
+    readonly message: string;
+    readonly isNewer: boolean;
+  }[];
+}
+
+export function judgeData(facts: DataFacts, subject: Subject): readonly Finding[] {
+  const folder = judgeFolder(facts, subject);
+  const { strangers, unreadable } = facts;
+  const owner = `${subject.user}:${subject.account.gid}`;
+  const named = strangers.slice(0, STRANGERS_NAMED_MAX);
+  const ofStrangers = failed(`user ${subject.user} may not read and write ${someOf(strangers)}`, {
+    advice: "An agent that once ran as another user leaves such files.",
+    commands: [command("chown", "-R", "-h", owner, ...named), command("chmod", "-R", "u+rwX", ...named)],
+  });
+  const ofFiles = unreadable.map(({ path, message, isNewer }) =>
+    isNewer
+      ? failed(message, { advice: "A newer agent wrote it. Install that version again." })
+      : warning(message, { commands: [command("mv", path, `${path}.damaged`)] }),
+  );
+  const problems = [...(strangers.length === 0 ? [] : [ofStrangers]), ...ofFiles];
+  return folder.status === "ok" ? orOk(problems, folder.text) : [folder, ...problems];
+}
+
+/** May the agent write into it? */
+export function judgeFolder({ path, state }: FolderFacts, subject: Subject): Finding {
+  const { user, account, unit } = subject;
+  const isOfSystemd = subject.running === undefined && unit?.sandbox.stateFolders.includes(path) === true;
+  if (isOfSystemd && (state.kind === "missing" || state.kind === "denied"))
+    return ok(`systemd gives ${path} to user ${user} at the start`);
+  const make = command("install", "-d", "-m", "0700", "-o", user, "-g", account.gid, path);
+  const hidden = hiddenBy(subject, path);
+  if (hidden !== undefined) return failed(`${hidden.setting} hides ${path} from the agent`, hidden.mend);
+  if (isReadOnlyByUnit(subject, path) && !(subject.hasMounts && state.kind === "writable")) {
+    const opened = changeUnit(subject, [`ReadWritePaths=${unitPath(path)}`]);
+    const commands = state.kind === "missing" ? [make, ...opened] : opened;
+    return failed(`${unit?.name} makes ${path} read-only for the agent`, { commands });
+  }
+  switch (state.kind) {
+    case "writable":
+      return ok(`user ${user} may write ${path}`);
+    case "missing":
+      if (state.mayMake) return ok(`${path} is not there yet, and user ${user} may make it`);
+      return failed(`${path} is not there, and user ${user} may not make it`, { commands: [make] });
+    case "read-only":
+      return failed(`${path} is on a read-only mount`, {
+        advice:
+          "Mount it writable, or choose another folder. The kernel also does this to a disk with errors.",
+        commands: [command("findmnt", "-T", path), "dmesg --level=err,crit"],
+      });
+    case "denied": {
+      const { obstacle } = state;
+      const own = [command("chown", `${user}:${account.gid}`, path), command("chmod", "u+rwx", path)];
+      const mend = obstacle.path === obstacle.wanted ? { commands: own } : letRead(subject, obstacle, [make]);
+      return failed(`user ${user} may not write ${path}: ${obstacleText(obstacle, path)}`, mend);
+    }
+    case "unusable":
+      return failed(`cannot use ${path}: ${state.message}`, editConfig(subject, "Name a folder."));
+    default:
+      return state satisfies never;
+  }
+}
+
+/** `buffersBytes`: what the buffers of syslog entries may still grow by. */
+export function judgeRoom({ path, room }: FolderFacts, buffersBytes = 0): Finding {
+  if (room === undefined) return skipped(`${path} cannot be looked at`);
+  const { freeBytes, freeInodes, mountPoint } = room;
+  const inodes = freeInodes === undefined ? "" : ` and ${freeInodes} inodes`;
+  const text = `${sizeText(freeBytes)}${inodes} are free for ${path}`;
+  const largest = (...flags: readonly string[]) => ({
+    advice: `Free some on ${mountPoint}. This shows what takes the most.`,
+    commands: [`${command("du", "-xh", "-d", 3, ...flags, mountPoint)} | sort -h | tail`],
+  });
+  if (freeBytes < FREE_BYTES.least) return failed(`only ${text}`, largest());
+  if (freeInodes !== undefined && freeInodes < FREE_INODES.least)
+    return failed(`only ${text}`, largest("--inodes"));
+  if (buffersBytes > 0 && freeBytes < buffersBytes + FREE_BYTES.low) {
+    const { advice, commands } = largest();
+    return warning(`only ${text}, and the buffers of syslog may take ${sizeText(buffersBytes)} more`, {
+      advice: `${advice} Or lower bufferBytes.`,
+      commands,
+    });
+  }
+  if (freeBytes < FREE_BYTES.low) return warning(`only ${text}`, largest());
+  if (freeInodes !== undefined && freeInodes < FREE_INODES.low)
+    return warning(`only ${text}`, largest("--inodes"));
+  return ok(text);
+}

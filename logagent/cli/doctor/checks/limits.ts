@@ -1,0 +1,80 @@
+/** Descriptors and inotify, against what the list needs. */
+
+import { counted } from "../../../../base/counted.ts";
+import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
+import { changeUnit, editConfig } from "./mends.ts";
+import { holderOf, type Subject } from "./subject.ts";
+import { command } from "./words.ts";
+
+/** With fewer left, the next connection or checkpoint may fail. */
+const DESCRIPTORS_LEFT_MIN = 8;
+/** As in the packaged unit. */
+const DESCRIPTORS_ADVISED = 65_536;
+
+export interface DescriptorFacts {
+  /** That the list matches. */
+  readonly files: number;
+  /** So many the agent holds open at most, by its limit and its config. */
+  readonly heldMax: number;
+  /** So many its config asks for, or allows by default. */
+  readonly wantedMax: number;
+}
+
+export interface InotifyLimit {
+  /** For sysctl(8). */
+  readonly name: string;
+  readonly max: number;
+  /** By the user's other processes. */
+  readonly used: number;
+}
+
+export interface InotifyFacts {
+  readonly instances: InotifyLimit;
+  readonly watches: InotifyLimit;
+}
+
+export function judgeDescriptors({ files, heldMax, wantedMax }: DescriptorFacts, subject: Subject): Finding {
+  const { descriptorsMax: limit, running, unit } = subject;
+  if (limit === undefined) return skipped(`the limit of ${holderOf(subject)} cannot be read`);
+  const advised = Math.max(DESCRIPTORS_ADVISED, 2 * limit, 2 * files);
+  const raise =
+    unit === undefined
+      ? {
+          advice: "Run this in the shell that starts the agent, and start it again.",
+          commands: [command("ulimit", "-n", advised)],
+        }
+      : { commands: changeUnit(subject, [`LimitNOFILE=${advised}`]) };
+  const used = running?.descriptors;
+  const allowed = `${holderOf(subject)} may open ${limit}${used === undefined ? "" : ` and has ${used} open`}`;
+  if (used !== undefined && limit - used < DESCRIPTORS_LEFT_MIN) return failed(allowed, raise);
+  if (files <= heldMax) return ok(`the list matches ${counted(files, "file")}; ${allowed}`);
+  const text = `the list matches ${files} files, and the agent holds ${heldMax} open; the others take turns, and one that is deleted meanwhile is lost`;
+  if (heldMax < wantedMax) return warning(`${text}; ${allowed}`, raise);
+  return warning(text, editConfig(subject, `Set openFilesMax: ${2 * files}.`));
+}
+
+/** Without inotify the agent polls. So a lack of it costs time, and no line. */
+export function judgeInotify(facts: InotifyFacts, folders: number, { user }: Subject): readonly Finding[] {
+  const needs = [
+    { ...facts.instances, what: "instances", needed: Math.min(1, folders) },
+    { ...facts.watches, what: "watches", needed: folders },
+  ];
+  const problems = needs.flatMap(({ name, max, used, what, needed }) => {
+    if (needed === 0 || used + needed <= max) return [];
+    const setting = `${name}=${2 * Math.max(max, used + needed)}`;
+    return warning(
+      `user ${user} has ${Math.max(0, max - used)} of ${max} ${what} left, and the agent needs ${needed}; it polls, and finds lines later`,
+      {
+        commands: [
+          command("sysctl", "-w", setting),
+          `${command("echo", setting)} >> /etc/sysctl.d/90-logagent.conf`,
+        ],
+      },
+    );
+  });
+  const { max, used } = facts.watches;
+  return orOk(
+    problems,
+    `the list needs ${counted(folders, "watch", "watches")}; user ${user} has ${max - used} left`,
+  );
+}

@@ -1,0 +1,217 @@
+/** The agent's list, and its place in the fleet. */
+
+import { counted } from "../../../../base/counted.ts";
+import { someOf } from "../../../../base/some-of.ts";
+import type { AgentConfig } from "../../../../conf/agent-config.ts";
+import type { AgentStatus } from "../../../../conf/agent-status.ts";
+import { type Finding, failed, ok, skipped, warning } from "./finding.ts";
+import { edit, editConfig, editOption, logctl, restart, withPassword } from "./mends.ts";
+import type { Subject } from "./subject.ts";
+import { command, durationText, sizeText } from "./words.ts";
+
+/** The file in which a person edits a list. It is written over, so it has no common name. */
+const DRAFT = "doctor-list.json";
+/** A line that waits for so long is not just on its way. */
+const UNACKED_MS_MAX = 60_000;
+/** Other checks find the causes of these, or nobody has to act. */
+const FLAGS_LEFT_OUT =
+  /^(?:topic-(?!waiting)|more-topic-flags|worst-truncated|identity-con|address-shared|another-machine|memory-limits-reading|config-slip)/;
+
+export type ListState =
+  | { readonly kind: "unread"; readonly why: string }
+  | { readonly kind: "missing"; readonly key: string }
+  /** `key` has the mistake. */
+  | {
+      readonly kind: "refused";
+      readonly key: string;
+      readonly isStaged: boolean;
+      readonly reason: string;
+      readonly isOutsideAllow?: boolean;
+    }
+  | {
+      readonly kind: "valid";
+      readonly entries: number;
+      readonly revision: number;
+      readonly keys: readonly string[];
+      readonly warnings: readonly string[];
+      readonly groupsWithoutList: readonly { readonly group: string; readonly key: string }[];
+    };
+
+export interface ListFacts {
+  readonly state: ListState;
+  /** The entries of the last good list, if the other checks go by it. */
+  readonly keptEntries: number | undefined;
+}
+
+/** An agent that shows itself under the identity. */
+export interface Claimant {
+  /** Undefined: it cannot be read. */
+  readonly status: AgentStatus | undefined;
+  /** Its lease is one that the data folder remembers. */
+  readonly hasOurLease: boolean;
+}
+
+export interface IdentityFacts {
+  readonly ip: string;
+  readonly hostname: string;
+  /** Sentences about the choice of `ip: auto`. */
+  readonly doubts: readonly string[];
+  /** A text: why the store has not told. */
+  readonly claimants: readonly Claimant[] | string;
+}
+
+interface Context {
+  readonly store: AgentConfig["store"];
+  readonly subject: Subject;
+}
+
+export function judgeList(
+  { state, keptEntries }: ListFacts,
+  { store, subject }: Context,
+): readonly Finding[] {
+  const kept =
+    keptEntries === undefined
+      ? ""
+      : `; the checks below go by the last good list (${counted(keptEntries, "entry", "entries")})`;
+  const put = (key: string, ...before: readonly string[]) =>
+    withPassword(store, [...before, edit(DRAFT), `${logctl(store, "put", "--", key)} < ${DRAFT}`]);
+  switch (state.kind) {
+    case "unread":
+      return [skipped(state.why + kept)];
+    case "missing": {
+      const advice =
+        'Put a list, such as [{"path": "/var/log/syslog", "topic": "syslog"}], or add the agent to a group.';
+      return [
+        failed(`the store has no list under ${state.key}, and none of a group${kept}`, {
+          advice,
+          commands: put(state.key),
+        }),
+      ];
+    }
+    case "refused": {
+      const get = `${logctl(store, "get", "--print-value-only", "--", state.key)} > ${DRAFT}`;
+      return [
+        failed(
+          `the agent refuses ${state.isStaged ? "what a rollout brings for " : ""}${state.key}: ${state.reason}${kept}`,
+          {
+            ...(state.isOutsideAllow && {
+              advice: `If the path is meant, add it to allow: in ${subject.configFile} and restart the agent. Otherwise correct the list.`,
+            }),
+            commands: state.isStaged ? [logctl(store, "rollout", "status")] : put(state.key, get),
+          },
+        ),
+      ];
+    }
+    case "valid": {
+      const { entries, revision, keys, warnings, groupsWithoutList } = state;
+      return [
+        ok(`${counted(entries, "entry", "entries")} at revision ${revision}, from ${someOf(keys)}`),
+        ...groupsWithoutList.map(({ group, key }) =>
+          warning(`group ${group} has no list`, {
+            advice: "Correct the name, or put a list for the group.",
+            commands: put(key),
+          }),
+        ),
+        ...warnings.map((text) =>
+          warning(text, {
+            advice: "Correct the entry and put the list again, or leave it if it is meant so.",
+          }),
+        ),
+      ];
+    }
+    default:
+      return state satisfies never;
+  }
+}
+
+/** `why` are the reasons why no endpoint has a route. */
+export function judgeNoIdentity(why: readonly string[], subject: Subject): Finding {
+  const text = `ip is auto, and this machine's address cannot be found${why.length === 0 ? "" : `: ${someOf(why)}`}`;
+  return failed(text, editConfig(subject, "Look at the network, or set ip: to a name."));
+}
+
+export function judgeIdentity(facts: IdentityFacts, context: Context): readonly Finding[] {
+  const { ip, claimants } = facts;
+  const { subject, store } = context;
+  const doubts = facts.doubts.map((text) =>
+    warning(text, editConfig(subject, "Put a list under the machine's address, or set ip: to a name.")),
+  );
+  if (typeof claimants === "string") return [skipped(`${claimants}; the agent goes by ${ip}`), ...doubts];
+  if (subject.isUnseen && claimants.length === 1)
+    return [skipped(`the agent with the identity ${ip} may be the one that cannot be seen`), ...doubts];
+  const own = claimants.find((claimant) => isOwn(claimant, facts, subject));
+  const others = claimants.filter((claimant) => claimant !== own);
+  // In a container the former run has the same process id, so either claimant may count as our own.
+  const isWaiting = (one: Claimant) =>
+    isOwn(one, facts, subject) && one.status?.flags.includes("identity-awaited") === true;
+  if (others.length === 1 && claimants.some(isWaiting)) {
+    const advice = "Keep the identity, and run the doctor again when that lease has ended.";
+    return [
+      warning(`the status key of ${ip} is still held, perhaps by a run that was killed`, { advice }),
+      ...doubts,
+    ];
+  }
+  if (others.length > 0) {
+    const names = others.map(({ status }) =>
+      status?.instance ? `process ${status.instance.pid} on ${status.instance.host}` : "one without a name",
+    );
+    const mend = editOption(subject, {
+      variable: "LOGAGENT_IP",
+      advice: "Give one of them another ip:, and put a list for it.",
+    });
+    return [failed(`another agent has the identity ${ip}: ${someOf(names)}`, mend), ...doubts];
+  }
+  if (subject.running === undefined) return [ok(`no other agent has the identity ${ip}`), ...doubts];
+  if (own?.status === undefined) {
+    const advice = "It may have just started, or run with other values than were checked. Its log says more.";
+    const commands =
+      subject.unit === undefined
+        ? []
+        : [command("journalctl", "--no-pager", "-n", 20, "-u", subject.unit.name)];
+    return [
+      warning(`the agent runs, and the store has no status of it under ${ip}`, { advice, commands }),
+      ...doubts,
+    ];
+  }
+  const page = logctl(store, "agents", ip);
+  return [
+    ok(`this agent alone has the identity ${ip}`),
+    ...doubts,
+    ...complaintsIn(own.status, { page, subject }),
+  ];
+}
+
+/** The status of an agent that was killed stays until its lease is over. A clone has its leases too, and another host name. */
+function isOwn(
+  { status, hasOurLease }: Claimant,
+  { hostname }: IdentityFacts,
+  { running }: Subject,
+): boolean {
+  const instance = status?.instance;
+  if (instance === undefined) return hasOurLease;
+  return instance.host === hostname && (hasOurLease || instance.pid === running?.ownPid);
+}
+
+/** What only the running agent knows. */
+function complaintsIn(
+  { flags, details, totals, config }: AgentStatus,
+  { page, subject }: { page: string; subject: Subject },
+): readonly Finding[] {
+  const said = flags.filter((flag) => !FLAGS_LEFT_OUT.test(flag)).map((flag) => details?.[flag] ?? flag);
+  if (totals.oldestUnackedAgeMs > UNACKED_MS_MAX)
+    said.push(`lines have waited for ${durationText(totals.oldestUnackedAgeMs)}`);
+  const audit = command("logagent", "audit", "--config", subject.configFile);
+  const refusals = (config.failed === undefined ? [] : [config.failed]).map(({ revision, reason }) =>
+    failed(`the running agent has refused the list of revision ${revision}: ${reason}`, {
+      advice: "If the list is ok above, the agent runs with an older config of its own. Then restart it.",
+      commands: restart(subject),
+    }),
+  );
+  return [
+    ...refusals,
+    ...(said.length === 0 ? [] : [warning(`its status says: ${someOf(said)}`, { commands: [page] })]),
+    ...(totals.bytesLost === 0
+      ? []
+      : [warning(`it has lost ${sizeText(totals.bytesLost)} since its start`, { commands: [audit] })]),
+  ];
+}

@@ -1,0 +1,136 @@
+/** Entries for the journal and for syslog. */
+
+import { counted } from "../../../../base/counted.ts";
+import type { SyslogAddress } from "../../../../conf/syslog-address.ts";
+import { type FileFacts, judgeFiles } from "./files.ts";
+import { type Finding, failed, ok, orOk, warning } from "./finding.ts";
+import { changeUnit, editConfig, install } from "./mends.ts";
+import type { Subject } from "./subject.ts";
+import { command } from "./words.ts";
+
+export interface JournalFacts {
+  readonly path: string;
+  readonly folders: readonly string[];
+  /** For each of them. */
+  readonly files: readonly FileFacts[];
+  /** With these journalctl shows the entry's last message. */
+  readonly words: readonly string[];
+  readonly answer:
+    | { readonly hasMessages: boolean }
+    | { readonly isMissing: boolean; readonly message: string };
+}
+
+/** A socket that listens on the port. */
+export interface Listener {
+  readonly host: string;
+  readonly inode: number;
+}
+
+export interface SyslogFacts {
+  readonly path: string;
+  readonly address: SyslogAddress;
+  readonly isOwnAddress: boolean;
+  /** Lower ports need CAP_NET_BIND_SERVICE. */
+  readonly unprivilegedFrom: number;
+  readonly listeners: readonly Listener[];
+}
+
+export function judgeJournal(
+  { path, folders, files, words, answer }: JournalFacts,
+  subject: Subject,
+): readonly Finding[] {
+  if ("isMissing" in answer && answer.isMissing) {
+    const commands = install(subject, { program: "journalctl", from: "systemd" });
+    return [
+      failed(`${path}: journalctl is not installed`, {
+        advice: "Install it, or take the entry out.",
+        commands,
+      }),
+    ];
+  }
+  const refused = files
+    .flatMap((one) => judgeFiles({ ...one, pattern: path }, subject))
+    .filter(({ status }) => status === "failed");
+  if (refused.length > 0) return refused;
+  const count = files.reduce((sum, { readable }) => sum + readable, 0);
+  if (count === 0) {
+    const advice = "See whether the folder is right, and whether journald keeps what it gets (Storage=).";
+    return [
+      warning(`${path}: no journal file is in ${folders.join(" or ")}`, {
+        advice,
+        commands: [command("ls", "-la", ...folders)],
+      }),
+    ];
+  }
+  const commands = [command("journalctl", ...words)];
+  if ("message" in answer) return [failed(`${path}: journalctl fails: ${answer.message}`, { commands })];
+  if (answer.hasMessages) return [ok(`${path}: ${counted(count, "journal file")}, readable`)];
+  const advice = "See whether its names are right. If nothing has logged yet, wait.";
+  return [warning(`${path}: no message in the journal passes its filters`, { advice, commands })];
+}
+
+/** `hasCertificate`: the agent's file names one for syslog. */
+export function judgeSyslog(
+  facts: SyslogFacts,
+  { subject, hasCertificate }: { subject: Subject; hasCertificate: boolean },
+): readonly Finding[] {
+  const { path, address, isOwnAddress, unprivilegedFrom } = facts;
+  const { protocol, host, port } = address;
+  const inTheWay = facts.listeners.filter((listener) => overlaps(listener.host, host));
+  if (inTheWay.some(({ inode }) => subject.running?.sockets.includes(inode)))
+    return [ok(`${path}: the agent listens`)];
+  const problems: Finding[] = [];
+  if (!isOwnAddress)
+    problems.push(
+      failed(`${path}: this machine has no address ${host}`, {
+        advice: "Name one of these in the entry, or 0.0.0.0.",
+        commands: ["ip -brief address"],
+      }),
+    );
+  if (inTheWay.length > 0) {
+    const commands = [command("ss", protocol === "udp" ? "-lunp" : "-ltnp", `sport = :${port}`)];
+    problems.push(
+      failed(`${path}: another program has the port`, {
+        advice: "Stop it, or name another port. This shows which it is.",
+        commands,
+      }),
+    );
+  }
+  if (port < unprivilegedFrom && !subject.account.capabilities.includes("net_bind_service")) {
+    const settings = ["CapabilityBoundingSet", "AmbientCapabilities"].map(
+      (name) => `${name}=CAP_NET_BIND_SERVICE`,
+    );
+    const advice = `Name a port from ${unprivilegedFrom} on, or give the agent CAP_NET_BIND_SERVICE.`;
+    const commands = subject.unit === undefined ? [] : changeUnit(subject, settings);
+    problems.push(
+      failed(`${path}: user ${subject.user} may not listen below port ${unprivilegedFrom}`, {
+        advice,
+        commands,
+      }),
+    );
+  }
+  if (protocol === "tls" && !hasCertificate)
+    problems.push(
+      failed(
+        `${path}: the agent has no certificate for it`,
+        editConfig(subject, "Set syslog.tls.cert and syslog.tls.key."),
+      ),
+    );
+  if (problems.length > 0 || subject.running === undefined)
+    return orOk(problems, `${path}: the port is free, and user ${subject.user} may take it`);
+  return [
+    warning(`${path}: the agent runs, and does not listen`, {
+      advice: "It tries again by itself. Its log says what stands in the way.",
+    }),
+  ];
+}
+
+/** A socket on `::` takes IPv4 too. */
+function overlaps(one: string, other: string): boolean {
+  const hosts = [one, other];
+  return (
+    one === other ||
+    hosts.includes("::") ||
+    (hosts.includes("0.0.0.0") && !hosts.some((host) => host.includes(":")))
+  );
+}

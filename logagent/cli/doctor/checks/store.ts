@@ -1,0 +1,150 @@
+import { someOf } from "../../../../base/some-of.ts";
+import type { AgentConfig } from "../../../../conf/agent-config.ts";
+import { connectionMend, type Peer } from "./connections.ts";
+import { type Finding, failed, ok, skipped, type Trouble, warning } from "./finding.ts";
+import { editConfig, editOption, logctl } from "./mends.ts";
+import type { Subject } from "./subject.ts";
+import { command } from "./words.ts";
+
+export type EndpointState =
+  | { readonly kind: "unreachable"; readonly trouble: Trouble }
+  /** It answers, and cannot serve a read: mostly it has no leader. */
+  | { readonly kind: "not-serving"; readonly trouble: Trouble }
+  | { readonly kind: "login-refused"; readonly trouble: Trouble }
+  /** The rest is absent if the login may not ask for it. */
+  | { readonly kind: "serving"; readonly clusterId?: string; readonly alarms?: readonly string[] };
+
+export interface EndpointFacts {
+  readonly endpoint: string;
+  readonly address: Peer["address"];
+  readonly state: EndpointState;
+}
+
+/** A key or a prefix that the agent needs. */
+export interface KeyRight {
+  readonly key: string;
+  readonly isPrefix: boolean;
+  readonly access: "read" | "write";
+}
+
+export interface LoginFacts {
+  readonly ip: string;
+  /** The user that the store takes the agent for. Undefined: it has no name. */
+  readonly user: string | undefined;
+  /** Undefined: the keys are not those that `logctl fleet enroll` grants. */
+  readonly prefix: string | undefined;
+  readonly denied: readonly KeyRight[];
+  /** The store has refused for another reason. */
+  readonly trouble: Trouble | undefined;
+}
+
+interface Context {
+  readonly store: AgentConfig["store"];
+  readonly subject: Subject;
+}
+
+/** One member that is away is a warning: the agent takes another one. */
+export function judgeEndpoints(
+  endpoints: readonly EndpointFacts[],
+  { store, subject }: Context,
+): readonly Finding[] {
+  const states = endpoints.map(({ state }) => state);
+  const bad = states.some(({ kind }) => kind === "serving" || kind === "login-refused") ? warning : failed;
+  const findings = endpoints.map(({ endpoint, address, state }) => {
+    if (state.kind === "unreachable") {
+      const { message } = state.trouble;
+      return bad(
+        `${endpoint}: ${message}`,
+        connectionMend(state.trouble, { section: "store", address }, subject),
+      );
+    }
+    if (state.kind !== "not-serving") return ok(`${endpoint} answers`);
+    return bad(`${endpoint} answers, and serves no read: ${state.trouble.message}`, {
+      advice: "More than half of the store's members must run, and reach each other.",
+      commands: [logctl(store, "endpoint", "status", "-w", "table")],
+    });
+  });
+  const serving = states.filter((state) => state.kind === "serving");
+  if (new Set(serving.flatMap(({ clusterId }) => clusterId ?? [])).size > 1)
+    findings.push(
+      failed(
+        "the endpoints belong to different stores",
+        editConfig(subject, "Name the members of one store in store.endpoints."),
+      ),
+    );
+  const alarms = [...new Set(serving.flatMap((state) => state.alarms ?? []))];
+  if (alarms.length > 0) {
+    const advice = "It takes no status and no new list. Remove the cause, then run logctl alarm disarm.";
+    findings.push(
+      failed(`the store has raised an alarm: ${someOf(alarms)}`, {
+        advice,
+        commands: [logctl(store, "alarm", "list")],
+      }),
+    );
+  }
+  return findings;
+}
+
+export function judgeRefusedLogin(
+  { message }: Trouble,
+  ip: string | undefined,
+  { store, subject }: Context,
+): Finding {
+  const enroll = ["fleet", "enroll", `--ip=${ip}`];
+  const asRoot = { ...store, username: "root" };
+  if (store.username === "") {
+    return failed(`the store wants a login, and store.username is not set: ${message}`, {
+      advice: `This makes a login, and prints what goes into ${subject.configFile}.`,
+      commands: ip === undefined ? [] : [logctl(asRoot, ...enroll)],
+    });
+  }
+  const { advice, commands = [] } = editOption(subject, {
+    variable: "LOGAGENT_STORE_PASSWORD",
+    advice: "Correct store.password. If it is lost, the first command prints a new one.",
+  });
+  const renew =
+    ip === undefined ? [] : [logctl(store, ...enroll, `--name=${store.username}`, "--new-password")];
+  return failed(`the store refuses user ${store.username}: ${message}`, {
+    ...(advice !== undefined && { advice }),
+    commands: [...renew, ...commands],
+  });
+}
+
+export function judgeRights(facts: LoginFacts, { store }: Context): Finding {
+  const { ip, user, prefix, denied, trouble } = facts;
+  const who = user === undefined ? "the agent" : `user ${user}`;
+  if (denied.length === 0) {
+    if (trouble !== undefined) return skipped(`the store does not tell the rights: ${trouble.message}`);
+    return ok(`${who} may read its lists and write its status`);
+  }
+  const missing = denied.map(({ key, isPrefix, access }) => `${access} ${key}${isPrefix ? "*" : ""}`);
+  const text = `${who} may not ${someOf(missing)}`;
+  const asRoot = (...words: readonly string[]) => logctl({ ...store, username: "root" }, ...words);
+  const role = `logagent-${ip}`;
+  const name = user ?? role;
+  if (prefix !== undefined) {
+    const byCertificate = store.username === "" ? ["--no-password"] : [];
+    return failed(text, {
+      commands: [
+        asRoot("fleet", "enroll", `--ip=${ip}`, `--name=${name}`, `--prefix=${prefix}`, ...byCertificate),
+      ],
+    });
+  }
+  const grants = denied.map(({ key, isPrefix, access }) =>
+    asRoot(
+      "role",
+      "grant-permission",
+      ...(isPrefix ? ["--prefix"] : []),
+      "--",
+      role,
+      access === "read" ? "read" : "readwrite",
+      key,
+    ),
+  );
+  const commands = [
+    `${asRoot("role", "add", role)} || ${command("true")}`,
+    ...grants,
+    asRoot("user", "grant-role", "--", name, role),
+  ];
+  return failed(text, { commands });
+}

@@ -1,0 +1,77 @@
+/** The clock, and the certificates that run out by it. */
+import { isRenewalLate } from "../../../../base/renewal.ts";
+import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
+import { install } from "./mends.ts";
+import type { Subject } from "./subject.ts";
+import { durationText } from "./words.ts";
+
+/** HTTP tells whole seconds, and NTP does far better than this. */
+const SKEW_MS_MAX = 5_000;
+/** Kafka refuses records that are so far ahead (message.timestamp.after.max.ms), and the agent has to give them another time. */
+const SKEW_MS_FAILED = 3_600_000;
+
+export interface ClockFacts {
+  /** A text: why the kernel has not told. */
+  readonly isSynchronized: boolean | string;
+  /** Ours less the store's, and how far that may be off. A text: why the store has not told. */
+  readonly skew: { readonly ms: number; readonly errorMs: number; readonly endpoint: string } | string;
+}
+
+export interface CertificateFacts {
+  /** An option with its file, or a server. */
+  readonly where: string;
+  readonly name: string;
+  readonly fromMs: number;
+  readonly toMs: number;
+  /** The command that shows it. */
+  readonly shownBy: string;
+}
+
+export function judgeClock({ isSynchronized, skew }: ClockFacts, subject: Subject): readonly Finding[] {
+  const commands = subject.programs.includes("chronyc")
+    ? ["chronyc makestep", "chronyc sources"]
+    : [...install(subject, { program: "systemd-timesyncd", from: "chrony" }), "timedatectl set-ntp true"];
+  const ofKernel = () => {
+    if (typeof isSynchronized === "string") return skipped(`the kernel's state: ${isSynchronized}`);
+    if (isSynchronized) return ok("the kernel says that it is synchronized");
+    return warning("the kernel says that nothing synchronizes it", { commands });
+  };
+  if (typeof skew === "string") return [ofKernel(), skipped(`the store's clock: ${skew}`)];
+  const { ms, errorMs, endpoint } = skew;
+  const sureMs = Math.abs(ms) - errorMs;
+  if (sureMs <= SKEW_MS_MAX)
+    return [
+      ofKernel(),
+      ok(`within ${durationText(Math.abs(ms) + errorMs + 499)} of the clock of ${endpoint}`),
+    ];
+  const text = `${durationText(ms)} ${ms > 0 ? "ahead of" : "behind"} the clock of ${endpoint}`;
+  const advice =
+    isSynchronized === true
+      ? "This machine is synchronized. So run this on the store's."
+      : "Records carry this machine's time.";
+  return [ofKernel(), (sureMs < SKEW_MS_FAILED ? warning : failed)(text, { advice, commands })];
+}
+
+/** `certificates` is not empty. */
+export function judgeCertificates(
+  certificates: readonly CertificateFacts[],
+  nowMs: number,
+): readonly Finding[] {
+  const problems = certificates.flatMap(({ where, name, fromMs, toMs, shownBy }) => {
+    const what = `${where}: certificate ${name}`;
+    const renew = { advice: "Have its authority sign a new one.", commands: [shownBy] };
+    if (toMs < nowMs) return failed(`${what} expired ${durationText(nowMs - toMs)} ago`, renew);
+    if (fromMs > nowMs)
+      return failed(`${what} is valid only in ${durationText(fromMs - nowMs)}`, {
+        advice: "Look at this machine's clock.",
+        commands: ["date -u", shownBy],
+      });
+    const isLate = isRenewalLate({ fromMs, toMs }, nowMs);
+    return isLate ? warning(`${what} expires in ${durationText(toMs - nowMs)}`, renew) : [];
+  });
+  const first = certificates.reduce((a, b) => (b.toMs < a.toMs ? b : a));
+  return orOk(
+    problems,
+    `all are valid; the first expires in ${durationText(first.toMs - nowMs)} (${first.where})`,
+  );
+}

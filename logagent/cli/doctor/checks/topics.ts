@@ -1,0 +1,156 @@
+import { counted } from "../../../../base/counted.ts";
+import { someOf } from "../../../../base/some-of.ts";
+import type { AgentConfig } from "../../../../conf/agent-config.ts";
+import { type Finding, failed, orOk, skipped, warning } from "./finding.ts";
+import { kafkaTool } from "./mends.ts";
+
+export interface PartitionFacts {
+  readonly index: number;
+  readonly leader: "reachable" | "unreachable" | "none";
+  readonly replicas: number;
+  readonly inSync: number;
+}
+
+/** What the entries of a topic ask of it. */
+export interface TopicNeeds {
+  readonly name: string;
+  readonly hasLinesWithoutKey: boolean;
+}
+
+export interface TopicFacts extends TopicNeeds {
+  /** Kafka's name of the error. Undefined: the topic is there. */
+  readonly error: string | undefined;
+  readonly partitions: readonly PartitionFacts[];
+  /** Undefined: the broker does not tell. It does from Kafka 2.3 on. */
+  readonly mayWrite: boolean | undefined;
+  /** Known when `mayWrite` is. */
+  readonly mayRead?: boolean | undefined;
+  /** By Kafka's names. Empty: the login may not read them. */
+  readonly settings: Readonly<Record<string, string>>;
+}
+
+interface Context {
+  readonly sink: AgentConfig["sink"];
+  /** As Kafka's rights name the agent: "User:web1". */
+  readonly principal: string;
+}
+
+export const TOPIC_SETTINGS = ["min.insync.replicas", "cleanup.policy"] as const;
+
+export function judgeTopic(topic: TopicFacts, context: Context): readonly Finding[] {
+  const { name, error, partitions, mayWrite, settings } = topic;
+  const { sink, principal } = context;
+  const grant = {
+    commands: [
+      kafkaTool(
+        sink,
+        "acls",
+        "--add",
+        `--allow-principal=${principal}`,
+        "--operation=Write",
+        `--topic=${name}`,
+      ),
+    ],
+  };
+  if (error === "UNKNOWN_TOPIC_OR_PARTITION") return [judgeMissing(name, sink)];
+  // Kafka does not tell a stranger whether a topic exists.
+  if (error === "TOPIC_AUTHORIZATION_FAILED")
+    return [failed(`${name}: ${principal} has no right on it`, grant)];
+  if (error !== undefined)
+    return [failed(`${name}: the broker answers ${error}`, { commands: [describe(name, sink)] })];
+  const problems = [
+    ...(mayWrite === false ? [failed(`${name}: ${principal} may not write it`, grant)] : []),
+    ...judgePartitions(topic, sink),
+  ];
+  if (topic.hasLinesWithoutKey && settings["cleanup.policy"]?.includes("compact")) {
+    problems.push(
+      failed(`${name}: it is compacted, and refuses lines without a key`, {
+        advice: 'Set "key" in its entries. Or, if old records may be deleted by age:',
+        commands: [setting(name, { sink, value: "cleanup.policy=delete" })],
+      }),
+    );
+  }
+  const replicas = Math.min(...partitions.map((partition) => partition.replicas));
+  const shape = `${counted(partitions.length, "partition")} with a leader, ${counted(replicas, "replica")}`;
+  if (mayWrite !== undefined) return orOk(problems, `${name}: ${shape}, may be written`);
+  return [
+    ...orOk(problems, `${name}: ${shape}`),
+    skipped(`the right to write ${name}, which this broker does not tell`),
+  ];
+}
+
+function judgeMissing(name: string, sink: AgentConfig["sink"]): Finding {
+  if (sink.createTopics) return skipped(`${name} does not exist yet, and the agent will try to create it`);
+  return failed(`${name}: it does not exist, and sink.createTopics is false`, {
+    advice: "Correct its name in the list, or create it:",
+    commands: [kafkaTool(sink, "topics", "--create", `--topic=${name}`)],
+  });
+}
+
+function judgePartitions(
+  { name, partitions, settings }: TopicFacts,
+  sink: AgentConfig["sink"],
+): readonly Finding[] {
+  const least = Number(settings["min.insync.replicas"] ?? 1);
+  const led = partitions.filter(({ leader }) => leader !== "none");
+  const start = {
+    advice: "Start the brokers that are away. This shows which they are.",
+    commands: [describe(name, sink)],
+  };
+  const about = (found: readonly PartitionFacts[], finding: (which: string) => Finding) => {
+    const numbers = found
+      .map(({ index }) => index)
+      .sort((a, b) => a - b)
+      .map(String);
+    return found.length === 0
+      ? []
+      : [finding(`partition${found.length === 1 ? "" : "s"} ${someOf(numbers)}`)];
+  };
+  const isShort = ({ inSync, replicas }: PartitionFacts) => inSync < Math.min(least, replicas);
+  const fewest = Math.min(...partitions.map(({ replicas }) => replicas));
+  return [
+    ...about(
+      partitions.filter(({ leader }) => leader === "none"),
+      (which) => failed(`${name}: no leader for ${which}`, start),
+    ),
+    ...about(
+      led.filter(({ leader }) => leader === "unreachable"),
+      (which) =>
+        failed(`${name}: the leader of ${which} cannot be reached`, {
+          advice: "Mend that broker first: see above.",
+        }),
+    ),
+    ...about(led.filter(isShort), (which) =>
+      failed(`${name}: fewer replicas of ${which} are in sync than min.insync.replicas (${least})`, start),
+    ),
+    ...about(
+      led.filter((one) => !isShort(one) && one.inSync < one.replicas),
+      (which) => warning(`${name}: a replica of ${which} is not in sync`, start),
+    ),
+    ...about(
+      led.filter(({ replicas }) => replicas < least),
+      () =>
+        warning(
+          `${name}: min.insync.replicas is ${least}, and it has ${counted(fewest, "replica")}; older brokers then refuse every line`,
+          {
+            commands: [setting(name, { sink, value: `min.insync.replicas=${fewest}` })],
+          },
+        ),
+    ),
+  ];
+}
+
+function describe(name: string, sink: AgentConfig["sink"]): string {
+  return kafkaTool(sink, "topics", "--describe", `--topic=${name}`);
+}
+
+function setting(name: string, { sink, value }: { sink: AgentConfig["sink"]; value: string }): string {
+  return kafkaTool(
+    sink,
+    "configs",
+    "--alter",
+    "--entity-type=topics",
+    `--entity-name=${name}`,
+    `--add-config=${value}`,
+  );
+}

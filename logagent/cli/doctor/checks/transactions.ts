@@ -1,0 +1,65 @@
+import type { AgentConfig } from "../../../../conf/agent-config.ts";
+import { type Finding, failed, ok, skipped, type Trouble } from "./finding.ts";
+import { kafkaTool } from "./mends.ts";
+import { judgeTopic, type TopicFacts } from "./topics.ts";
+
+export interface TransactionFacts {
+  /** The transactional id. */
+  readonly id: string;
+  /** Undefined: a broker coordinates the id. */
+  readonly coordinatorTrouble: Trouble | undefined;
+  /** The positions topic alone. */
+  readonly topics: readonly TopicFacts[];
+}
+
+interface Context {
+  readonly sink: AgentConfig["sink"];
+  /** As Kafka's rights name the agent: "User:web1". */
+  readonly principal: string;
+}
+
+/** Can the exactly-once entries commit? */
+export function judgeTransactions(facts: TransactionFacts, context: Context): readonly Finding[] {
+  return [judgeId(facts, context), ...facts.topics.flatMap((topic) => judgePositions(topic, context))];
+}
+
+function judgeId({ id, coordinatorTrouble: trouble }: TransactionFacts, context: Context): Finding {
+  if (trouble === undefined) return ok(`transactional id ${id}: it has a coordinator`);
+  if (trouble.code === "TRANSACTIONAL_ID_AUTHORIZATION_FAILED") {
+    const commands = [grant(["Write", "Describe"], `--transactional-id=${id}`, context)];
+    return failed(`transactional id ${id}: ${context.principal} has no right on it`, { commands });
+  }
+  return failed(`transactional id ${id}: ${trouble.message}`, {
+    advice: 'Exactly-once entries wait until this is mended. Without "delivery" they ship at least once.',
+  });
+}
+
+function judgePositions(topic: TopicFacts, context: Context): readonly Finding[] {
+  const { name, error, mayWrite, mayRead, settings } = topic;
+  const policy = settings["cleanup.policy"];
+  if (error === "UNKNOWN_TOPIC_OR_PARTITION")
+    return [skipped(`the positions topic ${name} does not exist yet, and the agent will try to create it`)];
+  const lacksRight = error === undefined && (mayWrite === false || mayRead === false || policy === undefined);
+  if (lacksRight || error === "TOPIC_AUTHORIZATION_FAILED") {
+    const commands = [grant(["Read", "Write", "DescribeConfigs"], `--topic=${name}`, context)];
+    return [failed(`${name}: ${context.principal} lacks a right on the positions topic`, { commands })];
+  }
+  if (policy === undefined || policy.trim() === "compact") return judgeTopic(topic, context);
+  const change = [
+    "--alter",
+    "--entity-type=topics",
+    `--entity-name=${name}`,
+    "--add-config=cleanup.policy=compact",
+  ];
+  return [
+    failed(`${name}: its cleanup.policy is ${policy}, so Kafka would delete positions by age`, {
+      advice: "Name another topic in sink.transactions.positionsTopic. Or, if it holds positions alone:",
+      commands: [kafkaTool(context.sink, "configs", ...change)],
+    }),
+  ];
+}
+
+function grant(operations: readonly string[], resource: string, { sink, principal }: Context): string {
+  const rights = operations.map((operation) => `--operation=${operation}`);
+  return kafkaTool(sink, "acls", "--add", `--allow-principal=${principal}`, ...rights, resource);
+}

@@ -1,0 +1,37 @@
+import { UNPRINTABLE } from "../../../../base/printable.ts";
+
+const PLAIN_WORD = /^[\w@%+=:,./-]+$/;
+
+/** `512 B`, `1.5 GiB` */
+export function sizeText(bytes: number): string {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  return `${Number((bytes / 1024 ** power).toFixed(1))} ${units[power]}`;
+}
+
+/** `40 s`, `12 min`, `5 h`, `30 days` */
+export function durationText(ms: number): string {
+  const seconds = Math.round(Math.abs(ms) / 1000);
+  if (seconds < 120) return `${seconds} s`;
+  if (seconds < 7_200) return `${Math.round(seconds / 60)} min`;
+  return seconds < 172_800 ? `${Math.round(seconds / 3_600)} h` : `${Math.round(seconds / 86_400)} days`;
+}
+
+/** A line for a shell, in which each word stays one word and is only text. */
+export function command(...words: readonly (string | number)[]): string {
+  return words.map((word) => shellWord(String(word))).join(" ");
+}
+
+function shellWord(word: string): string {
+  if (PLAIN_WORD.test(word)) return word;
+  if (withByteEscapes(word) === word) return `'${word.replaceAll("'", `'\\''`)}'`;
+  // Only these quotes can hold a line end that is not pasted as one (bash, zsh, POSIX.1-2024).
+  return `$'${withByteEscapes(word.replace(/[\\']/g, "\\$&"))}'`;
+}
+
+/** A shell gives back the same bytes for `\x` in any locale. It does not for the `\u` of `printable()`. */
+function withByteEscapes(text: string): string {
+  return text.replace(UNPRINTABLE, (character) =>
+    [...Buffer.from(character)].map((byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join(""),
+  );
+}

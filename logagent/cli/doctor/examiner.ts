@@ -1,0 +1,124 @@
+/**
+ * The checks run in a second process, the examiner. It has the agent's user, groups, capabilities and mounts. So the kernel answers for
+ * the agent, with ACLs and all; root opens nothing that the store names; and a check that hangs can be killed.
+ */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { createInterface } from "node:readline";
+import { json, text } from "node:stream/consumers";
+import { isDeepStrictEqual } from "node:util";
+import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { type Abortable, untilAborted } from "../../../base/until-aborted.ts";
+import { CHECKS, failed, type Result, skipped } from "./checks/finding.ts";
+import { type Examination, wholeLimitMs } from "./examination.ts";
+import { CAPABILITIES } from "./facts/accounts.ts";
+import type { Found } from "./facts/find-subject.ts";
+import { SYSTEM_PATH } from "./facts/programs.ts";
+
+/** The hidden option of `logagent doctor` that makes a process the examiner. */
+export const EXAMINER_OPTION = "--examiner";
+const EXAMINED = CHECKS.filter((check) => check !== "agent");
+
+/** Resolves with a result for each check, also if the examiner dies or the signal is aborted. */
+export async function runExaminer(
+  found: Found,
+  told: Omit<Examination, "subject" | "changesUser">,
+  { signal }: Abortable,
+): Promise<readonly Result[]> {
+  const { subject } = found;
+  const { words, changesUser } = launcherOf(found);
+  const [program = "", ...rest] = [...words, ...ownCommandLine(), "doctor", EXAMINER_OPTION];
+  // Passwords go by the pipe. The other variables have to be there when Node starts.
+  const variables = Object.entries(subject.variables).filter(([name]) => !name.startsWith("LOGAGENT_"));
+  const child = spawn(program, rest, {
+    cwd: "/",
+    env: { ...Object.fromEntries(variables), PATH: SYSTEM_PATH },
+  });
+  const examination: Examination = { ...told, subject, changesUser };
+  child.stdin.on("error", () => undefined).end(JSON.stringify(examination));
+  const results: Result[] = [];
+  const read = async () => {
+    for await (const line of createInterface(child.stdout)) results.push(JSON.parse(line));
+  };
+  try {
+    const [, said, [code, killedBy]] = await untilAborted(
+      Promise.all([read(), text(child.stderr), once(child, "exit")]),
+      { signal },
+    );
+    return withUntold(results, said.trim().split("\n").at(-1) || `it ended with ${killedBy ?? code}`);
+  } catch (error) {
+    return withUntold(results, errorMessage(error), errorCode(error) === "ETIMEDOUT");
+  } finally {
+    // A process that hangs on a disk may outlive even this.
+    child.kill("SIGKILL");
+    for (const stream of child.stdio) stream?.destroy();
+    child.unref();
+  }
+}
+
+/** The examiner's side: it reads the examination, and writes a line of JSON for each check. */
+export async function beExaminer(): Promise<void> {
+  const { examine } = await import("./examine.ts");
+  const examination = (await json(process.stdin)) as Examination;
+  // A look-up of a name cannot be ended, and would hold up an exit. The timer is for a doctor that was killed.
+  const end = () => process.kill(process.pid, "SIGKILL");
+  setTimeout(end, wholeLimitMs(examination.timeoutMs));
+  try {
+    if (examination.changesUser) {
+      const { uid, gid, groups } = examination.subject.account;
+      process.setgroups?.([...groups]);
+      process.setgid?.(gid);
+      process.setuid?.(uid);
+    }
+    await examine(examination, (check, findings) =>
+      process.stdout.write(`${JSON.stringify({ check, findings })}\n`),
+    );
+  } catch (error) {
+    process.stderr.write(`${errorMessage(error)}\n`);
+  }
+  await new Promise((resolve) => process.stdout.write("", resolve));
+  end();
+}
+
+/** What stands before Node on the examiner's command line. Node can change its user, and cannot keep a capability while it does. */
+function launcherOf({ subject, caller, namespaces }: Found): {
+  words: readonly string[];
+  changesUser: boolean;
+} {
+  const { account, hasRights, running } = subject;
+  const { uid, gid, groups, capabilities } = account;
+  const enter = namespaces.length === 0 ? [] : ["nsenter", `--target=${running?.pid}`, ...namespaces, "--"];
+  if (!hasRights || isDeepStrictEqual(account, caller)) return { words: enter, changesUser: false };
+  if (uid !== 0 && capabilities.length === 0) return { words: enter, changesUser: true };
+  const signed = CAPABILITIES.map((name) => `${capabilities.includes(name) ? "+" : "-"}${name}`).join(",");
+  const sets = (uid === 0 ? ["bounding-set", "inh-caps"] : ["inh-caps", "ambient-caps"]).map(
+    (set) => `--${set}=${signed}`,
+  );
+  // A user namespace may forbid setgroups(2), also for the groups that a process has.
+  const isSameUser = isDeepStrictEqual({ ...account, capabilities: [] }, { ...caller, capabilities: [] });
+  const user = isSameUser ? [] : [`--reuid=${uid}`, `--regid=${gid}`, `--groups=${groups.join(",")}`];
+  return { words: [...enter, "setpriv", ...user, ...sets, "--"], changesUser: false };
+}
+
+/** What starts this program again. The launcher of the packages serves several commands, and takes the name of one. */
+function ownCommandLine(): readonly string[] {
+  const [, script = ""] = process.argv;
+  return [
+    process.execPath,
+    ...process.execArgv,
+    script,
+    ...(script.endsWith("/launch.cjs") ? ["logagent"] : []),
+  ];
+}
+
+function withUntold(results: readonly Result[], why: string, isTimeout = false): readonly Result[] {
+  const untold = EXAMINED.filter((check) => !results.some((result) => result.check === check));
+  if (untold.length === 0) return results;
+  const advice = "A disk or a mount may hang. On a slow machine, give a longer --timeout.";
+  const ended = failed(`the checks were not finished: ${why}`, isTimeout ? { advice } : {});
+  return [
+    { check: "agent", findings: [ended] },
+    ...results,
+    ...untold.map((check) => ({ check, findings: [skipped("the checks were not finished")] })),
+  ];
+}

@@ -1,0 +1,43 @@
+import type { X509Certificate } from "node:crypto";
+import { chainOf, lifeOf } from "../../../../base/certificate-chain.ts";
+import { type HostPort, hostPortText } from "../../../../base/host-port.ts";
+import { dial } from "../../../../base/net/dial.ts";
+import { clientContext } from "../../../../base/net/tls-client.ts";
+import type { TlsFiles } from "../../../../base/tls-files.ts";
+import type { Abortable } from "../../../../base/until-aborted.ts";
+import type { Peer } from "../checks/connections.ts";
+import type { CertificateFacts } from "../checks/time.ts";
+import { command } from "../checks/words.ts";
+
+export function certificateFacts(
+  certificate: X509Certificate,
+  place: Pick<CertificateFacts, "where" | "shownBy">,
+): CertificateFacts {
+  return { ...place, ...lifeOf(certificate) };
+}
+
+/** The certificate of a server, and those of its authorities. Rejects if the connection fails. */
+export async function serverCertificates(
+  server: {
+    readonly where: string;
+    readonly address: Peer["address"];
+    readonly serverName?: string | undefined;
+  },
+  { files, signal }: Abortable & { readonly files: TlsFiles },
+): Promise<readonly CertificateFacts[]> {
+  const { where, address, serverName } = server;
+  const tls = { secureContext: clientContext(files), ...(serverName !== undefined && { host: serverName }) };
+  const socket = await dial(address, { tls, signal });
+  try {
+    return chainOf(socket).map((certificate) =>
+      certificateFacts(certificate, { where, shownBy: showing(address) }),
+    );
+  } finally {
+    socket.destroy();
+  }
+}
+
+function showing(address: HostPort | { readonly path: string }): string {
+  const to = "path" in address ? ["-unix", address.path] : ["-connect", hostPortText(address)];
+  return `${command("openssl", "s_client", "-showcerts", ...to)} < /dev/null`;
+}

@@ -1,0 +1,126 @@
+import { X509Certificate } from "node:crypto";
+import { existsSync } from "node:fs";
+import { readFile } from "node:fs/promises";
+import { CodedError, errorCode, errorMessage } from "../../../../base/errors.ts";
+import { readNamedTlsFiles } from "../../../../base/tls-files.ts";
+import type { Abortable } from "../../../../base/until-aborted.ts";
+import type { AgentConfig } from "../../../../conf/agent-config.ts";
+import { fileProblem } from "../../../../conf/file-problem.ts";
+import { loadAgentConfig } from "../../../../conf/load.ts";
+import { allowIssues } from "../../../control/config/allow-issues.ts";
+import { readTokenFile } from "../../../outputs/kafka/connection/oauth-tokens.ts";
+import type { ConfigFacts, FileProblem } from "../checks/config.ts";
+import type { Subject } from "../checks/subject.ts";
+import type { CertificateFacts } from "../checks/time.ts";
+import { command } from "../checks/words.ts";
+import { certificateFacts } from "./certificates.ts";
+import { isDenial, obstacleAt } from "./obstacles.ts";
+
+type TlsPaths = AgentConfig["store"]["tls"];
+
+/** A section whose files the agent reads. */
+export type Section = "store" | "sink" | "syslog";
+
+export interface ReadConfig {
+  readonly facts: ConfigFacts;
+  readonly config: AgentConfig | undefined;
+  /** No connection can be made for these. */
+  readonly unusable: ReadonlySet<Section>;
+  /** Its own. An authority counts when a server's chain shows it: a bundle may hold old ones that nobody uses. */
+  readonly certificates: readonly CertificateFacts[];
+  /** The subjects of its own, in the order of the certificate. */
+  readonly subjects: Partial<Record<Section, string>>;
+}
+
+/** What `logagent check` reads. */
+export async function readConfig(
+  { configFile, variables }: Subject,
+  options: Abortable,
+): Promise<ReadConfig> {
+  try {
+    const { config, warnings, variableWarnings } = await loadAgentConfig(configFile, variables, allowIssues);
+    const { problems, namedFiles, ...rest } = await readNamedFiles(config, options);
+    const savedFile = [`${configFile}.rpmsave`].find(existsSync);
+    return {
+      ...rest,
+      config,
+      facts: { kind: "valid", warnings, variableWarnings, namedFiles, problems, savedFile },
+    };
+  } catch (error) {
+    if (errorCode(error) !== "EBADCONFIG") throw error;
+    const facts = { kind: "refused", problem: await problemOf(configFile, error, options) } as const;
+    return { facts, config: undefined, unusable: new Set(), certificates: [], subjects: {} };
+  }
+}
+
+async function readNamedFiles(config: AgentConfig, options: Abortable) {
+  const problems: FileProblem[] = [];
+  const unusable = new Set<Section>();
+  const certificates: CertificateFacts[] = [];
+  const subjects: ReadConfig["subjects"] = {};
+  const sections = tlsSections(config);
+  for (const [section, paths] of sections) {
+    let unread = "";
+    try {
+      const { cert } = await readNamedTlsFiles(paths, ({ name, path, cause }) => {
+        unread = path;
+        return new Error(`${section}.tls.${name} is ${path}: ${fileProblem(cause)}`, { cause });
+      });
+      if (cert === undefined || paths.cert === undefined) continue;
+      const own = new X509Certificate(cert);
+      const shownBy = command(
+        "openssl",
+        "x509",
+        "-noout",
+        "-subject",
+        "-issuer",
+        "-dates",
+        "-in",
+        paths.cert,
+      );
+      certificates.push(certificateFacts(own, { where: `${section}.tls.cert`, shownBy }));
+      subjects[section] = own.subject;
+    } catch (error) {
+      unusable.add(section);
+      problems.push(await problemOf(unread, error, options));
+    }
+  }
+  const tokenFile = isKafka(config) ? config.sink.sasl.tokenFile : undefined;
+  try {
+    // The first read tells why it cannot be read, the second what is wrong with the token.
+    if (tokenFile !== undefined) await readFile(tokenFile).then(() => readTokenFile(tokenFile));
+  } catch (error) {
+    unusable.add("sink");
+    const named = new Error(`sink.sasl.tokenFile is ${tokenFile}: ${fileProblem(error)}`, { cause: error });
+    problems.push(await problemOf(tokenFile ?? "", named, options));
+  }
+  const namedFiles = [...sections.flatMap(([, { ca, cert, key }]) => [ca, cert, key]), tokenFile].flatMap(
+    (path) => path ?? [],
+  );
+  return { problems, unusable, certificates, subjects, namedFiles };
+}
+
+export function isKafka({ sink }: AgentConfig): boolean {
+  return sink.type === "kafka" || sink.type === "kafkajs";
+}
+
+function tlsSections(config: AgentConfig): readonly (readonly [Section, TlsPaths])[] {
+  const { store, sink, syslog } = config;
+  return [
+    ["store", store.tls],
+    ["syslog", syslog.tls],
+    ...(isKafka(config) && sink.tls.enabled ? [["sink", sink.tls] as const] : []),
+  ];
+}
+
+async function problemOf(path: string, error: unknown, options: Abortable): Promise<FileProblem> {
+  const cause = error instanceof Error ? error.cause : undefined;
+  const obstacle = isDenial(cause) ? await obstacleAt(path, options) : undefined;
+  return {
+    path,
+    message: errorMessage(error),
+    obstacle,
+    isMissing: errorCode(cause) === "ENOENT",
+    isFromVariable: error instanceof CodedError && error.option !== undefined,
+  };
+}

@@ -1,0 +1,120 @@
+import { closeSync } from "node:fs";
+import { basename, dirname } from "node:path";
+import { systemClock } from "../../../../base/clock.ts";
+import { unlessSystemError } from "../../../../base/errors.ts";
+import { compileGlob, type Glob } from "../../../../base/glob.ts";
+import { Slice } from "../../../../base/slice.ts";
+import type { Abortable } from "../../../../base/until-aborted.ts";
+import type { FileEntry } from "../../../../conf/collect-config.ts";
+import { excludedPaths } from "../../../../conf/excluded-paths.ts";
+import { type Problem, problem } from "../../../../conf/problems.ts";
+import { variablesIn } from "../../../../conf/variables-in-text.ts";
+import { isCompressed } from "../../../inputs/file/compressed/unpack.ts";
+import { fileAt } from "../../../inputs/file/disk/file-at.ts";
+import { findFiles } from "../../../inputs/file/disk/find-files.ts";
+import { WATCHED_FOLDERS_MAX } from "../../../inputs/file/disk/folder-hints.ts";
+import { literalNameProblem } from "../../../inputs/file/disk/literal-name.ts";
+import { type OpenLimits, openLogFile } from "../../../inputs/file/disk/open-file.ts";
+import { fileKeyOf } from "../../../inputs/file/lanes/sighting.ts";
+import { textsOfFile } from "../../../pipeline/rules/file-texts.ts";
+import type { Denial, FileFacts } from "../checks/files.ts";
+import { obstacleAt } from "./obstacles.ts";
+
+export interface FileLook extends Abortable {
+  readonly limits: OpenLimits;
+  /** Gets a key for each file that can be read. Entries share it, because a file is shipped once. */
+  readonly seen: Set<string>;
+}
+
+type Pattern = Pick<FileEntry, "path" | "topic" | "fields" | "excludePaths"> & Partial<FileEntry>;
+
+/** Finds and opens the files of an entry with the agent's own code, and reads no line. Rejects with the signal's reason. */
+export async function lookAtFiles(entry: Pattern, look: FileLook): Promise<FileFacts> {
+  const { limits, seen, signal } = look;
+  const globs = compileGlob(entry.path);
+  const found = await findFiles(globs, { signal, mounts: limits.mounts, excluded: excludedPaths(entry) });
+  const problems = [
+    ...found.problems.filter(({ code }) => code !== "folder-permission-denied"),
+    ...found.refusals,
+  ];
+  const denied: string[] = [];
+  const topics = new Set(variablesIn(entry.topic).length === 0 ? [entry.topic] : []);
+  const slice = new Slice(systemClock);
+  let readable = 0;
+  let compressed = 0;
+  for (const path of found.paths) {
+    if (slice.isOver) await slice.giveTurn(look);
+    const tried = tryFile(path, globs, limits);
+    if (tried === undefined) continue;
+    if ("problem" in tried) {
+      if (tried.problem.code === "file-permission-denied") denied.push(path);
+      else problems.push(tried.problem);
+      continue;
+    }
+    readable += 1;
+    if (tried.isCompressed) compressed += 1;
+    seen.add(tried.key);
+    const texts = textsOfFile(entry, path);
+    if ("texts" in texts) topics.add(texts.texts.topic);
+    else problems.push(problem("no-topic-for-file", { path, reason: texts.problem }));
+  }
+  const misspelled = found.paths.length === 0 ? literalNameProblem(entry.path, limits.mounts) : undefined;
+  if (misspelled !== undefined) problems.push(problem("unescaped-wildcard", { reason: misspelled }));
+  const deniedFolders = found.problems.flatMap(({ code, params }) =>
+    code === "folder-permission-denied" ? params.path : [],
+  );
+  const name = basename(entry.path);
+  return {
+    pattern: entry.path,
+    root: globs[0]?.literalPrefix ?? entry.path,
+    namePattern: /[{}]/.test(name) ? undefined : name,
+    readable,
+    compressed,
+    denials: [
+      ...(await denialsOf(deniedFolders, "folder", look)),
+      ...(await denialsOf(denied, "files", look)),
+    ],
+    problems,
+    folders: found.folders.slice(0, WATCHED_FOLDERS_MAX),
+    topics: [...topics],
+  };
+}
+
+/** Undefined: no file is there. */
+function tryFile(
+  path: string,
+  globs: readonly Glob[],
+  limits: OpenLimits,
+): { key: string; isCompressed: boolean } | { problem: Problem } | undefined {
+  const there = fileAt(path, globs);
+  if (there.kind !== "file") return there.kind === "none" ? undefined : there;
+  const opened = openLogFile(path, limits);
+  if (opened.kind !== "open") return opened.kind === "gone" ? undefined : opened;
+  try {
+    return {
+      key: fileKeyOf(there.stats),
+      isCompressed: unlessSystemError(() => isCompressed(opened.fd)) ?? false,
+    };
+  } finally {
+    closeSync(opened.fd);
+  }
+}
+
+/** Files of one folder and one group have one mend. */
+async function denialsOf(
+  paths: readonly string[],
+  kind: Denial["kind"],
+  options: Abortable,
+): Promise<readonly Denial[]> {
+  const denials = new Map<string, Denial & { paths: string[] }>();
+  const slice = new Slice(systemClock);
+  for (const path of paths) {
+    if (slice.isOver) await slice.giveTurn(options);
+    const obstacle = await obstacleAt(path, options);
+    const key = `${obstacle.group} ${kind === "folder" ? obstacle.wanted : dirname(obstacle.wanted)}`;
+    const denial = denials.get(key) ?? { obstacle, kind, paths: [] };
+    denial.paths.push(path);
+    denials.set(key, denial);
+  }
+  return [...denials.values()];
+}

@@ -1,0 +1,205 @@
+import { globSync, readFileSync, statSync } from "node:fs";
+import { resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { systemClock } from "../../../../base/clock.ts";
+import { CodedError, errorCode, unlessSystemError } from "../../../../base/errors.ts";
+import { folderOwner, isFolderLocked } from "../../../../base/folder-lock.ts";
+import { invariant } from "../../../../base/invariant.ts";
+import type { Abortable } from "../../../../base/until-aborted.ts";
+import { fileProblem } from "../../../../conf/file-problem.ts";
+import { loadAgentConfig } from "../../../../conf/load.ts";
+import type { AgentFacts } from "../checks/agent.ts";
+import type { Account, AgentProcess, Subject, Unit } from "../checks/subject.ts";
+import { accountOfUnit, accountOfUser, nameOf } from "./accounts.ts";
+import { readProcess, wayInto } from "./processes.ts";
+import { installedPrograms } from "./programs.ts";
+import { ignoredInFile, readUnit, variablesInFile } from "./unit.ts";
+
+/** As the packages have them. */
+export const PACKAGED = {
+  configFile: "/etc/logagent/agent.yaml",
+  variableFile: "/etc/logagent/logagent.env",
+  unit: "logagent.service",
+  user: "logagent",
+} as const;
+
+/** These change what the agent does: its options, the authorities that it trusts, and gRPC's proxy. */
+const MATTERS =
+  /^(?:LOGAGENT_(?!CONFIG$)|GRPC_|SSL_CERT_|NODE_EXTRA_CA_CERTS$|(?:grpc|https?|no_grpc|no)_proxy$)/;
+
+/** The command line. */
+export interface Asked {
+  readonly config?: string;
+  readonly user?: string;
+  readonly unit: string;
+}
+
+export interface Found {
+  readonly subject: Subject;
+  readonly facts: Omit<AgentFacts, "words">;
+  readonly caller: Account;
+  /** See {@link wayInto}. */
+  readonly namespaces: readonly string[];
+}
+
+type Variables = Pick<Subject, "variables" | "variablesFrom"> &
+  Pick<AgentFacts, "unreadableVariableFiles" | "ignoredVariables">;
+
+/** The running process counts, else the unit, else `--user`. Throws CodedError "ENOUSER". */
+export async function findSubject(asked: Asked, options: Abortable): Promise<Found> {
+  const self = readProcess(process.pid);
+  invariant(self !== undefined, "/proc is mounted");
+  const { configFile, unit, maskedUnit } = await findUnit(asked, options);
+  const expected = nextVariables({ configFile, unit });
+  const { running, isUnseen, isConfigNewer, isConfigUsable } = await findProcess({
+    configFile,
+    unit,
+    variables: expected.variables,
+  });
+  const ownUnit = running === undefined || unit?.mainPid !== undefined ? unit : undefined;
+  const { unreadableVariableFiles, ignoredVariables, ...variables } =
+    ownUnit === undefined && running?.variables !== undefined ? variablesOfProcess(running) : expected;
+  const { origin, account } = await whose(
+    { running, unit: ownUnit, asked, configFile, caller: self.account },
+    options,
+  );
+  const hasRights = !isUnseen && (self.account.uid === 0 || isDeepStrictEqual(account, self.account));
+  const way = running !== undefined && hasRights ? wayInto(running.pid) : undefined;
+  const subject: Subject = {
+    configFile,
+    origin,
+    user: await nameOf("passwd", account.uid, options),
+    account,
+    groupNames: await Promise.all(account.groups.map((gid) => nameOf("group", gid, options))),
+    running: running && { ...running, variables: running.variables && thatMatter(running.variables) },
+    isUnseen,
+    unit: ownUnit,
+    descriptorsMax: (running ?? ownUnit ?? self).descriptorsMax,
+    ...variables,
+    hasRights,
+    hasMounts: way !== undefined,
+    programs: installedPrograms(),
+  };
+  const facts = {
+    unreadableVariableFiles,
+    ignoredVariables,
+    askedUser: asked.user,
+    isConfigNewer,
+    isConfigUsable,
+    maskedUnit,
+  };
+  return { subject, facts, caller: self.account, namespaces: way ?? [] };
+}
+
+/** A unit that runs another file is another agent's. */
+async function findUnit(
+  asked: Asked,
+  options: Abortable,
+): Promise<Pick<Subject, "configFile" | "unit"> & Pick<AgentFacts, "maskedUnit">> {
+  const shown = await readUnit(asked.unit, options);
+  const unit = shown === "masked" ? undefined : shown;
+  if (shown === undefined && asked.unit !== PACKAGED.unit)
+    throw new CodedError("ENOUNIT", `systemd does not run, or has no unit ${asked.unit}`);
+  const ofUnit = unit?.configFile ?? unit?.variables.LOGAGENT_CONFIG ?? PACKAGED.configFile;
+  const configFile = resolve(asked.config ?? ofUnit);
+  const isOurs = configFile === ofUnit || asked.unit !== PACKAGED.unit;
+  return {
+    configFile,
+    unit: isOurs ? unit : undefined,
+    maskedUnit: isOurs && shown === "masked" ? asked.unit : undefined,
+  };
+}
+
+/** Never by its command line: any user can start a process that looks like the agent, with endpoints of their own. */
+async function findProcess({
+  configFile,
+  unit,
+  variables,
+}: Pick<Subject, "configFile" | "unit" | "variables">) {
+  const dataDir = (await loadAgentConfig(configFile, variables).catch(() => undefined))?.config.dataDir;
+  const owner = dataDir === undefined ? undefined : await folderOwner(dataDir).catch(() => undefined);
+  const pid = owner?.pid ?? unit?.mainPid;
+  const running = pid === undefined ? undefined : readProcess(pid);
+  const changedAtMs = unlessSystemError(() => statSync(configFile).mtimeMs) ?? 0;
+  // No owner is found if the file names another data folder now, or if a container shows the unit another boot id.
+  const startedAtMs = owner?.sinceMs ?? startOf(unit);
+  return {
+    running,
+    isUnseen:
+      running === undefined && dataDir !== undefined && (await isFolderLocked(dataDir).catch(() => false)),
+    isConfigNewer: startedAtMs !== undefined && changedAtMs > startedAtMs,
+    isConfigUsable: dataDir !== undefined,
+  };
+}
+
+/** By the wall clock. `process.hrtime` counts from the same moment as systemd does. */
+function startOf(unit: Unit | undefined): number | undefined {
+  if (unit?.startedMonotonicMs === undefined) return undefined;
+  return systemClock.wallMs() - Number(process.hrtime.bigint()) / 1e6 + unit.startedMonotonicMs;
+}
+
+async function whose(
+  known: {
+    running: AgentProcess | undefined;
+    unit: Unit | undefined;
+    asked: Asked;
+    configFile: string;
+    caller: Account;
+  },
+  options: Abortable,
+): Promise<Pick<Subject, "origin" | "account">> {
+  const { running, unit, asked, configFile, caller } = known;
+  if (running !== undefined) return { origin: "process", account: running.account };
+  if (unit !== undefined) return { origin: "unit", account: await accountOfUnit(unit, options) };
+  if (asked.user !== undefined) {
+    const account = await accountOfUser(asked.user, options);
+    if (account === undefined)
+      throw new CodedError("ENOUSER", `--user names ${asked.user}, which does not exist`);
+    return { origin: "option", account };
+  }
+  const isPackaged = configFile === PACKAGED.configFile && caller.uid === 0;
+  const account = isPackaged ? await accountOfUser(PACKAGED.user, options) : undefined;
+  return account === undefined ? { origin: "caller", account: caller } : { origin: "package", account };
+}
+
+/** Those of the next start. A unit never gets the caller's, so a password in this shell must not make its checks pass. */
+function nextVariables({ configFile, unit }: Pick<Subject, "configFile" | "unit">): Variables {
+  const packaged =
+    configFile === PACKAGED.configFile ? [{ path: PACKAGED.variableFile, isOptional: true }] : [];
+  const variables = thatMatter(unit?.variables ?? process.env);
+  const unreadableVariableFiles: { path: string; why: string }[] = [];
+  const ignoredVariables: { path: string; names: readonly string[] }[] = [];
+  let variablesFrom = unit?.name ?? "this shell";
+  for (const { path: pattern, isOptional } of unit?.variableFiles ?? packaged) {
+    for (const path of /[*?[]/.test(pattern) ? globSync(pattern).sort() : [pattern]) {
+      try {
+        const text = readFileSync(path, "utf8");
+        const names = ignoredInFile(text);
+        if (names.length > 0) ignoredVariables.push({ path, names });
+        const found = thatMatter(variablesInFile(text));
+        Object.assign(variables, found);
+        if (Object.keys(found).length > 0) variablesFrom = path;
+      } catch (error) {
+        if (!isOptional || errorCode(error) !== "ENOENT")
+          unreadableVariableFiles.push({ path, why: fileProblem(error) });
+      }
+    }
+  }
+  return { variables, variablesFrom, unreadableVariableFiles, ignoredVariables };
+}
+
+function variablesOfProcess({ pid, variables = {} }: AgentProcess): Variables {
+  return {
+    variables: thatMatter(variables),
+    variablesFrom: `process ${pid}`,
+    unreadableVariableFiles: [],
+    ignoredVariables: [],
+  };
+}
+
+function thatMatter(variables: Readonly<Record<string, string | undefined>>): Record<string, string> {
+  const pairs = Object.entries(variables).filter(
+    (pair): pair is [string, string] => MATTERS.test(pair[0]) && pair[1] !== undefined,
+  );
+  return Object.fromEntries(pairs);
+}

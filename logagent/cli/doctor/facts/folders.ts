@@ -1,0 +1,107 @@
+import {
+  accessSync,
+  closeSync,
+  constants,
+  lstatSync,
+  openSync,
+  readdirSync,
+  realpathSync,
+  statfsSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
+import { errorCode, errorMessage, unlessSystemError } from "../../../../base/errors.ts";
+import type { Abortable } from "../../../../base/until-aborted.ts";
+import { lastGoodFile } from "../../../control/config/last-good.ts";
+import { identityFile } from "../../../control/identity/kept-identity.ts";
+import { MountTable } from "../../../inputs/file/disk/mount-table.ts";
+import { pinFile } from "../../../outputs/kafka/cluster/cluster-pin.ts";
+import { DATA_FILES, dataPath } from "../../../runtime/own-files/data-files.ts";
+import { readOnlyDisk as disk } from "../../../state/checkpoints/forgetful-disk.ts";
+import type { DataFacts, FolderFacts, FolderState, Room } from "../checks/folders.ts";
+import type { Account } from "../checks/subject.ts";
+import { isDenial, obstacleAt } from "./obstacles.ts";
+
+/** Of the data folder's own folders. */
+const DEPTH_MAX = 3;
+
+type Looking = Abortable & { readonly account: Account };
+
+/** Nothing is written to find this out. */
+export async function lookAtFolder(path: string, options: Looking): Promise<FolderFacts> {
+  let nearest = path;
+  while (nearest !== "/" && unlessSystemError(() => lstatSync(nearest)) === undefined)
+    nearest = dirname(nearest);
+  return {
+    path,
+    state: await stateOf(path, { ...options, nearest }),
+    room: roomAt(nearest, options.account),
+  };
+}
+
+export async function lookAtData(dataDir: string, options: Looking): Promise<DataFacts> {
+  const strangers = Object.values(DATA_FILES).flatMap((name) =>
+    strangersAt(join(dataDir, name), options.account),
+  );
+  const files = [
+    lastGoodFile(disk, dataPath(dataDir, "lastGood")),
+    identityFile({ disk, dataDir }),
+    pinFile(dataPath(dataDir, "kafkaCluster")),
+  ];
+  const unreadable: DataFacts["unreadable"][number][] = [];
+  for (const file of files) {
+    await file.read().catch((error: unknown) => {
+      const code = errorCode(error);
+      if (code === "EVERSION" || code === "EDAMAGED")
+        unreadable.push({ path: file.path, message: errorMessage(error), isNewer: code === "EVERSION" });
+    });
+  }
+  return { ...(await lookAtFolder(dataDir, options)), strangers, unreadable };
+}
+
+async function stateOf(path: string, options: Looking & { readonly nearest: string }): Promise<FolderState> {
+  const { account, nearest } = options;
+  const error = whyNotWritable(path, { account, isFolder: true });
+  if (error === undefined) return { kind: "writable" };
+  if (isDenial(error)) return { kind: "denied", obstacle: await obstacleAt(path, options) };
+  if (errorCode(error) === "EROFS") return { kind: "read-only" };
+  if (errorCode(error) !== "ENOENT") return { kind: "unusable", message: errorMessage(error) };
+  return { kind: "missing", mayMake: whyNotWritable(nearest, { account, isFolder: true }) === undefined };
+}
+
+/** access(2) leaves out the capabilities of a user who is not root. So open(2) goes the way there, and it is asked about the end alone. */
+function whyNotWritable(
+  path: string,
+  { account, isFolder }: { account: Account; isFolder: boolean },
+): unknown {
+  const { O_RDONLY, O_NONBLOCK, O_DIRECTORY, W_OK, X_OK } = constants;
+  let fd: number | undefined;
+  try {
+    fd = openSync(path, O_RDONLY | O_NONBLOCK | (isFolder ? O_DIRECTORY : 0));
+    accessSync(`/proc/self/fd/${fd}`, W_OK | (isFolder ? X_OK : 0));
+    return undefined;
+  } catch (error) {
+    return errorCode(error) === "EACCES" && account.capabilities.includes("dac_override") ? undefined : error;
+  } finally {
+    if (fd !== undefined) closeSync(fd);
+  }
+}
+
+function strangersAt(path: string, account: Account, depth = 0): readonly string[] {
+  const stats = unlessSystemError(() => lstatSync(path));
+  if (stats === undefined || !(stats.isFile() || stats.isDirectory())) return [];
+  if (isDenial(whyNotWritable(path, { account, isFolder: stats.isDirectory() }))) return [path];
+  const names =
+    stats.isDirectory() && depth < DEPTH_MAX ? (unlessSystemError(() => readdirSync(path)) ?? []) : [];
+  return names.flatMap((name) => strangersAt(join(path, name), account, depth + 1));
+}
+
+function roomAt(path: string, { uid }: Account): Room | undefined {
+  return unlessSystemError(() => {
+    const { bsize, bavail, bfree, files, ffree } = statfsSync(path);
+    return {
+      freeBytes: bsize * (uid === 0 ? bfree : bavail),
+      freeInodes: files === 0 ? undefined : ffree,
+      mountPoint: new MountTable().mountOf(realpathSync(path))?.at ?? path,
+    };
+  });
+}

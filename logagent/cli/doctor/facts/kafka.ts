@@ -1,0 +1,143 @@
+/** Asks the brokers over the agent's own connections. No request here creates a topic, takes a producer id or writes. */
+
+import { systemClock } from "../../../../base/clock.ts";
+import { errorMessage } from "../../../../base/errors.ts";
+import { type HostPort, hostPortText, splitHostPort } from "../../../../base/host-port.ts";
+import { withoutTlsNoise } from "../../../../base/net/tls-errors.ts";
+import { readTlsFiles } from "../../../../base/tls-files.ts";
+import { type Abortable, untilAborted } from "../../../../base/until-aborted.ts";
+import type { AgentConfig } from "../../../../conf/agent-config.ts";
+import { variablesOf } from "../../../control/config/entry-checks.ts";
+import { pinFile, pinnedId } from "../../../outputs/kafka/cluster/cluster-pin.ts";
+import type { KafkaConnection } from "../../../outputs/kafka/connection/connection.ts";
+import { Dialer } from "../../../outputs/kafka/connection/dial.ts";
+import { rootCause, tlsFileError } from "../../../outputs/kafka/kafka-errors.ts";
+import { CODES, outcomeOf } from "../../../outputs/kafka/outcomes.ts";
+import { METADATA, METADATA_WITH_RIGHTS } from "../../../outputs/kafka/protocol/metadata.ts";
+import { DESCRIBE_CONFIGS } from "../../../outputs/kafka/protocol/topic-admin.ts";
+import { dataPath } from "../../../runtime/own-files/data-files.ts";
+import type { BrokerFacts, ClusterFacts } from "../checks/brokers.ts";
+import type { CertificateFacts } from "../checks/time.ts";
+import { TOPIC_SETTINGS, type TopicFacts, type TopicNeeds } from "../checks/topics.ts";
+import { serverCertificates } from "./certificates.ts";
+import { lookUpAhead } from "./lookups.ts";
+import { troubleOf } from "./obstacles.ts";
+
+/** The bits of AclOperation.WRITE and READ. */
+const MAY_WRITE = 1 << 4;
+const MAY_READ = 1 << 3;
+
+export interface Cluster extends ClusterFacts {
+  /** To a broker of the agent's cluster. It stays open until the process ends. */
+  readonly connection: KafkaConnection | undefined;
+}
+
+interface Dialled extends Pick<BrokerFacts, "address" | "answer"> {
+  readonly connection?: KafkaConnection;
+  readonly nodes?: ReadonlyMap<number, HostPort>;
+}
+
+/** `patient` makes the signal for one round of questions: the brokers of the config, then those that they advertise. `lookups` limits DNS. */
+export async function askBrokers(
+  config: AgentConfig,
+  patient: () => Abortable,
+  lookups: Abortable,
+): Promise<Cluster> {
+  const dialer = new Dialer(config.sink, { clock: systemClock, variables: () => variablesOf(config) });
+  const dialAll = (addresses: readonly HostPort[], options = patient()) =>
+    Promise.all(addresses.map((address) => dial(dialer, address, options)));
+  const pin = await pinOf(config);
+  await lookUpAhead(config.sink.brokers, lookups);
+  const configured = await dialAll(config.sink.brokers.map(splitHostPort));
+  const ours = configured.find(
+    ({ answer }) => "clusterId" in answer && answer.clusterId === (pin?.clusterId ?? answer.clusterId),
+  );
+  const nodeIds = new Map([...(ours?.nodes ?? [])].map(([id, address]) => [hostPortText(address), id]));
+  const others = [...nodeIds.keys()].filter(
+    (text) => !configured.some(({ address }) => hostPortText(address) === text),
+  );
+  await lookUpAhead(others, lookups);
+  const advertised = await dialAll(others.map(splitHostPort));
+  const brokers = [...configured, ...advertised].map(({ address, answer }, at) => ({
+    address,
+    answer,
+    isConfigured: at < configured.length,
+    nodeId: nodeIds.get(hostPortText(address)),
+  }));
+  return { brokers, pin, connection: ours?.connection };
+}
+
+/** Rejects with the reason why the connection ended, or with the signal's. */
+export async function askTopics(
+  needs: readonly TopicNeeds[],
+  { connection, brokers }: Cluster & { readonly connection: KafkaConnection },
+  options: Abortable,
+): Promise<readonly TopicFacts[]> {
+  const names = needs.map(({ name }) => name);
+  const { topics } = await untilAborted(connection.request(METADATA_WITH_RIGHTS, names), options);
+  // Some hosted clusters have no such request.
+  const settings = await untilAborted(
+    connection.request(DESCRIBE_CONFIGS, { topics: names, keys: TOPIC_SETTINGS }),
+    options,
+  ).catch(() => undefined);
+  const answers = new Map(topics.map((topic) => [topic.name, topic]));
+  const reached = new Set(brokers.filter(({ answer }) => "clusterId" in answer).map(({ nodeId }) => nodeId));
+  return needs.map((need) => {
+    const {
+      errorCode = CODES.UNKNOWN_TOPIC_OR_PARTITION,
+      partitions = [],
+      rights,
+    } = answers.get(need.name) ?? {};
+    return {
+      ...need,
+      error: errorCode === CODES.NONE ? undefined : outcomeOf(errorCode).name,
+      partitions: partitions.map(({ index, leaderId, replicas, inSync }) => {
+        const leader = leaderId < 0 ? "none" : reached.has(leaderId) ? "reachable" : "unreachable";
+        return { index, leader, replicas, inSync } as const;
+      }),
+      mayWrite: rights === undefined ? undefined : (rights & MAY_WRITE) !== 0,
+      mayRead: rights === undefined ? undefined : (rights & MAY_READ) !== 0,
+      settings: Object.fromEntries(settings?.get(need.name) ?? []),
+    };
+  });
+}
+
+export async function brokerCertificates(
+  address: HostPort,
+  { sink }: AgentConfig,
+  { signal }: Abortable,
+): Promise<readonly CertificateFacts[]> {
+  const files = await readTlsFiles(sink.tls, tlsFileError);
+  return serverCertificates({ where: `broker ${hostPortText(address)}`, address }, { files, signal });
+}
+
+async function dial(dialer: Dialer, address: HostPort, options: Abortable): Promise<Dialled> {
+  const giveUp = new AbortController();
+  const ask = async () => {
+    const { connection, clusterId } = await dialer.dial(address, giveUp);
+    return {
+      address,
+      connection,
+      answer: { clusterId },
+      nodes: (await connection.request(METADATA, [])).nodes,
+    };
+  };
+  try {
+    return await untilAborted(ask(), options);
+  } catch (error) {
+    giveUp.abort(error);
+    const cause = rootCause(error);
+    return {
+      address,
+      answer: { trouble: { ...troubleOf(cause), message: withoutTlsNoise(errorMessage(cause)).trim() } },
+    };
+  }
+}
+
+async function pinOf({ sink, dataDir }: AgentConfig): Promise<ClusterFacts["pin"]> {
+  if (sink.type !== "kafka" || sink.clusterId === "any") return undefined;
+  if (sink.clusterId !== "auto") return { clusterId: sink.clusterId, file: undefined };
+  const file = pinFile(dataPath(dataDir, "kafkaCluster"));
+  const clusterId = pinnedId(await file.read().catch(() => undefined), sink.brokers);
+  return clusterId === undefined ? undefined : { clusterId, file: file.path };
+}

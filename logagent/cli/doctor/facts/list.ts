@@ -1,0 +1,224 @@
+/** Who the agent is, and what it would run: by the functions that the agent itself decides with. */
+
+import { pino } from "pino";
+import { errorMessage } from "../../../../base/errors.ts";
+import { jsonOf } from "../../../../base/json-of.ts";
+import { type Abortable, untilAborted } from "../../../../base/until-aborted.ts";
+import type { AgentConfig } from "../../../../conf/agent-config.ts";
+import { agentStatusSchema } from "../../../../conf/agent-status.ts";
+import type { Entry } from "../../../../conf/collect-config.ts";
+import { type HostLists, hostLists, type Source } from "../../../../conf/fleet/host-lists.ts";
+import { ALL, groupListKey, switchKey } from "../../../../conf/fleet/keys.ts";
+import { CollectConfigError } from "../../../../conf/parse-collect-config.ts";
+import type { StoreClient } from "../../../../store/client/client.ts";
+import { isDenied } from "../../../../store/client/client-error.ts";
+import type { KeyValue, WatchedRange } from "../../../../store/client/types.ts";
+import { readLists } from "../../../control/config/entry-checks.ts";
+import type { FollowedHost } from "../../../control/config/host-follower.ts";
+import { keptLists, lastGoodFile, lastGoodOf } from "../../../control/config/last-good.ts";
+import { chooseIdentity, identityConditions, type Offer } from "../../../control/identity/choose-identity.ts";
+import { identityFile } from "../../../control/identity/kept-identity.ts";
+import { linuxMachine } from "../../../control/identity/linux-machine.ts";
+import { findAddresses } from "../../../control/identity/machine.ts";
+import { hostOf } from "../../../control/identity/member-deps.ts";
+import { PreviousLease } from "../../../control/status/previous-lease.ts";
+import { dataPath } from "../../../runtime/own-files/data-files.ts";
+import { readOnlyDisk as disk } from "../../../state/checkpoints/forgetful-disk.ts";
+import type { Claimant, ListState } from "../checks/list.ts";
+import { storeTrouble } from "./store.ts";
+
+/** Agents with one identity that are read. */
+const CLAIMANTS_MAX = 20;
+
+export interface Asking extends Abortable {
+  readonly config: AgentConfig;
+  /** Undefined: the store cannot be asked. */
+  readonly client: StoreClient | undefined;
+}
+
+export interface Identity {
+  readonly ip: string | undefined;
+  /** Without an `ip`, why there is none. */
+  readonly doubts: readonly string[];
+}
+
+export async function findIdentity(asking: Asking): Promise<Identity> {
+  const { config, client } = asking;
+  if (config.ip !== "auto") return { ip: config.ip, doubts: [] };
+  const kept = await identityFile({ disk, dataDir: config.dataDir })
+    .read()
+    .catch(() => undefined);
+  const current = kept?.ip;
+  const offerOf = (ip: string) =>
+    client === undefined
+      ? undefined
+      : askOffer(hostOf(ip, asking), { ...asking, client }).catch(() => undefined);
+  const own = current === undefined ? undefined : await offerOf(current);
+  const keyState = own === undefined ? "unknown" : own.kind === "none" ? "none" : "present";
+  const looking = findAddresses(
+    linuxMachine,
+    config.store.endpoints,
+    keyState === "none" ? undefined : current,
+  );
+  const found = await untilAborted(looking, asking).catch((error: unknown) => ({
+    address: undefined,
+    shared: undefined,
+    failures: [errorMessage(error)],
+  }));
+  const offers = new Map<string, Offer>();
+  for (const ip of [found.address, kept?.hadOwnConfig ? undefined : found.shared]) {
+    const offer = ip === undefined || ip === current ? undefined : await offerOf(ip);
+    if (ip !== undefined && offer !== undefined) offers.set(ip, offer);
+  }
+  const facts = { ...found, current, keyState, offers } as const;
+  const ip = chooseIdentity(facts);
+  if (ip === undefined) return { ip, doubts: found.failures };
+  const conditions = identityConditions({ ...facts, current: ip }).filter(
+    ({ code }) => code !== "address-shared",
+  );
+  return { ip, doubts: conditions.map(({ message }) => message) };
+}
+
+/** What the store has for the agent. `entries` only if the agent would run it. */
+export async function askList(
+  host: FollowedHost,
+  asking: Asking & { readonly client: StoreClient },
+): Promise<{ state: ListState; entries?: readonly Entry[] }> {
+  let lists: HostLists;
+  try {
+    lists = await readHostLists(host, asking);
+  } catch (error) {
+    return { state: { kind: "unread", why: `it cannot be read: ${storeTrouble(error).message}` } };
+  }
+  if (lists.lists.length === 0 && lists.refusal === undefined)
+    return { state: { kind: "missing", key: host.keys.list } };
+  try {
+    const { entries, warnings } = readLists(lists, asking.config, host);
+    const groupsWithoutList = lists.groups
+      .filter((group) => group !== ALL && !lists.lists.some((list) => list.group === group))
+      .map((group) => ({ group, key: groupListKey(host.keys.prefix, group) }));
+    const keys = lists.lists.map(({ key }) => key);
+    return {
+      entries,
+      state: {
+        kind: "valid",
+        entries: entries.length,
+        revision: lists.revision,
+        keys,
+        warnings,
+        groupsWithoutList,
+      },
+    };
+  } catch (error) {
+    const isOutsideAllow =
+      error instanceof CollectConfigError && error.mistakes.some((one) => one.isOutsideAllow);
+    return {
+      state: {
+        kind: "refused",
+        ...refusedKey(lists, host, asking),
+        reason: errorMessage(error),
+        isOutsideAllow,
+      },
+    };
+  }
+}
+
+/** Those of the last good list. Undefined: there is none that this agent would run. */
+export async function keptEntries(
+  host: FollowedHost,
+  config: AgentConfig,
+): Promise<readonly Entry[] | undefined> {
+  try {
+    const lastGood = await lastGoodFile(disk, dataPath(config.dataDir, "lastGood")).read();
+    if (lastGood?.key !== host.keys.list) return undefined;
+    const lists = keptLists(lastGood, host.keys.prefix);
+    return readLists({ lists, refusal: undefined }, config, { ip: host.ip, isLastGood: true }).entries;
+  } catch {
+    // The check of the data folder tells why.
+    return undefined;
+  }
+}
+
+/** Throws what the client throws. */
+export async function askClaimants(
+  statusKey: string,
+  { client, config, signal }: Asking & { readonly client: StoreClient },
+): Promise<readonly Claimant[]> {
+  const leases = new PreviousLease({
+    disk,
+    path: dataPath(config.dataDir, "lease"),
+    log: pino({ level: "silent" }),
+  });
+  const [holder, rivals] = await Promise.all([
+    client.range(statusKey, { signal }),
+    client.range(`${statusKey}/`, { prefix: true, limit: CLAIMANTS_MAX, signal }),
+    leases.read(statusKey),
+  ]);
+  return [...holder.kvs, ...rivals.kvs].map(({ value, lease }) => ({
+    status: agentStatusSchema.safeParse(jsonOf(value)).data,
+    hasOurLease: leases.wasOurs(lease),
+  }));
+}
+
+/** The first read tells the groups. A login that may not read groups runs its own list alone, as the agent does. */
+async function readHostLists(
+  host: FollowedHost,
+  { client, signal }: Asking & { readonly client: StoreClient },
+): Promise<HostLists> {
+  const { keys, hasFleet } = host;
+  const read = async (ranges: readonly WatchedRange[]) => {
+    const { responses } = await client.txn(
+      { success: ranges.map((range) => ({ kind: "range", ...range })) },
+      { signal },
+    );
+    const kvs = responses.flatMap((response) => (response.kind === "range" ? response.kvs : []));
+    return hostLists(host, new Map<string, KeyValue>(kvs.map((kv) => [kv.key.toString("utf8"), kv])));
+  };
+  const readWith = (groups: readonly string[]) => {
+    const prefixes = [keys.list, keys.groups, ...groups.map((group) => groupListKey(keys.prefix, group))];
+    return read([...prefixes.map((key) => ({ key, prefix: true })), { key: switchKey(keys.prefix) }]);
+  };
+  try {
+    if (hasFleet) return await readWith((await readWith([])).groups);
+  } catch (error) {
+    if (!isDenied(error)) throw error;
+  }
+  return { ...(await read([{ key: keys.list }])), groups: [] };
+}
+
+async function askOffer(
+  host: FollowedHost,
+  asking: Asking & { readonly client: StoreClient },
+): Promise<Offer> {
+  const lists = await readHostLists(host, asking);
+  if (lists.membership === undefined && lists.lists.every(({ group }) => group !== undefined))
+    return { kind: "none" };
+  try {
+    const { merged } = readLists(lists, asking.config, host);
+    return {
+      kind: "valid",
+      config: lastGoodOf({ key: host.keys.list, revision: lists.revision }, lists, merged),
+    };
+  } catch (error) {
+    return { kind: "refused", reason: errorMessage(error) };
+  }
+}
+
+/** The first list with which the lists before it are refused. */
+function refusedKey(
+  { lists, refusal, membership }: HostLists,
+  host: FollowedHost,
+  { config }: Asking,
+): Pick<Source, "key" | "isStaged"> {
+  const isRefusedUpTo = (_: unknown, at: number) => {
+    try {
+      readLists({ lists: lists.slice(0, at + 1), refusal }, config, host);
+      return false;
+    } catch {
+      return true;
+    }
+  };
+  const { key = host.keys.list, isStaged = false } =
+    (refusal === undefined ? lists.find(isRefusedUpTo) : membership) ?? {};
+  return { key, isStaged };
+}

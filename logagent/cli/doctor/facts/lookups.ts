@@ -1,0 +1,11 @@
+import { splitHostPort } from "../../../../base/host-port.ts";
+import { lookupHost } from "../../../../base/net/lookup.ts";
+import type { Abortable } from "../../../../base/until-aborted.ts";
+
+/**
+ * Looks up each `host:port` ahead of a step that connects to it, so that slow DNS doesn't use up the step's timeout. The step reports
+ * a name that fails.
+ */
+export async function lookUpAhead(addresses: readonly string[], options: Abortable): Promise<void> {
+  await Promise.allSettled(addresses.map((address) => lookupHost(splitHostPort(address).host, options)));
+}

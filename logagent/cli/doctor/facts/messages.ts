@@ -1,0 +1,123 @@
+/** The sources that are no files. */
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { readdirSync } from "node:fs";
+import { isIPv6 } from "node:net";
+import { join } from "node:path";
+import { errorCode, errorMessage, unlessSystemError } from "../../../../base/errors.ts";
+import { escapeGlob } from "../../../../base/glob.ts";
+import type { Abortable } from "../../../../base/until-aborted.ts";
+import type { Entry, JournalEntry, SyslogEntry } from "../../../../conf/collect-config.ts";
+import type { Journal } from "../../../../conf/journal-field.ts";
+import { type SyslogAddress, syslogAddress } from "../../../../conf/syslog-address.ts";
+import { compileAllowList } from "../../../inputs/file/disk/allow-list.ts";
+import { statOf } from "../../../inputs/file/disk/stat-of.ts";
+import { journalRoots, MACHINE_ID_FILE, machineIdIn } from "../../../inputs/journal/journal-roots.ts";
+import { bufferFolder } from "../../../inputs/syslog/buffer-folders.ts";
+import { SOCKET_TABLES, socketsAt } from "../../../inputs/syslog/listeners/socket-table.ts";
+import { dataPath } from "../../../runtime/own-files/data-files.ts";
+import type { JournalFacts, Listener, SyslogFacts } from "../checks/messages.ts";
+import { type FileLook, lookAtFiles } from "./files.ts";
+import { textOf } from "./processes.ts";
+import { outputOf } from "./programs.ts";
+
+/** The name of a machine's folder, as a pattern. */
+const MACHINE_ID = "[0-9a-f]".repeat(32);
+/** Column `st` of /proc/net/tcp and udp. */
+const LISTENING = { tcp: "0A", udp: "07" } as const;
+
+/** journalctl leaves out the files that it may not read, and succeeds. So each file is opened here. */
+export async function lookAtJournal({ path, journal }: JournalEntry, look: FileLook): Promise<JournalFacts> {
+  const roots = journalRoots(journal.directory);
+  // The journal of this machine is allowed as a whole, wherever journald keeps it.
+  const allow = journal.directory === undefined ? compileAllowList(["/**"]) : look.limits.allow;
+  const ofJournal = { ...look, seen: new Set<string>(), limits: { ...look.limits, allow } };
+  const ownId = machineIdIn(textOf(MACHINE_ID_FILE) ?? "") ?? "none";
+  const files = await Promise.all(
+    roots.map(({ folder, isOwnMachineOnly }) =>
+      lookAtFiles(
+        {
+          path: `${escapeGlob(folder)}{,/${isOwnMachineOnly ? ownId : MACHINE_ID}}/*.journal*`,
+          topic: "",
+          fields: {},
+          excludePaths: [],
+        },
+        ofJournal,
+      ),
+    ),
+  );
+  const words = ["--no-pager", "--lines=1", ...filtersOf(journal)];
+  const answer = await outputOf(
+    "journalctl",
+    [...words, "--quiet", "--output=json", "--output-fields=PRIORITY"],
+    look,
+  ).then(
+    (text) => ({ hasMessages: text.trim() !== "" }),
+    (error: unknown) => ({
+      isMissing: errorCode(error) === "ENOENT",
+      message: errorMessage(error).trim().split("\n").at(-1) ?? "",
+    }),
+  );
+  look.signal.throwIfAborted();
+  return { path, folders: roots.map(({ folder }) => folder), files, words, answer };
+}
+
+/** The port itself is never taken: a sender could lose a message to the doctor, and a starting agent its port. */
+export async function lookAtSyslog({ path, syslog }: SyslogEntry, options: Abortable): Promise<SyslogFacts> {
+  const address = syslogAddress(syslog.listen);
+  return {
+    path,
+    address,
+    isOwnAddress: await isOwnAddress(address.host, options),
+    unprivilegedFrom: Number(textOf("/proc/sys/net/ipv4/ip_unprivileged_port_start") ?? 1024),
+    listeners: listenersAt(address),
+  };
+}
+
+/** How many bytes the buffers of syslog entries may still grow by. */
+export function buffersGrowth(entries: readonly Entry[], dataDir: string): number {
+  let bytes = 0;
+  for (const entry of entries) {
+    if (entry.syslog === undefined) continue;
+    const folder = bufferFolder(dataPath(dataDir, "syslogBuffers"), entry);
+    const sizes = (unlessSystemError(() => readdirSync(folder)) ?? []).map((name) =>
+      Number(statOf(join(folder, name))?.size ?? 0),
+    );
+    bytes += Math.max(
+      0,
+      sizes.reduce((left, size) => left - size, entry.syslog.bufferBytes),
+    );
+  }
+  return bytes;
+}
+
+function filtersOf({ units = [], identifiers = [], priority, directory }: Journal): readonly string[] {
+  return [
+    ...(directory === undefined ? [] : [`--directory=${directory}`]),
+    ...units.map((unit) => `--unit=${unit}`),
+    ...identifiers.map((identifier) => `--identifier=${identifier}`),
+    ...(priority === undefined ? [] : [`--priority=${priority}`]),
+  ];
+}
+
+/** Binds any free port of the address. */
+async function isOwnAddress(address: string, { signal }: Abortable): Promise<boolean> {
+  const socket = createSocket(isIPv6(address) ? "udp6" : "udp4");
+  try {
+    await once(socket.bind({ address, port: 0 }), "listening", { signal });
+    return true;
+  } catch {
+    signal.throwIfAborted();
+    return false;
+  } finally {
+    socket.close();
+  }
+}
+
+function listenersAt({ protocol, port }: SyslogAddress): readonly Listener[] {
+  const table = protocol === "udp" ? "udp" : "tcp";
+  return [table, `${table}6`]
+    .flatMap((name) => socketsAt(textOf(`${SOCKET_TABLES}/${name}`) ?? "", port))
+    .filter(({ state }) => state === LISTENING[table])
+    .map(({ host, inode }) => ({ host, inode }));
+}

@@ -1,0 +1,53 @@
+import { lstatSync, readlinkSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { CodedError, errorCode, errorMessage, unlessSystemError } from "../../../../base/errors.ts";
+import type { Abortable } from "../../../../base/until-aborted.ts";
+import type { Obstacle } from "../checks/access.ts";
+import type { Trouble } from "../checks/finding.ts";
+import { nameOf } from "./accounts.ts";
+
+/** The kernel has the same limit. */
+const LINKS_MAX = 40;
+
+/** A process has few owners to ask for, and may have thousands of files. */
+const names = new Map<string, Promise<string>>();
+
+/** Goes the way of the kernel to a path that it has refused, and says where that way ends. */
+export async function obstacleAt(refused: string, options: Abortable): Promise<Obstacle> {
+  const { path, wanted } = endOfWay(refused);
+  const { uid = 0, gid = 0, mode = 0 } = unlessSystemError(() => statSync(path)) ?? {};
+  const named = (kind: "passwd" | "group", id: number) => {
+    const name = names.get(`${kind} ${id}`) ?? nameOf(kind, id, options);
+    names.set(`${kind} ${id}`, name);
+    return name;
+  };
+  return { wanted, path, mode, owner: await named("passwd", uid), group: await named("group", gid) };
+}
+
+export function isDenial(error: unknown): boolean {
+  return errorCode(error) === "EACCES" || errorCode(error) === "EPERM";
+}
+
+export function troubleOf(error: unknown): Trouble {
+  return {
+    code: errorCode(error),
+    message: errorMessage(error),
+    ...(error instanceof CodedError && { option: error.option }),
+  };
+}
+
+function endOfWay(path: string): Pick<Obstacle, "path" | "wanted"> {
+  let at = "/";
+  let rest = path.split("/");
+  for (let links = 0; rest.length > 0 && links <= LINKS_MAX; ) {
+    const [name = "", ...others] = rest;
+    const next = join(at, name);
+    const stats = unlessSystemError(() => lstatSync(next));
+    if (stats === undefined) break;
+    const target = stats.isSymbolicLink() ? readlinkSync(next) : undefined;
+    if (target === undefined) [at, rest] = [next, others];
+    else
+      [at, rest, links] = [target.startsWith("/") ? "/" : at, [...target.split("/"), ...others], links + 1];
+  }
+  return { path: at, wanted: join(at, ...rest) };
+}

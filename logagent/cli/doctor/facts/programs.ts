@@ -1,0 +1,28 @@
+import { execFile } from "node:child_process";
+import { statSync } from "node:fs";
+import { promisify } from "node:util";
+import { unlessSystemError } from "../../../../base/errors.ts";
+import type { Abortable } from "../../../../base/until-aborted.ts";
+
+/** The doctor runs as root, and takes no program from a folder of the caller's PATH. */
+export const SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+/** The printed commands depend on these. */
+const PROGRAMS = ["apt-get", "dnf", "zypper", "setfacl", "chronyc", "systemd-timesyncd"];
+const DAEMON_FOLDERS = ["/usr/lib/systemd", "/lib/systemd"];
+
+/** What a program prints. Rejects if it is missing or fails. */
+export async function outputOf(
+  program: string,
+  words: readonly string[],
+  { signal }: Abortable,
+): Promise<string> {
+  const options = { env: { PATH: SYSTEM_PATH, LC_ALL: "C" }, signal, killSignal: "SIGKILL" } as const;
+  return (await promisify(execFile)(program, words, options)).stdout;
+}
+
+export function installedPrograms(): readonly string[] {
+  const folders = [...SYSTEM_PATH.split(":"), ...DAEMON_FOLDERS];
+  return PROGRAMS.filter((name) =>
+    folders.some((folder) => unlessSystemError(() => statSync(`${folder}/${name}`))),
+  );
+}

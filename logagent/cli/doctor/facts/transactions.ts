@@ -1,0 +1,53 @@
+/** Asks what exactly-once entries need. It takes no epoch, because that would fence the agent. */
+import { systemClock } from "../../../../base/clock.ts";
+import { type Abortable, untilAborted } from "../../../../base/until-aborted.ts";
+import { DeliveryError } from "../../../outputs/destination.ts";
+import type { KafkaConnection } from "../../../outputs/kafka/connection/connection.ts";
+import { CODES } from "../../../outputs/kafka/outcomes.ts";
+import { FIND_COORDINATOR } from "../../../outputs/kafka/protocol/transactions.ts";
+import { coordinatorError } from "../../../outputs/kafka/transactions/transaction-errors.ts";
+import type { TransactionLogOptions } from "../../../outputs/transaction-log.ts";
+import type { Trouble } from "../checks/finding.ts";
+import type { TransactionFacts } from "../checks/transactions.ts";
+import { askTopics, type Cluster } from "./kafka.ts";
+
+/** The first such question to a cluster makes it create its transaction log, which takes a moment. */
+const TRIES_MAX = 8;
+const RETRY_MS = 250;
+
+/** Rejects with the reason why the connection ended, or with the signal's. */
+export async function askTransactions(
+  names: TransactionLogOptions,
+  cluster: Cluster & { readonly connection: KafkaConnection },
+  options: Abortable,
+): Promise<TransactionFacts> {
+  const topics = await askTopics(
+    [{ name: names.positionsTopic, hasLinesWithoutKey: false }],
+    cluster,
+    options,
+  );
+  return {
+    id: names.id,
+    topics,
+    coordinatorTrouble: await askCoordinator(names, cluster.connection, options),
+  };
+}
+
+async function askCoordinator(
+  names: TransactionLogOptions,
+  connection: KafkaConnection,
+  options: Abortable,
+): Promise<Trouble | undefined> {
+  try {
+    for (let tries = 1; ; tries++) {
+      const { errorCode } = await untilAborted(connection.request(FIND_COORDINATOR, names.id), options);
+      if (errorCode === CODES.NONE) return undefined;
+      const error = coordinatorError(errorCode, "it has no coordinator", names);
+      if (error.code !== "COORDINATOR_NOT_AVAILABLE" || tries === TRIES_MAX) return error;
+      await systemClock.sleep(RETRY_MS, options);
+    }
+  } catch (error) {
+    if (error instanceof DeliveryError) return error;
+    throw error;
+  }
+}

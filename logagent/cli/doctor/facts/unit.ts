@@ -1,0 +1,91 @@
+import type { Abortable } from "../../../../base/until-aborted.ts";
+import type { Unit } from "../checks/subject.ts";
+import { CAPABILITIES, homeOf } from "./accounts.ts";
+import { assignments } from "./processes.ts";
+import { outputOf } from "./programs.ts";
+
+const ESCAPES: Readonly<Record<string, string>> = { n: "\n", t: "\t", r: "\r" };
+/** systemd.exec(5), EnvironmentFile=: a comment, or a name with a value. A quote counts only where a value begins, or behind another one. */
+const ASSIGNMENT =
+  /^[ \t]*(?:[#;].*|([^=\n]*)=[ \t]*((?:(?:'[^']*'|"(?:[^"\\]|\\[\s\S])*")[ \t]*)*)((?:[^\\\n]|\\[\s\S])*))/gm;
+
+/** systemd is asked, because only it knows all drop-ins and defaults. Undefined: it does not run, or has no such unit. */
+export async function readUnit(name: string, options: Abortable): Promise<Unit | "masked" | undefined> {
+  const shown = await outputOf("systemctl", ["show", "--", name], options).catch(() => "");
+  if (/^LoadState=masked$/m.test(shown)) return "masked";
+  return unitIn(shown, { rootHome: await homeOf("0", options) });
+}
+
+/** From what `systemctl show` prints. */
+export function unitIn(
+  shown: string,
+  { rootHome }: { readonly rootHome?: string | undefined } = {},
+): Unit | undefined {
+  const all = (name: string) =>
+    shown.split("\n").flatMap((line) => (line.startsWith(`${name}=`) ? line.slice(name.length + 1) : []));
+  const one = (name: string) => all(name)[0] ?? "";
+  const words = (name: string) => wordsIn(one(name));
+  const paths = (name: string) => words(name).map((path) => path.replace(/^[-+]+/, ""));
+  const capabilities = (name: string) =>
+    CAPABILITIES.filter((capability) => words(name).includes(`cap_${capability}`));
+  if (one("LoadState") !== "loaded") return undefined;
+  const limit = one("LimitNOFILE");
+  return {
+    name: one("Id"),
+    state: `${one("ActiveState")} (${one("SubState")})`,
+    isEnabled: one("UnitFileState") !== "disabled",
+    mainPid: Number(one("MainPID")) || undefined,
+    startedMonotonicMs: Number(one("ExecMainStartTimestampMonotonic")) / 1000 || undefined,
+    configFile: / --config[ =](\/.*?)(?: --| ; )/.exec(one("ExecStart"))?.[1],
+    user: one("User") || "0",
+    group: one("Group") || undefined,
+    moreGroups: words("SupplementaryGroups"),
+    ambientCapabilities: capabilities("AmbientCapabilities"),
+    boundingCapabilities: capabilities("CapabilityBoundingSet"),
+    descriptorsMax: limit === "infinity" ? Number.MAX_SAFE_INTEGER : Number(limit) || undefined,
+    variables: assignments(words("Environment")),
+    variableFiles: all("EnvironmentFiles").flatMap((text) => {
+      const [, path, ignoresErrors] = /^(.+) \(ignore_errors=(\w+)\)$/.exec(text) ?? [];
+      return path === undefined ? [] : { path, isOptional: ignoresErrors === "yes" };
+    }),
+    sandbox: {
+      privateTmp: !["", "no"].includes(one("PrivateTmp")),
+      protectHome: one("ProtectHome") || "no",
+      homes: ["/home", "/run/user", rootHome ?? []].flat(),
+      protectSystem: one("ProtectSystem") || "no",
+      inaccessible: paths("InaccessiblePaths"),
+      writable: [...paths("ReadWritePaths"), ...words("LogsDirectory").map((name) => `/var/log/${name}`)],
+      stateFolders: words("StateDirectory").map((name) => `/var/lib/${name}`),
+      bound: [...paths("BindPaths"), ...paths("BindReadOnlyPaths")].map((bind) => bind.split(":")[1] ?? bind),
+    },
+  };
+}
+
+/** The variables of an environment file, as systemd reads it. No shell does: there is no `export`, and `$` is text. */
+export function variablesInFile(text: string): Record<string, string> {
+  const pairs = [...text.matchAll(ASSIGNMENT)].flatMap(([, name = "", quoted = "", rest = ""]) => {
+    if (!/^[A-Za-z_]\w*$/.test(name.trim())) return [];
+    const inQuotes = quoted.replace(
+      /(?:'([^']*)'|"((?:[^"\\]|\\[\s\S])*)")[ \t]*/g,
+      (_, single?: string, double = "") => single ?? double.replace(/\\(?:\n|(["\\`$]))/g, "$1"),
+    );
+    const plain = rest.replace(/\\(?:\n|([\s\S]))|[ \t\r]+$/g, "$1");
+    return [[name.trim(), inQuotes + plain]];
+  });
+  return Object.fromEntries(pairs);
+}
+
+/** The agent's variables that begin a line of an environment file, and that systemd does not take from it. */
+export function ignoredInFile(text: string): readonly string[] {
+  const taken = variablesInFile(text);
+  const names = [...text.matchAll(/^[ \t]*(?:export[ \t]+)?(LOGAGENT_\w+)/gm)].map(([, name = ""]) => name);
+  return [...new Set(names)].filter((name) => !Object.hasOwn(taken, name));
+}
+
+/** systemctl puts a word into quotes if it has a blank or a character that a shell would read. */
+function wordsIn(text: string): readonly string[] {
+  return [...text.matchAll(/"((?:[^"\\]|\\.)*)"|\S+/g)].map(
+    ([word, quoted]) =>
+      quoted?.replace(/\\(.)/g, (_, character: string) => ESCAPES[character] ?? character) ?? word,
+  );
+}

@@ -1,0 +1,30 @@
+import type { HostLists } from "../../../conf/fleet/host-lists.ts";
+import type { MergedConfig } from "../../../conf/parse-collect-config.ts";
+import type { AppliedConfig } from "../status/config-state.ts";
+
+/** What the status and the metrics may tell of a config that runs. */
+export function appliedConfig(
+  { entries, warnings, merged: { conflicts } }: MergedConfig,
+  from: { readonly lists: HostLists } & Pick<AppliedConfig, "revision" | "origin">,
+): AppliedConfig {
+  const { lists, digest, groups } = from.lists;
+  const sources = lists.map(({ group, revision, isStaged }) => ({
+    ...(group !== undefined && { group }),
+    revision,
+    ...(isStaged && { staged: isStaged }),
+  }));
+  const isOwnAlone = lists.every(
+    (list) => list.group === undefined && !list.isStaged && list.revision === from.revision,
+  );
+  return {
+    revision: from.revision,
+    entries: entries.length,
+    origin: from.origin,
+    ...(warnings.length > 0 && { warnings }),
+    paths: entries.map(({ path }) => path),
+    digest,
+    groups,
+    ...(!isOwnAlone && { sources }),
+    ...(conflicts.length > 0 && { conflicts }),
+  };
+}

@@ -1,0 +1,62 @@
+import { hostname } from "node:os";
+import { CodedError } from "../../../base/errors.ts";
+import { interfaces } from "../../../base/network-interfaces.ts";
+import type { AgentConfig } from "../../../conf/agent-config.ts";
+import { fillEntry } from "../../../conf/fill-entry.ts";
+import type { HostLists, ListSource } from "../../../conf/fleet/host-lists.ts";
+import { type ListRules, listChecks } from "../../../conf/list-checks.ts";
+import { type EntryCheck, type MergedConfig, parseLists } from "../../../conf/parse-collect-config.ts";
+import { POD_STAND_INS } from "../../../conf/pod-variables.ts";
+import type { Variables } from "../../../conf/variables-in-text.ts";
+
+type Asking = Pick<AgentConfig, "allow" | "variables" | "ip" | "machineName"> & {
+  readonly sink?: Pick<AgentConfig["sink"], "type"> & Partial<Pick<AgentConfig["sink"], "transactions">>;
+};
+
+/** Who asks. */
+interface Reader {
+  /** The identity, where an agent has found it out. */
+  readonly ip?: string;
+  /** The list is the agent's last good one: what ran before an upgrade goes on running. */
+  readonly isLastGood?: boolean;
+}
+
+/** The lists of a host as the agent with this config and identity runs them. Throws CodedError "EBADCONFIG" for any mistake. */
+export function readLists(
+  {
+    lists,
+    refusal,
+  }: { readonly lists: readonly Pick<ListSource, "group" | "value">[] } & Pick<HostLists, "refusal">,
+  config: Asking,
+  reader: Reader & { readonly ip: string },
+): MergedConfig {
+  if (refusal !== undefined) throw new CodedError("EBADCONFIG", refusal);
+  const variables = variablesOf(config, reader.ip);
+  const parsed = parseLists(lists, { checks: entryChecks(config, reader), isStored: true, variables });
+  return { ...parsed, entries: parsed.entries.map((entry) => fillEntry(entry, variables, reader).entry) };
+}
+
+/** What an agent with this config asks of an entry beyond its schema: see {@link listChecks}. */
+export function entryChecks(config: Asking, reader: Reader = {}): readonly EntryCheck[] {
+  return listChecks(listRules(config, reader), reader);
+}
+
+/** What an agent with this config holds a list against. */
+export function listRules(config: Asking, { ip }: Pick<Reader, "ip"> = {}): ListRules {
+  const { allow, sink } = config;
+  const positionsTopic = sink?.transactions?.positionsTopic;
+  return { allow, variables: variablesOf(config, ip), sink: sink?.type, positionsTopic };
+}
+
+/** What the agent with this config knows by name. */
+export function variablesOf(config: Omit<Asking, "allow">, ip?: string): Variables {
+  const identity = ip ?? (config.ip === "auto" ? anyAddress() : config.ip);
+  const all = { hostname: config.machineName ?? hostname(), ip: identity, ...config.variables };
+  const own = new Map(Object.entries(all).map(([name, value]) => [name.toLowerCase(), value]));
+  return new Map([...own, ...[...POD_STAND_INS].filter(([name]) => !own.has(name))]);
+}
+
+/** Which of them leads to the store is asked when the agent runs. */
+function anyAddress(): string {
+  return interfaces().find(({ internal, family }) => !internal && family === "IPv4")?.address ?? "127.0.0.1";
+}

@@ -1,0 +1,37 @@
+import { type Host, type HostLists, hostLists, type Source } from "../../../conf/fleet/host-lists.ts";
+import type { KeyState } from "../status/config-state.ts";
+import type { HostRead } from "./host-follower.ts";
+import { type KeptSource, withKept } from "./last-good.ts";
+
+/** What one read of the store means for a host. */
+export interface Reading {
+  readonly lists: HostLists;
+  /** The values among them that come from the store. */
+  readonly stored: readonly Source[];
+  /** The keys among them that the store has lost. */
+  readonly missed: readonly string[];
+  /** The store has lost all keys of the last good config, and has no other ones for this host. */
+  readonly isAllLost: boolean;
+  readonly keyState: KeyState;
+}
+
+/** The last good config stands in for keys that the store has `lost`, and for those that the read could not ask for. */
+export function readingOf(
+  host: Host,
+  { read, kept, lost }: { readonly read: HostRead } & Record<"kept" | "lost", readonly KeptSource[]>,
+): Reading {
+  const standIns = [...lost, ...kept.filter(({ key }) => !read.covers(key))];
+  const lists = hostLists(host, withKept(read.keys, standIns));
+  const sources = [lists.membership ?? [], lists.lists].flat();
+  const stored = sources.filter(({ key }) => !standIns.some((one) => one.key === key));
+  const missed = lost.map(({ key }) => key).filter((key) => sources.some((one) => one.key === key));
+  const isOwn = (key: string) => key === host.keys.list || key === host.keys.groups;
+  const ofMissing = missed.some(isOwn) ? "lost" : "none";
+  return {
+    lists,
+    stored,
+    missed,
+    isAllLost: missed.length > 0 && missed.length === kept.length && stored.length === 0,
+    keyState: stored.some(({ key }) => isOwn(key)) ? "present" : ofMissing,
+  };
+}

@@ -1,0 +1,206 @@
+import { untilGridMs } from "../../../base/clock.ts";
+import { errorMessage } from "../../../base/errors.ts";
+import { untilAborted } from "../../../base/until-aborted.ts";
+import { Wakeable } from "../../../base/wakeable.ts";
+import { problem } from "../../../conf/problems.ts";
+import { dataPath } from "../../runtime/own-files/data-files.ts";
+import type { LastGood } from "../config/last-good.ts";
+import { lastGoodFile } from "../config/last-good.ts";
+import { STORE_GRACE_MS } from "../config/remote-config.ts";
+import type { Condition } from "../status/agent-view.ts";
+import { AddressWatch } from "./address-watch.ts";
+import type { IdentityFacts } from "./choose-identity.ts";
+import { chooseIdentity, identityConditions } from "./choose-identity.ts";
+import { KeptIdentity } from "./kept-identity.ts";
+import type { Addresses } from "./machine.ts";
+import { isOtherMachine, isSharedAddress, updatedMarks } from "./machine.ts";
+import type { MemberDeps } from "./member-deps.ts";
+import { Offers } from "./offers.ts";
+import { Session } from "./session.ts";
+
+/** How often the machine is looked at. */
+export const MACHINE_LOOK_MS = 5_000;
+
+/** Keeps the agent's identity true to the machine and to the store, and runs a session under it. */
+export class FleetMember {
+  readonly #deps: MemberDeps;
+  readonly #kept: KeptIdentity;
+  readonly #offers: Offers;
+  readonly #addresses: AddressWatch | undefined;
+  readonly #loop: Wakeable;
+  readonly #crashed = Promise.withResolvers<never>();
+  readonly #firstIp = Promise.withResolvers<string | undefined>();
+  #session: Session | undefined;
+  /** Set when the data folder has turned out to be another machine's. */
+  #cloned: Condition | undefined;
+  #areIdsDurable = true;
+  #logged: readonly string[] = [];
+
+  private constructor(deps: MemberDeps, kept: KeptIdentity) {
+    this.#deps = deps;
+    this.#kept = kept;
+    this.#loop = new Wakeable(deps.clock);
+    this.#offers = new Offers(deps, () => this.#loop.wake());
+    this.#addresses = deps.config.ip === "auto" ? new AddressWatch(deps) : undefined;
+  }
+
+  /** Throws CodedError "EVERSION" for what a newer agent kept. */
+  static async open(deps: MemberDeps): Promise<FleetMember> {
+    return new FleetMember(
+      deps,
+      await KeptIdentity.open({ disk: deps.disk, dataDir: deps.config.dataDir }, deps.log),
+    );
+  }
+
+  /** The first choice of `run()`. Undefined: the machine had no address then. */
+  get firstIp(): Promise<string | undefined> {
+    return this.#firstIp.promise;
+  }
+
+  /** Undefined: the agent has no identity yet. */
+  get session(): Session | undefined {
+    return this.#session;
+  }
+
+  /** The machine's address, if the agent goes by another identity. */
+  get otherAddress(): string | undefined {
+    const address = this.#addresses?.found?.address;
+    return address === this.#session?.ip ? undefined : address;
+  }
+
+  get conditions(): readonly Condition[] {
+    const found = this.#addresses?.found;
+    return [
+      found === undefined ? [] : identityConditions(this.#facts(found)),
+      this.#cloned ?? [],
+      this.#kept.conditions,
+      this.#session?.conditions ?? [],
+    ].flat();
+  }
+
+  /** Resolves when the signal is aborted. The session goes on until `close()`, so that the status stays while the tasks drain. */
+  async run(signal: AbortSignal): Promise<void> {
+    try {
+      await Promise.race([this.#keepUp(signal), this.#crashed.promise]);
+    } catch (error) {
+      if (error !== signal.reason) throw error;
+    }
+  }
+
+  async close(hurry: AbortSignal): Promise<void> {
+    await Promise.all([this.#offers.follow([]), this.#session?.close(hurry)]);
+  }
+
+  async #keepUp(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await this.#checkMachine(signal);
+      const ip =
+        this.#addresses === undefined ? this.#deps.config.ip : await this.#choose(this.#addresses, signal);
+      signal.throwIfAborted();
+      this.#firstIp.resolve(ip);
+      if (ip !== this.#session?.ip) await this.#become(ip, signal);
+      else {
+        await this.#save();
+        this.#logConditions();
+        await this.#loop.pause(untilGridMs(this.#deps.clock, MACHINE_LOOK_MS), signal);
+      }
+    }
+  }
+
+  /** A clone takes over the offsets, and nothing else: two machines must not give different lines the same `pos`. */
+  async #checkMachine(signal: AbortSignal): Promise<void> {
+    const { machine, supervisor, checkpoints } = this.#deps;
+    const marks = machine.marks();
+    const kept = this.#kept.content;
+    if (kept.machine === undefined || !isOtherMachine(kept.machine, marks)) {
+      this.#kept.content = { ...kept, machine: updatedMarks(kept.machine, marks) };
+      return;
+    }
+    supervisor.renewIds();
+    await this.#endSession(signal);
+    supervisor.stopAll();
+    await untilAborted(supervisor.settled(), { signal });
+    checkpoints.renewIds();
+    this.#areIdsDurable = false;
+    this.#kept.content = { machine: marks };
+    this.#cloned = problem("another-machine", { ip: kept.ip });
+  }
+
+  async #choose(addresses: AddressWatch, signal: AbortSignal): Promise<string | undefined> {
+    const { clock } = this.#deps;
+    const current = this.#kept.content.ip;
+    const keyState = this.#session?.config.keyState;
+    if (keyState === "present" && !isSharedAddress(current ?? ""))
+      this.#kept.content = { ...this.#kept.content, hadOwnConfig: true };
+    // Only a config ties the agent to an address that no longer leads to the store.
+    const found = await untilAborted(addresses.look(keyState === "none" ? undefined : current), { signal });
+    const shared = this.#kept.content.hadOwnConfig ? undefined : found.shared;
+    await this.#offers.follow([found.address ?? [], shared ?? []].flat().filter((ip) => ip !== current));
+    // Without this wait a start would ship some lines under an identity that it is about to leave.
+    const hasChoice = this.#session === undefined && (current ?? found.shared) !== undefined;
+    const endMs = clock.monotonicMs() + STORE_GRACE_MS;
+    while (hasChoice && !this.#offers.isComplete && !signal.aborted && clock.monotonicMs() < endMs)
+      await this.#loop.pause(endMs - clock.monotonicMs(), signal);
+    return chooseIdentity(this.#facts(found));
+  }
+
+  #facts(found: Addresses): IdentityFacts {
+    return {
+      ...found,
+      current: this.#kept.content.ip,
+      keyState: this.#session?.config.keyState ?? "unknown",
+      offers: this.#offers.known,
+    };
+  }
+
+  async #become(ip: string | undefined, signal: AbortSignal): Promise<void> {
+    const { config, log } = this.#deps;
+    const before = this.#kept.content.ip;
+    const offer = this.#offers.known.get(ip ?? "");
+    if (config.ip === "auto" && ip !== before) log.info({ ip, before }, "identity changed");
+    await this.#endSession(signal);
+    if (ip === undefined) {
+      this.#kept.content = { ...this.#kept.content, ip };
+      return;
+    }
+    if (offer?.kind === "valid") await this.#keepAsLastGood(offer.config);
+    const sender = config.ip === "auto" ? this.#kept.take(ip) : { ip, partitionBy: ip };
+    await this.#save();
+    this.#session = new Session(sender, this.#deps, {
+      onChange: () => this.#loop.wake(),
+      onDoubt: () => this.#offers.startOver(),
+    });
+    this.#session.run().catch(this.#crashed.reject);
+  }
+
+  /** The store may go away, or the value may turn bad, before the new session has read it. */
+  async #keepAsLastGood(offered: LastGood): Promise<void> {
+    const { disk, config, log } = this.#deps;
+    try {
+      await lastGoodFile(disk, dataPath(config.dataDir, "lastGood")).write(offered);
+    } catch (error) {
+      log.debug({ reason: errorMessage(error) }, "last good config not written, the session tries again");
+    }
+  }
+
+  async #endSession(signal: AbortSignal): Promise<void> {
+    await this.#session?.close(signal);
+    this.#session = undefined;
+  }
+
+  /** The folder names this machine only when the new ids are on disk. After a crash before that, the next start renews them again. */
+  async #save(): Promise<void> {
+    const { checkpoints } = this.#deps;
+    if (!this.#areIdsDurable) await checkpoints.persisted();
+    this.#areIdsDurable ||= checkpoints.failure === undefined;
+    if (this.#areIdsDurable) await this.#kept.save();
+  }
+
+  #logConditions(): void {
+    const { conditions } = this;
+    for (const condition of conditions)
+      if (!this.#logged.includes(condition.message))
+        this.#deps.log.warn({ flag: condition.code, detail: condition.message }, "identity needs a look");
+    this.#logged = conditions.map(({ message }) => message);
+  }
+}

@@ -1,0 +1,97 @@
+import { z } from "zod";
+import type { Disk } from "../../../base/disk.ts";
+import { errorCode, errorMessage } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log.ts";
+import type { VersionedFile } from "../../../base/versioned-file.ts";
+import { versionedFile } from "../../../base/versioned-file.ts";
+import { problem } from "../../../conf/problems.ts";
+import { dataPath } from "../../runtime/own-files/data-files.ts";
+import type { Sender } from "../../runtime/types.ts";
+import type { Condition } from "../status/agent-view.ts";
+import { isSharedAddress } from "./machine.ts";
+
+const contentSchema = z.object({
+  /** What `ip: auto` came to last. */
+  ip: z.string().min(1).optional(),
+  /** The machine's first own address. It chooses the partitions, so that a path's lines stay in order when the address changes. */
+  partitionBy: z.string().optional(),
+  /** The machine has had a config of its own. When that is deleted its tasks stop, and it does not turn to a shared one. */
+  hadOwnConfig: z.boolean().optional(),
+  /** The machine that the file ids in the checkpoints belong to. Older agents did not keep it. */
+  machine: z
+    .object({
+      machineId: z.string().optional(),
+      hardwareId: z.string().optional(),
+      cards: z.array(z.string()).readonly(),
+    })
+    .optional(),
+});
+
+type Content = Readonly<z.output<typeof contentSchema>>;
+
+interface Place {
+  readonly disk: Disk;
+  readonly dataDir: string;
+}
+
+/** What the data folder remembers of who its agent is. */
+export class KeptIdentity {
+  /** Change it, then call `save()`. */
+  content: Content;
+  readonly #file: VersionedFile<Content>;
+  #savedText: string | undefined;
+  #failure: string | undefined;
+
+  private constructor(file: VersionedFile<Content>, content: Content) {
+    this.#file = file;
+    this.content = content;
+  }
+
+  /** Throws CodedError "EVERSION" for what a newer agent kept. */
+  static async open(place: Place, log: Logger): Promise<KeptIdentity> {
+    const file = identityFile(place);
+    try {
+      return new KeptIdentity(file, (await file.read()) ?? {});
+    } catch (error) {
+      if (errorCode(error) !== "EDAMAGED") throw error;
+      log.warn({ reason: errorMessage(error) }, "kept identity not readable, resolved again");
+      return new KeptIdentity(file, {});
+    }
+  }
+
+  get conditions(): readonly Condition[] {
+    return this.#failure === undefined ? [] : [problem("identity-not-written", { reason: this.#failure })];
+  }
+
+  /** `ip: auto` has come to this identity. */
+  take(ip: string): Sender {
+    const { partitionBy = [this.content.ip, ip].find((one) => one !== undefined && !isSharedAddress(one)) } =
+      this.content;
+    this.content = { ...this.content, ip, partitionBy };
+    return { ip, partitionBy: partitionBy ?? ip };
+  }
+
+  /** Writes the content if the file does not have it. A failure shows in `conditions`. */
+  async save(): Promise<void> {
+    const text = JSON.stringify(this.content);
+    try {
+      // Somebody may have emptied the data folder.
+      const isThere =
+        text === this.#savedText && (await this.#file.read().catch(() => undefined)) !== undefined;
+      if (!isThere) await this.#file.write(this.content);
+      this.#savedText = text;
+      this.#failure = undefined;
+    } catch (error) {
+      this.#failure = `Cannot write ${this.#file.path}: ${errorMessage(error)}`;
+    }
+  }
+}
+
+export function identityFile({ disk, dataDir }: Place): VersionedFile<Content> {
+  return versionedFile({
+    disk,
+    path: dataPath(dataDir, "identity"),
+    version: 1,
+    parse: (value) => contentSchema.parse(value),
+  });
+}

@@ -1,0 +1,85 @@
+import { hash } from "node:crypto";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { isIPv6 } from "node:net";
+import { endianness } from "node:os";
+import { unlessSystemError } from "../../../base/errors.ts";
+import { type HostPort, splitHostPort } from "../../../base/host-port.ts";
+import { lookupHost } from "../../../base/net/lookup.ts";
+import { interfaces } from "../../../base/network-interfaces.ts";
+import { parseEndpoint } from "../../../store/client/endpoint.ts";
+import type { Machine } from "./machine.ts";
+import { isSharedAddress } from "./machine.ts";
+
+const CARDS = "/sys/class/net";
+/** Container engines, hypervisors and Kubernetes give these interfaces the same address on every host. */
+const HOST_ONLY = /^(?:docker|br-[0-9a-f]{12}|virbr|lxcbr|lxdbr|podman|cni|vboxnet|vmnet|kube-|nodelocaldns)/;
+/** A route is looked up with a port, although nothing is sent. */
+const ANY_PORT = 9;
+
+/** The machine as the kernel shows it. */
+export const linuxMachine: Machine = {
+  marks: () => ({
+    machineId: markIn("/etc/machine-id"),
+    hardwareId: markIn("/sys/class/dmi/id/product_uuid"),
+    cards: cardMarks(),
+  }),
+  addresses: () => interfaces().map(({ address }) => address),
+  routeTo: (endpoint) => {
+    const { address, socket } = parseEndpoint(endpoint);
+    // A store behind a Unix socket is on this machine, like one on the loopback.
+    return socket === undefined ? sourceFor(splitHostPort(address)) : Promise.resolve("127.0.0.1");
+  },
+  mainAddress,
+};
+
+/** Connecting a datagram socket looks up the route, and sends no packet. */
+async function sourceFor({ host, port }: HostPort): Promise<string> {
+  const [address = host] = await lookupHost(host, { signal: new AbortController().signal });
+  const socket = createSocket(isIPv6(address) ? "udp6" : "udp4");
+  try {
+    socket.connect(port, address);
+    await once(socket, "connect");
+    return socket.address().address;
+  } finally {
+    socket.close();
+  }
+}
+
+async function mainAddress(): Promise<string | undefined> {
+  const host = defaultGateway();
+  const routed = host === undefined ? [] : await sourceFor({ host, port: ANY_PORT }).catch(() => []);
+  const others = interfaces()
+    .filter(({ name, internal }) => !internal && !HOST_ONLY.test(name))
+    .sort((a, b) => Number(a.family === "IPv6") - Number(b.family === "IPv6"));
+  return [routed, others.map(({ address }) => address)].flat().find((address) => !isSharedAddress(address));
+}
+
+/** proc(5): interface, destination, gateway. The numbers are hexadecimal, in the byte order of the host. */
+function defaultGateway(): string | undefined {
+  const hex = /^\S+\t0{8}\t(?!0{8})([0-9A-F]{8})\t/m.exec(textIn("/proc/net/route"))?.[1];
+  if (hex === undefined) return undefined;
+  const bytes = Buffer.from(hex, "hex");
+  return (endianness() === "LE" ? bytes.reverse() : bytes).join(".");
+}
+
+function cardMarks(): readonly string[] {
+  const cards = (unlessSystemError(() => readdirSync(CARDS)) ?? [])
+    .map((name) => `${CARDS}/${name}`)
+    .filter((card) => existsSync(`${card}/device`));
+  // Type 0 is the card's permanent address. A bond overwrites that, and shows it in another place.
+  const permanent = (card: string) =>
+    textIn(`${card}/addr_assign_type`) === "0" ? "address" : "bonding_slave/perm_hwaddr";
+  return cards.flatMap((card) => markIn(`${card}/${permanent(card)}`) ?? []).sort();
+}
+
+/** machine-id(5) asks programs not to store the id itself. Kernels differ in the letter case of the hardware id. */
+function markIn(path: string): string | undefined {
+  const text = textIn(path).toLowerCase();
+  return /^[0:-]*$|^uninitialized$/.test(text) ? undefined : hash("sha256", `logagent ${text}`).slice(0, 16);
+}
+
+function textIn(path: string): string {
+  return unlessSystemError(() => readFileSync(path, "latin1").trim()) ?? "";
+}

@@ -1,0 +1,83 @@
+import { errorMessage } from "../../../base/errors.ts";
+import { type HostLists, hostLists } from "../../../conf/fleet/host-lists.ts";
+import { readLists } from "../config/entry-checks.ts";
+import { type FollowedHost, HostFollower, type HostRead } from "../config/host-follower.ts";
+import { lastGoodOf } from "../config/last-good.ts";
+import type { Offer } from "./choose-identity.ts";
+import type { MemberDeps } from "./member-deps.ts";
+import { hostOf } from "./member-deps.ts";
+
+interface Followed {
+  readonly follower: HostFollower;
+  readonly stop: AbortController;
+  readonly running: Promise<void>;
+}
+
+/** Follows the config keys of the identities that the agent could take in place of its own. Mostly there are none. */
+export class Offers {
+  readonly #deps: MemberDeps;
+  readonly #onChange: () => void;
+  readonly #followed = new Map<string, Followed>();
+  readonly #known = new Map<string, Offer>();
+
+  constructor(deps: MemberDeps, onChange: () => void) {
+    this.#deps = deps;
+    this.#onChange = onChange;
+  }
+
+  get known(): ReadonlyMap<string, Offer> {
+    return this.#known;
+  }
+
+  /** Has the store answered for each of them? */
+  get isComplete(): boolean {
+    return this.#known.size === this.#followed.size;
+  }
+
+  /** Follows these identities from now on, and no others. */
+  async follow(ips: readonly string[]): Promise<void> {
+    for (const [ip, { stop, running }] of this.#followed) {
+      if (ips.includes(ip)) continue;
+      stop.abort(new Error("the identity is no longer a choice"));
+      await running;
+      this.#followed.delete(ip);
+      this.#known.delete(ip);
+    }
+    for (const ip of ips) if (!this.#followed.has(ip)) this.#followed.set(ip, this.#start(ip));
+  }
+
+  startOver(): void {
+    for (const { follower } of this.#followed.values()) follower.startOver();
+  }
+
+  #start(ip: string): Followed {
+    const { store, clock, random, log } = this.#deps;
+    const host = hostOf(ip, this.#deps);
+    const onRead = async ({ keys }: HostRead) => {
+      const lists = hostLists(host, keys);
+      if (!follower.follows(lists.groups)) return;
+      this.#known.set(ip, this.#judge(lists, host));
+      this.#onChange();
+    };
+    const onFailure = (error: unknown) =>
+      log.debug({ key: host.keys.list, reason: errorMessage(error) }, "key not read, trying again");
+    const follower = new HostFollower({ store, host, onRead, onFailure, clock, random });
+    const stop = new AbortController();
+    return { follower, stop, running: follower.run(stop.signal) };
+  }
+
+  /** Only a key of its own makes an identity an offer: the groups of the agent's file are there under any identity. */
+  #judge(lists: HostLists, { ip, keys }: FollowedHost): Offer {
+    const hasOwnKey = lists.membership !== undefined || lists.lists.some(({ group }) => group === undefined);
+    if (!hasOwnKey) return { kind: "none" };
+    try {
+      const { merged } = readLists(lists, this.#deps.config, { ip });
+      return {
+        kind: "valid",
+        config: lastGoodOf({ key: keys.list, revision: lists.revision }, lists, merged),
+      };
+    } catch (error) {
+      return { kind: "refused", reason: errorMessage(error) };
+    }
+  }
+}

@@ -1,0 +1,197 @@
+import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { errorMessage } from "../../../base/errors.ts";
+import { problem } from "../../../conf/problems.ts";
+import { untilBeatMs } from "../../../store/client/beat.ts";
+import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
+import type { ConnectionState } from "../../../store/client/types.ts";
+import { dataPath } from "../../runtime/own-files/data-files.ts";
+import type { Sender } from "../../runtime/types.ts";
+import { readLists } from "../config/entry-checks.ts";
+import { KeyFollower } from "../config/key-follower.ts";
+import { lastGoodFile } from "../config/last-good.ts";
+import { RemoteConfig } from "../config/remote-config.ts";
+import { Answerer } from "../queries/answerer.ts";
+import type { Condition } from "../status/agent-view.ts";
+import type { KeyState } from "../status/config-state.ts";
+import { PreviousLease } from "../status/previous-lease.ts";
+import { StatusWriter } from "../status/status-writer.ts";
+import type { MemberDeps } from "./member-deps.ts";
+import { hostOf } from "./member-deps.ts";
+
+/** Unless `store.leaseSeconds` or the store says otherwise. */
+const LEASE_SECONDS = 30;
+
+/** The store has this long to take back the lease. Otherwise it runs out by itself. */
+const REVOKE_MS = 2_000;
+/** Behind a proxy, nothing shows a backup that was restored with our lease in it. So the keys are read again this often at least. */
+const READ_AGAIN_MS = 300_000;
+/** Without a proxy only each so many of these reads is done, because new streams are a third of what a fleet costs the store. */
+const DIRECT_READ_EVERY = 12;
+
+interface SessionEvents {
+  /** The state of its own keys has changed. */
+  readonly onChange: () => void;
+  /** The store may be another one, although no stream has broken. */
+  readonly onDoubt: () => void;
+}
+
+/** The agent under one identity: it follows that identity's config, and holds its status key. A new identity gets a new session. */
+export class Session {
+  readonly ip: string;
+  readonly config: RemoteConfig;
+  readonly status: StatusWriter;
+  readonly #deps: MemberDeps;
+  readonly #events: SessionEvents;
+  readonly #lease: LeaseKeeper;
+  readonly #rivals: KeyFollower;
+  readonly #answerer: Answerer | undefined;
+  readonly #closing = new AbortController();
+  #running: Promise<unknown> | undefined;
+  #hasRivals = false;
+  #isConnected = true;
+
+  constructor(sender: Sender, deps: MemberDeps, events: SessionEvents) {
+    const { store, config, disk, clock, random, log } = deps;
+    const statusKey = config.store.statusKey.replace("%s", sender.ip);
+    this.ip = sender.ip;
+    this.#deps = deps;
+    this.#events = events;
+    this.#answerer = this.#newAnswerer();
+    this.config = this.#newConfig(sender, events);
+    this.#lease = this.#newLease();
+    this.status = new StatusWriter({
+      client: store,
+      lease: this.#lease,
+      previousLease: new PreviousLease({ disk, path: dataPath(config.dataDir, "lease"), log }),
+      key: statusKey,
+      build: deps.buildStatus,
+      clock,
+      random,
+      log,
+    });
+    this.#rivals = this.#newRivals(`${statusKey}/`);
+  }
+
+  get conditions(): readonly Condition[] {
+    const conditions: Condition[] = [];
+    if (this.status.isKeyTaken && !this.status.hasConflict)
+      conditions.push(problem("identity-awaited", { ip: this.ip }));
+    if (this.#hasRivals && !this.status.isKeyTaken)
+      conditions.push(problem("identity-contested", { ip: this.ip }));
+    if (this.config.state.isDeniedGroups) conditions.push(problem("groups-not-readable", {}));
+    return conditions;
+  }
+
+  /** No other agent shows itself under this identity. Without the store nobody can tell. */
+  get isAlone(): boolean {
+    return this.#isConnected && this.status.holdsKey && !this.#hasRivals;
+  }
+
+  /** Resolves after `close()`. Rejects only for a bug. */
+  async run(): Promise<void> {
+    const { signal } = this.#closing;
+    this.#running = Promise.all([
+      this.config.run(signal),
+      this.status.run(signal),
+      this.#rivals.run(signal),
+      this.#readNowAndThen(signal),
+    ]);
+    await this.#running;
+  }
+
+  connectionChanged(state: ConnectionState): void {
+    this.#isConnected = state.kind === "connected";
+    this.config.connectionChanged(state);
+    if (state.kind === "connected") this.status.doubt();
+  }
+
+  /** Takes its keys out of the store. The tasks go on. With `hurry` aborted it does not wait for the store. */
+  async close(hurry: AbortSignal): Promise<void> {
+    this.#closing.abort(new Error("the session ends"));
+    const limit = new AbortController();
+    const timer = sleepUnlessAborted(this.#deps.clock, REVOKE_MS, limit).then(() => limit.abort());
+    await this.#lease.close({ signal: AbortSignal.any([limit.signal, hurry]) });
+    limit.abort();
+    await Promise.allSettled([timer, this.#running, this.#answerer?.settled()]);
+  }
+
+  async #readNowAndThen(signal: AbortSignal): Promise<void> {
+    const { clock, random } = this.#deps;
+    for (let turn = 1; !signal.aborted; turn += 1) {
+      const waitMs = untilBeatMs(clock, READ_AGAIN_MS * (1 - random.next() / 2));
+      await sleepUnlessAborted(clock, waitMs, { signal });
+      if (!this.config.isCurrent || turn % DIRECT_READ_EVERY === 0) this.#readAgain();
+    }
+  }
+
+  #readAgain(): void {
+    this.config.startOver();
+    this.#rivals.startOver();
+    this.#events.onDoubt();
+  }
+
+  #newConfig(sender: Sender, { onChange }: SessionEvents): RemoteConfig {
+    const { store, config, supervisor, disk, clock, random, log } = this.#deps;
+    const { ip } = sender;
+    let toldState: KeyState | undefined;
+    return new RemoteConfig({
+      source: store,
+      host: hostOf(ip, this.#deps),
+      parse: (lists, isLastGood) => readLists(lists, config, { ip, isLastGood }),
+      lastGood: lastGoodFile(disk, dataPath(config.dataDir, "lastGood")),
+      apply: (entries, revision) => {
+        supervisor.apply(entries, sender);
+        if (this.config.state.applied === undefined)
+          log.info({ ip, revision, entries: entries.length }, "agent is ready");
+      },
+      onWish: (everyMs) => this.status.wished(everyMs),
+      onChange: (yieldMs) => {
+        this.status.changed(yieldMs);
+        if (this.config.keyState !== toldState) onChange();
+        toldState = this.config.keyState;
+      },
+      onRead: ({ keys }) => this.#answerer?.notice(keys),
+      clock,
+      random,
+      log,
+    });
+  }
+
+  #newAnswerer(): Answerer | undefined {
+    const { store, answersAs, log } = this.#deps;
+    if (answersAs === undefined) return undefined;
+    const folder = hostOf(this.ip, this.#deps).keys.questions;
+    return new Answerer({ store, folder, answerOf: answersAs(this.ip), signal: this.#closing.signal, log });
+  }
+
+  #newLease(): LeaseKeeper {
+    const { store, config, clock, random, log } = this.#deps;
+    return LeaseKeeper.start({
+      client: store,
+      ttlSeconds: config.store.leaseSeconds ?? LEASE_SECONDS,
+      mayBeLonger: config.store.leaseSeconds === undefined,
+      isOfFleet: true,
+      onState: ({ kind }) => {
+        this.status.changed();
+        // The keys have to come from the store that knows the lease. Then the loss of the lease shows a new store.
+        if (kind === "held") this.#readAgain();
+      },
+      onTrouble: (reason) => log.debug({ reason }, "lease not renewed, trying again"),
+      clock,
+      random,
+    });
+  }
+
+  /** An agent that finds the status key taken shows itself below it. */
+  #newRivals(key: string): KeyFollower {
+    const { store, clock, random, log } = this.#deps;
+    const read = async (signal: AbortSignal) => {
+      const { header, kvs } = await store.range(key, { prefix: true, limit: 2, signal });
+      this.#hasRivals = kvs.some(({ lease }) => lease !== 0n && lease !== this.#lease.id);
+      return header.revision;
+    };
+    const onFailure = (error: unknown) =>
+      log.debug({ key, reason: errorMessage(error) }, "key not read, trying again");
+    return new KeyFollower({ store, ranges: () => [{ key, prefix: true }], read, onFailure, clock, random });
+  }
+}

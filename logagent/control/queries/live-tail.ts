@@ -1,0 +1,123 @@
+import { createHash, randomBytes } from "node:crypto";
+import type { ClientRequest } from "node:http";
+import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { errorMessage } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log.ts";
+import { dial } from "../../../base/net/dial.ts";
+import { httpRequest, serverOf } from "../../../base/net/http-request.ts";
+import { clientContext } from "../../../base/net/tls-client.ts";
+import { readTlsFiles, withGrpcAuthorities } from "../../../base/tls-files.ts";
+import { TAIL_BEAT_MS, type TailRefusal, type TailRequest } from "../../../conf/fleet/tail-question.ts";
+import type { Answer } from "./answerer.ts";
+import { LineSampler } from "./line-sampler.ts";
+import { type TailRules, tailTarget } from "./tail-target.ts";
+import type { Taps } from "./taps.ts";
+
+/** Looks at one agent at one time. */
+export const TAILS_MAX = 4;
+/** The console has this long to take the request. */
+const CONNECT_MS = 8_000;
+const SEND_EVERY_MS = 200;
+
+export interface LiveTailDeps {
+  readonly config: TailRules;
+  readonly taps: Taps;
+  readonly hasTask: (path: string) => boolean;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+interface Look {
+  readonly path: string;
+  readonly target: URL;
+  readonly secret: string;
+}
+
+const NO_TASK: TailRefusal = { why: "task", reason: "The agent runs no task with this path" };
+const BUSY: TailRefusal = { why: "busy", reason: `The agent sends to ${TAILS_MAX} live tails already` };
+
+/** Says why the agent will not send, or gives the hash of a secret and then sends for as long as the question stands. */
+export function answerTail(request: TailRequest, deps: LiveTailDeps): Answer {
+  const { path } = request;
+  const target = tailTarget(request, deps.config);
+  if (!(target instanceof URL)) return JSON.stringify(target);
+  if (!deps.hasTask(path)) return JSON.stringify(NO_TASK);
+  if (deps.taps.size >= TAILS_MAX) return JSON.stringify(BUSY);
+  const secret = randomBytes(32).toString("base64url");
+  return {
+    text: JSON.stringify({ secretHash: createHash("sha256").update(secret).digest("hex") }),
+    afterwards: async (signal) => {
+      // Lines leave the host by another way than usual, so its log tells.
+      const fields = { path, console: target.origin };
+      deps.log.info(fields, "live tail begins");
+      const refusal = await send({ path, target, secret }, deps, signal);
+      deps.log.info({ ...fields, reason: refusal?.reason }, "live tail ends");
+      return refusal && JSON.stringify(refusal);
+    },
+  };
+}
+
+/** Resolves with why it could not go on. Undefined: nobody looks any more. */
+async function send(look: Look, deps: LiveTailDeps, asked: AbortSignal): Promise<TailRefusal | undefined> {
+  const { clock } = deps;
+  const sampler = new LineSampler();
+  using _tap = deps.taps.add(look.path, (delivery) => sampler.offer(delivery, clock.monotonicMs()));
+  const broken = new AbortController();
+  const signal = AbortSignal.any([asked, broken.signal]);
+  let request: ClientRequest | undefined;
+  let isTaken = false;
+  try {
+    request = await post(look, deps.config, asked);
+    request.on("error", (error) => broken.abort(error));
+    request.on("response", (response) => {
+      // A redirect is not followed.
+      isTaken = response.statusCode === 200;
+      if (!isTaken) broken.abort(new Error(`it answers with status ${response.statusCode}`));
+      response.on("close", () => broken.abort(new Error("it has closed the connection"))).resume();
+    });
+    const beganAtMs = clock.monotonicMs();
+    for (let sentAtMs = beganAtMs; deps.hasTask(look.path); ) {
+      await sleepUnlessAborted(clock, SEND_EVERY_MS, { signal });
+      signal.throwIfAborted();
+      const nowMs = clock.monotonicMs();
+      if (!isTaken && nowMs - beganAtMs > CONNECT_MS)
+        throw new Error(`no answer within ${CONNECT_MS / 1000} s`);
+      if (!isTaken || request.writableNeedDrain) continue;
+      const items = sampler.fetch();
+      if (items.length === 0 && nowMs - sentAtMs < TAIL_BEAT_MS) continue;
+      request.write(`${JSON.stringify(items)}\n`);
+      sentAtMs = nowMs;
+    }
+    return NO_TASK;
+  } catch (error) {
+    // The console knows of a connection that it had.
+    if (asked.aborted || isTaken) return undefined;
+    return {
+      why: "unreachable",
+      reason: `The agent cannot reach the console at ${look.target.origin}: ${errorMessage(error)}`,
+    };
+  } finally {
+    request?.destroy();
+  }
+}
+
+/** The console is trusted as the store is. It is shown no certificate of the agent: the secret says who calls. */
+async function post(
+  { target, secret }: Look,
+  { store }: TailRules,
+  signal: AbortSignal,
+): Promise<ClientRequest> {
+  const headers = { authorization: `Bearer ${secret}`, "content-type": "application/x-ndjson" };
+  const files =
+    target.protocol === "http:"
+      ? undefined
+      : await readTlsFiles(
+          withGrpcAuthorities({ ca: store.tls.ca }),
+          ({ path, cause }) => new Error(`cannot read store.tls.ca ${path}: ${errorMessage(cause)}`),
+        );
+  const tls = files && { secureContext: clientContext(files) };
+  const socket = await dial(serverOf(target), { tls, timeoutMs: CONNECT_MS, signal });
+  const request = httpRequest(socket, target, { method: "POST", headers });
+  request.flushHeaders();
+  return request;
+}

@@ -1,0 +1,159 @@
+/** Which files would an entry match? It lists folders and asks for sizes. It opens no file, and tells nothing from outside `allow`. */
+import { closeSync, constants, openSync } from "node:fs";
+import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { unlessSystemError } from "../../../base/errors.ts";
+import { compileGlob, type Glob } from "../../../base/glob.ts";
+import { Slice } from "../../../base/slice.ts";
+import { type Entry, entrySchema } from "../../../conf/collect-config.ts";
+import { excludedPaths } from "../../../conf/excluded-paths.ts";
+import { fillEntry } from "../../../conf/fill-entry.ts";
+import {
+  ANSWER_NAMES_MAX,
+  type AskedEntry,
+  type Matches,
+  QUESTION_BYTES_MAX,
+  readQuestion,
+} from "../../../conf/fleet/question.ts";
+import { type ListRules, listChecks } from "../../../conf/list-checks.ts";
+import { type AllowList, compileAllowList } from "../../inputs/file/disk/allow-list.ts";
+import { type FileStats, fileAt } from "../../inputs/file/disk/file-at.ts";
+import { type FoundFiles, findFiles } from "../../inputs/file/disk/find-files.ts";
+import type { OwnFiles } from "../../inputs/file/disk/own-files.ts";
+import { realPathOf } from "../../inputs/file/disk/stat-of.ts";
+import { fileKeyOf } from "../../inputs/file/lanes/sighting.ts";
+import { Fence, LEAVES_ALLOW } from "./fence.ts";
+
+/** For all entries of a question. */
+const LOOK_MS_MAX = 2_000;
+/** For one entry. A task takes ten times as many. */
+const WALK = { filesMax: 10_000, foldersMax: 2_000 } as const;
+
+/** Fixed words: the sentences of the walk have no bound, and a refusal may show the value of a secret variable. */
+const NOTES = {
+  refused: "the agent would refuse this entry",
+  late: "the agent has stopped looking, because time was up",
+  partial: "there may be more: the agent has not looked at all",
+  folder: "a folder cannot be read",
+  mount: "network mounts and the kernel's files are not looked at",
+  outside: LEAVES_ALLOW,
+  own: "the agent's own files are left out",
+  unreadable: "some files cannot be read",
+} as const;
+
+export interface MatchDeps {
+  readonly rules: ListRules;
+  readonly own?: OwnFiles | undefined;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+}
+
+interface Look extends MatchDeps {
+  readonly allow: AllowList;
+  readonly mounts: Fence;
+}
+
+/** The text of the answer. Undefined: the value is no question. Rejects with the signal's reason. */
+export async function matchFiles(value: Uint8Array, deps: MatchDeps): Promise<string | undefined> {
+  const question = readQuestion(value);
+  if (question === undefined) return undefined;
+  const { clock, rules } = deps;
+  const over = new AbortController();
+  const signal = AbortSignal.any([deps.signal, over.signal]);
+  const timer = sleepUnlessAborted(clock, LOOK_MS_MAX, { signal }).then(() => over.abort());
+  const look = {
+    ...deps,
+    signal,
+    allow: compileAllowList(rules.allow),
+    mounts: new Fence(rules.allow, clock),
+  };
+  const matches: Matches[] = [];
+  try {
+    for (const asked of question.match) matches.push(await matchesInTime(asked, look));
+  } finally {
+    over.abort();
+    await timer;
+  }
+  deps.signal.throwIfAborted();
+  const text = JSON.stringify({ matches });
+  if (Buffer.byteLength(text) <= QUESTION_BYTES_MAX) return text;
+  return JSON.stringify({ matches: matches.map((one) => ({ ...one, names: [] })) });
+}
+
+/** What was counted before the time was up stays in the answer. */
+async function matchesInTime(asked: AskedEntry, look: Look): Promise<Matches> {
+  const { signal, clock, mounts } = look;
+  const tally = new Tally();
+  try {
+    const slice = new Slice(clock);
+    await slice.giveTurn({ signal });
+    const entry = acceptedEntry(asked, look.rules);
+    if (entry === undefined) return tally.with([NOTES.refused]);
+    const globs = compileGlob(entry.path);
+    const found = await findFiles(globs, { ...WALK, signal, mounts, excluded: excludedPaths(entry) });
+    for (const path of found.paths) {
+      if (slice.isOver) await slice.giveTurn({ signal });
+      tally.add(path, lookAt(path, globs, look));
+    }
+    return tally.with(notesOf(found));
+  } catch (error) {
+    if (!signal.aborted) throw error;
+    return tally.with([NOTES.late]);
+  }
+}
+
+/** With the values of its variables. Undefined: the agent would not run it. */
+function acceptedEntry(asked: AskedEntry, rules: ListRules): Entry | undefined {
+  const entry = entrySchema.safeParse({ ...asked, topic: "any" }).data;
+  if (entry === undefined || listChecks(rules).some((check) => check(entry).refusal !== undefined))
+    return undefined;
+  return fillEntry(entry, rules.variables).entry;
+}
+
+/** A text says why the file would not be shipped. Undefined: no file is there. */
+function lookAt(path: string, globs: readonly Glob[], { allow, own }: Look): FileStats | string | undefined {
+  const real = realPathOf(path);
+  if (real !== undefined && !allow.allows(real)) return NOTES.outside;
+  const there = fileAt(path, globs);
+  if (there.kind === "strange") return NOTES.unreadable;
+  if (there.kind === "none" || real === undefined) return undefined;
+  if (own?.whatIs(real, there.stats) !== undefined) return NOTES.own;
+  return mayOpen(path) ? there.stats : NOTES.unreadable;
+}
+
+/** access(2) would ignore CAP_DAC_READ_SEARCH, by which the agent's unit reads files of any owner. */
+function mayOpen(path: string): boolean {
+  const fd = unlessSystemError(() =>
+    openSync(path, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOCTTY),
+  );
+  if (fd !== undefined) closeSync(fd);
+  return fd !== undefined;
+}
+
+function notesOf({ problems, refusals }: FoundFiles): readonly string[] {
+  return [
+    ...problems.map(({ params }) => ("errno" in params ? NOTES.folder : NOTES.partial)),
+    ...refusals.map(({ code }) => (code === "path-not-allowed" ? NOTES.outside : NOTES.mount)),
+  ];
+}
+
+/** A file with several names counts once, as it ships once. */
+class Tally {
+  readonly #files = new Set<string>();
+  readonly #names: string[] = [];
+  readonly #notes = new Set<string>();
+  #bytes = 0;
+
+  add(path: string, found: FileStats | string | undefined): void {
+    if (typeof found === "string") this.#notes.add(found);
+    else if (found !== undefined && !this.#files.has(fileKeyOf(found))) {
+      this.#files.add(fileKeyOf(found));
+      this.#bytes = Math.min(this.#bytes + Number(found.size), Number.MAX_SAFE_INTEGER);
+      if (this.#names.length < ANSWER_NAMES_MAX) this.#names.push(path);
+    }
+  }
+
+  with(notes: readonly string[]): Matches {
+    const all = [...new Set([...this.#notes, ...notes])];
+    return { files: this.#files.size, bytes: this.#bytes, names: this.#names, notes: all };
+  }
+}

@@ -1,0 +1,78 @@
+import {
+  TASK_FILES_MAX,
+  TASK_ROTATED_MAX,
+  TASKS_ANSWER_BYTES_MAX,
+  type TaskFigures,
+  type TasksAnswer,
+} from "../../../conf/fleet/tasks-question.ts";
+import { reportProblems } from "../../../conf/reported-problems.ts";
+import { isOfJournal } from "../../inputs/journal/journal-status.ts";
+import type { Sink } from "../../outputs/port.ts";
+import type { TailTask, TaskStatus } from "../../runtime/types.ts";
+import { problemsOf } from "../status/build-status.ts";
+
+const PROBLEMS_OF_TASK_MAX = 5;
+/** For all of an answer but its tasks. */
+const FRAME_BYTES = 128;
+
+/** The tasks as they are now, the worst first, as many as fit. It asks the disk nothing. */
+export function tasksAnswer(
+  tasks: readonly Pick<TailTask, "status" | "files" | "rotatedFiles">[],
+  { sink, atMs }: { readonly sink: Pick<Sink, "topic">; readonly atMs: number },
+): TasksAnswer {
+  const worstFirst = tasks
+    .map((task) => {
+      const { status } = task;
+      return { task, status, problems: problemsOf(status, sink.topic(status.topic)) };
+    })
+    .sort(
+      (a, b) =>
+        Math.sign(b.problems.length) - Math.sign(a.problems.length) ||
+        b.status.bytesBehind - a.status.bytesBehind,
+    );
+  const told: TaskFigures[] = [];
+  let bytes = FRAME_BYTES;
+  for (const { task, status, problems } of worstFirst) {
+    const files = (task.files?.() ?? []).toSorted((a, b) => b.size - b.offset - (a.size - a.offset));
+    const figures = {
+      ...figuresOf(status),
+      ...reportProblems(problems.slice(0, PROBLEMS_OF_TASK_MAX)),
+      files: files.slice(0, TASK_FILES_MAX),
+    };
+    bytes += bytesOf(figures);
+    if (bytes > TASKS_ANSWER_BYTES_MAX) break;
+    told.push(figures);
+  }
+  // What is done gets only the room that is left, so it pushes no task out.
+  for (const [place, figures] of told.entries()) {
+    const files = worstFirst[place]?.task.rotatedFiles?.() ?? [];
+    if (files.length === 0) continue;
+    const rotated = { count: files.length, newest: files.slice(0, TASK_ROTATED_MAX) };
+    bytes += bytesOf({ rotated });
+    if (bytes > TASKS_ANSWER_BYTES_MAX) break;
+    told[place] = { ...figures, rotated };
+  }
+  return { atMs, tasks: told, leftOut: tasks.length - told.length };
+}
+
+/** With the comma before it. */
+function bytesOf(part: object): number {
+  return Buffer.byteLength(JSON.stringify(part)) + 1;
+}
+
+function figuresOf(status: TaskStatus): Omit<TaskFigures, "problems" | "files"> {
+  const { path, topic, state, bytesBehind, linesAcked, linesDropped, linesRejected } = status;
+  return {
+    path,
+    topic,
+    state,
+    isHeldByRate: status.isHeldByRate === true,
+    bytesBehind,
+    ...(isOfJournal(status) && { entriesBehind: Math.round(status.journal.entriesBehind) }),
+    oldestUnackedAgeMs: Math.round(status.oldestUnackedAgeMs),
+    linesAcked,
+    linesDropped,
+    linesRejected,
+    fileCount: status.files,
+  };
+}

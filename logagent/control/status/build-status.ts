@@ -1,0 +1,251 @@
+import {
+  type AgentStatus,
+  STATUS_BYTES_MAX,
+  STATUS_CONFLICTS_MAX,
+  STATUS_LOSSES_MAX,
+  STATUS_WARNINGS_MAX,
+  STATUS_WORST_TASKS_MAX,
+  type StatusLoss,
+  type StatusTask,
+} from "../../../conf/agent-status.ts";
+import type { Conflict } from "../../../conf/fleet/merge-lists.ts";
+import { LIST_FIELDS } from "../../../conf/parse-collect-config.ts";
+import { definitionOf, type FlagCode, type Problem } from "../../../conf/problems.ts";
+import { reportProblems } from "../../../conf/reported-problems.ts";
+import { isOfJournal } from "../../inputs/journal/journal-status.ts";
+import type { TopicStatus } from "../../outputs/port.ts";
+import type { MemoryState } from "../../runtime/memory/memory-limit.ts";
+import type { TaskStatus } from "../../runtime/types.ts";
+import type { LossRecord } from "../../state/checkpoints/loss.ts";
+import type { AgentView } from "./agent-view.ts";
+import type { ConfigState } from "./config-state.ts";
+import { shownRules } from "./shown-rules.ts";
+
+/** Longest sentence in a status, in characters; the whole is on the agent's HTTP and in its log. */
+const SENTENCE_CHARACTERS_MAX = 400;
+const PROBLEMS_OF_TASK_MAX = 3;
+/** Flags that name a topic; the rest is counted in one flag. */
+const TOPIC_FLAGS_MAX = 20;
+
+/** The small status of the agent as of now; see {@link encodeStatus} for its size. */
+export function buildStatus(view: AgentView): AgentStatus {
+  const { applied, failed, groups } = view.config();
+  const tasks = view.tasks();
+  return {
+    version: view.version,
+    ip: view.ip,
+    ...(view.address !== undefined && { address: view.address }),
+    instance: view.instance,
+    startedAt: new Date(view.startedAtMs).toISOString(),
+    asOf: new Date(view.nowMs()).toISOString(),
+    ...(groups && { groups: [...groups] }),
+    config: {
+      applied: applied?.revision ?? 0,
+      ...(applied?.digest && { digest: applied.digest }),
+      ...(applied?.sources && { sources: [...applied.sources] }),
+      ...(applied?.conflicts && {
+        conflicts: applied.conflicts.slice(0, STATUS_CONFLICTS_MAX).map(shownConflict),
+      }),
+      ...(failed && { failed: { ...failed, reason: clipped(failed.reason) } }),
+      ...(applied?.warnings && { warnings: shownWarnings(applied.warnings) }),
+    },
+    totals: { ...totalsOf(tasks), sinkErrors: view.sinkErrors() },
+    worst: worstOf(tasks, view),
+    losses: newestLosses(view, tasks),
+    knownFields: [...LIST_FIELDS],
+    accepts: shownRules(view.listRules()),
+    flags: [...flagsOf(view, tasks)],
+    ...detailsOf(view),
+  };
+}
+
+/** The sentences that belong to flags. */
+export function detailsOf(view: AgentView): Pick<AgentStatus, "details"> {
+  const details = view.conditions().map(({ code, message }) => [code, clipped(message)]);
+  return details.length === 0 ? {} : { details: Object.fromEntries(details) };
+}
+
+/** Numbers of the applied config's entries by their paths, from 1. */
+export function entryNumbers(applied: ConfigState["applied"]): (path: string) => number | undefined {
+  const numbers = new Map(applied?.paths?.map((path, index) => [path, index + 1]));
+  return (path) => numbers.get(path);
+}
+
+/** The value for the store: at most 16 KiB, from which the least bad tasks are left out first, then losses, what lists are held against, and slips. */
+export function encodeStatus(status: AgentStatus): Buffer {
+  for (let kept = status.worst.length; kept >= 0; kept -= 1) {
+    const flags = kept < status.worst.length ? [...status.flags, "worst-truncated"] : status.flags;
+    const bytes = encoded({ ...status, worst: status.worst.slice(0, kept), flags });
+    if (bytes.byteLength <= STATUS_BYTES_MAX) return bytes;
+  }
+  const least = {
+    ...status,
+    worst: [],
+    losses: [],
+    accepts: undefined,
+    flags: [...status.flags, "worst-truncated"],
+  };
+  const bytes = encoded(least);
+  if (bytes.byteLength <= STATUS_BYTES_MAX) return bytes;
+  const warnings = status.config.warnings && [
+    "The config has slips that are too long to be shown: logagent check names them",
+  ];
+  return encoded({ ...least, config: { ...status.config, warnings, conflicts: undefined } });
+}
+
+function encoded(status: AgentStatus): Buffer {
+  return Buffer.from(JSON.stringify(status));
+}
+
+function shownWarnings(warnings: readonly string[]): string[] {
+  if (warnings.length <= STATUS_WARNINGS_MAX) return warnings.map(clipped);
+  const shown = warnings.slice(0, STATUS_WARNINGS_MAX - 1).map(clipped);
+  return [...shown, `And ${warnings.length - shown.length} slips more in the config`];
+}
+
+function shownConflict({ path, groups }: Conflict): { path: string; groups: [string, string] } {
+  return { path: clipped(path), groups: [...groups] };
+}
+
+/** Those of a journal have no bytes. They have the form of a loss of unknown extent, which each version of logctl can show. */
+function newestLosses(view: AgentView, tasks: readonly TaskStatus[]): StatusLoss[] {
+  const ofJournals = tasks
+    .filter(isOfJournal)
+    .flatMap(({ path, journal }) =>
+      journal.losses.map((loss) => statusLoss({ ...loss, path, from: 0, to: "unknown" })),
+    );
+  const losses = view.newestLosses().map(statusLoss);
+  if (ofJournals.length === 0) return losses.slice(0, STATUS_LOSSES_MAX);
+  return [...losses, ...ofJournals].sort((a, b) => b.at.localeCompare(a.at)).slice(0, STATUS_LOSSES_MAX);
+}
+
+function statusLoss({
+  path,
+  from,
+  to,
+  reason,
+  noticedAtMs,
+}: Omit<StatusLoss, "at"> & Pick<LossRecord, "noticedAtMs">): StatusLoss {
+  return { path: clipped(path), from, to, reason, at: new Date(noticedAtMs).toISOString() };
+}
+
+function totalsOf(tasks: readonly TaskStatus[]): AgentStatus["totals"] {
+  const sum = (figure: (task: TaskStatus) => number) =>
+    tasks.reduce((total, task) => total + figure(task), 0);
+  return {
+    tasks: tasks.length,
+    files: sum((task) => task.files),
+    bytesRead: sum((task) => task.bytesRead),
+    bytesAcked: sum((task) => task.bytesAcked),
+    linesAcked: sum((task) => task.linesAcked),
+    bytesBehind: sum((task) => task.bytesBehind),
+    bytesLost: sum((task) => task.bytesLost),
+    lossesUnknown: sum((task) => task.lossesUnknown),
+    oldestUnackedAgeMs: Math.round(
+      tasks.reduce((oldest, task) => Math.max(oldest, task.oldestUnackedAgeMs), 0),
+    ),
+  };
+}
+
+function worstOf(tasks: readonly TaskStatus[], view: AgentView): StatusTask[] {
+  const numberOf = entryNumbers(view.config().applied);
+  return tasks
+    .map((task) => ({ task, problems: problemsOf(task, view.topic(task.topic)) }))
+    .filter(({ task, problems }) => rank(task, problems) > 0)
+    .sort(
+      (a, b) =>
+        rank(b.task, b.problems) - rank(a.task, a.problems) || b.task.bytesBehind - a.task.bytesBehind,
+    )
+    .slice(0, STATUS_WORST_TASKS_MAX)
+    .map(({ task, problems }) => {
+      const { path, topic, state, bytesBehind } = task;
+      const entry = numberOf(path);
+      return {
+        path,
+        topic,
+        ...(entry !== undefined && { entry }),
+        state,
+        bytesBehind,
+        oldestUnackedAgeMs: Math.round(task.oldestUnackedAgeMs),
+        ...(task.isHeldByRate && { isHeldByRate: true }),
+        ...reportProblems(problems.slice(0, PROBLEMS_OF_TASK_MAX), clipped),
+      };
+    });
+}
+
+/** 0: it is healthy. Warnings of many tasks must not displace an error, which a rollout's gates have to see. */
+function rank(task: TaskStatus, problems: readonly Problem[]): number {
+  if (problems.some(({ code }) => definitionOf(code).severity === "error")) return 4;
+  if (problems.length > 0) return 3;
+  if (task.bytesBehind > 0) return 2;
+  return task.state === "waiting for file" ? 1 : 0;
+}
+
+/** The task's own, and why its topic waits. */
+export function problemsOf(task: TaskStatus, topic: TopicStatus): readonly Problem[] {
+  if (topic.kind !== "waiting" || task.problems.some(({ message }) => message === topic.problem.message)) {
+    return task.problems;
+  }
+  return [topic.problem, ...task.problems];
+}
+
+/** A problem code, for some codes followed by a topic or a count. */
+type Flag = FlagCode | `${FlagCode}:${string}`;
+
+/** The problems of the whole agent. */
+export function flagsOf(view: AgentView, tasks: readonly TaskStatus[]): readonly Flag[] {
+  const { applied, storeIsOlder, saveFailure } = view.config();
+  const flags: Flag[] = view.conditions().map(({ code }) => code);
+  if (view.hasIdentityConflict()) flags.push("identity-conflict");
+  if (applied?.origin === "disk") flags.push("config-from-disk");
+  if (storeIsOlder) flags.push("store-older-than-config");
+  if (saveFailure !== undefined) flags.push("config-not-written");
+  if (view.checkpointFailure() !== undefined) flags.push("checkpoints-not-written");
+  const reading = view.memory()?.reading;
+  if (reading !== undefined && reading !== "growing") flags.push(READING_FLAGS[reading]);
+  if (view.hasLostCheckpoints) flags.push("checkpoints-lost");
+  // What is left out where there are many must not be a topic that takes nothing.
+  const topics = topicsOf(tasks)
+    .flatMap((name) => topicFlags(name, view.topic(name)))
+    .sort((a, b) => Number(isWaiting(b)) - Number(isWaiting(a)));
+  flags.push(...topics.slice(0, TOPIC_FLAGS_MAX));
+  if (topics.length > TOPIC_FLAGS_MAX) flags.push(`more-topic-flags:${topics.length - TOPIC_FLAGS_MAX}`);
+  return flags;
+}
+
+/** The topics that tasks ship to, each once. */
+export function topicsOf(tasks: readonly TaskStatus[]): readonly string[] {
+  return [...new Set(tasks.flatMap((task) => task.topics))];
+}
+
+const READING_FLAGS = {
+  reduced: "memory-limits-reading",
+  stopped: "memory-stops-reading",
+  least: "memory-above-limit",
+} as const satisfies Record<Exclude<MemoryState["reading"], "growing">, FlagCode>;
+
+function isWaiting(flag: string): boolean {
+  return flag.startsWith("topic-waiting:");
+}
+
+function topicFlags(name: string, status: TopicStatus): Flag[] {
+  switch (status.kind) {
+    case "unknown":
+      return [];
+    case "waiting":
+      return [`topic-waiting:${name}`];
+    case "ready":
+      return status.warnings.map(
+        (warning): Flag =>
+          warning === "one replica" ? `topic-one-replica:${name}` : `topic-min-insync-1:${name}`,
+      );
+    default:
+      return status satisfies never;
+  }
+}
+
+function clipped(sentence: string): string {
+  return sentence.length > SENTENCE_CHARACTERS_MAX
+    ? `${sentence.slice(0, SENTENCE_CHARACTERS_MAX)}…`
+    : sentence;
+}

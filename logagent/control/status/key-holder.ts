@@ -1,0 +1,77 @@
+import type { Clock } from "../../../base/clock.ts";
+import type { Logger } from "../../../base/log.ts";
+import type { StoreClient } from "../../../store/client/client.ts";
+import { ignoreRefusal } from "../../../store/client/client-error.ts";
+import type { ClaimResult, TakenKey } from "./status-key.ts";
+
+/** The store tells whole seconds. So the end of a lease has moved only if it is later by more than this. */
+const END_SLACK_MS = 2_000;
+
+export interface KeyHolderDeps {
+  readonly client: Pick<StoreClient, "leaseTimeToLive">;
+  readonly key: string;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** Another lease holds the key, and its agent has shown no life yet. */
+interface Silent {
+  readonly kind: "silent";
+  readonly modRevision: number;
+  /** The latest time at which its lease ends without a renewal. A new leader of the store renews all leases, so it holds for one term. */
+  end?: { readonly atMs: number; readonly raftTerm: number };
+}
+
+/**
+ * Knows who else holds our status key, and logs each change of that. After a kill and a lost data folder it is this agent's former
+ * self, and a new identity would then ship everything again. So a holder is another agent only once it writes the key or renews its lease.
+ */
+export class KeyHolder {
+  readonly #deps: KeyHolderDeps;
+  #state: { readonly kind: "none" | "alive" } | Silent = { kind: "none" };
+
+  constructor(deps: KeyHolderDeps) {
+    this.#deps = deps;
+  }
+
+  get kind(): "none" | "silent" | "alive" {
+    return this.#state.kind;
+  }
+
+  /** Call this after each claim. `wasHeld`: the key was ours before it. Throws what the client throws, but for a refusal. */
+  async note(
+    result: ClaimResult,
+    { wasHeld, signal }: { readonly wasHeld: boolean; readonly signal: AbortSignal },
+  ): Promise<void> {
+    const { key, log } = this.#deps;
+    if (result.kind === "written") {
+      if (this.kind !== "none") log.info({ key }, "the identity is this agent's alone again");
+      this.#state = { kind: "none" };
+      return;
+    }
+    if (this.kind === "alive") return;
+    const fields = { key, otherLease: result.lease.toString(16), otherInstance: result.holder };
+    const isNew = this.#state.kind !== "silent";
+    const silent: Silent =
+      this.#state.kind === "silent" ? this.#state : { kind: "silent", modRevision: result.modRevision };
+    this.#state = silent;
+    if (wasHeld || (await this.#showsLife(result, silent, signal))) {
+      this.#state = { kind: "alive" };
+      log.error(fields, "another agent has the same identity, set ip: on one of them");
+    } else if (isNew)
+      log.warn(fields, "the status key is still held, perhaps by a former run; waiting for its lease to end");
+  }
+
+  async #showsLife({ lease, modRevision }: TakenKey, silent: Silent, signal: AbortSignal): Promise<boolean> {
+    const { client, clock } = this.#deps;
+    // A key without a lease never goes by itself.
+    if (modRevision !== silent.modRevision || lease === 0n) return true;
+    const askedAtMs = clock.monotonicMs();
+    const answer = await client.leaseTimeToLive(lease, { signal }).catch(ignoreRefusal);
+    if (answer === undefined || answer.ttlSeconds <= 0) return false;
+    const leftMs = answer.ttlSeconds * 1000;
+    const { raftTerm } = answer.header;
+    if (silent.end?.raftTerm !== raftTerm) silent.end = { atMs: clock.monotonicMs() + leftMs, raftTerm };
+    return askedAtMs + leftMs > silent.end.atMs + END_SLACK_MS;
+  }
+}

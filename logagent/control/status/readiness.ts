@@ -1,0 +1,63 @@
+import { messagesOf } from "../../../conf/problems.ts";
+import type { AgentView } from "./agent-view.ts";
+import { topicsOf } from "./build-status.ts";
+
+/** The notes name so many topics that wait. */
+const WAITING_SHOWN_MAX = 5;
+
+/** Why the agent is not ready, as sentences; none: it is. */
+export function unreadyReasons(view: AgentView): readonly string[] {
+  if (view.ip === "") return ["identity not known yet"];
+  const reasons: string[] = [];
+  const { applied, failed, saveFailure } = view.config();
+  if (applied === undefined) {
+    reasons.push(
+      failed === undefined
+        ? "config not known: the store has not answered, and there is no last good config"
+        : `config not known: revision ${failed.revision} was refused: ${failed.reason}`,
+    );
+  }
+  if (saveFailure !== undefined) reasons.push(`last good config not writable: ${saveFailure}`);
+  const waiting = waitingTopics(view);
+  // One topic that is missing stalls no other task; when all that were sent to wait, the destination itself is away.
+  if (waiting.topics > 0 && waiting.reasons.length === waiting.topics) {
+    reasons.push(`sink not reachable: ${waiting.reasons[0]}`);
+  }
+  const checkpointFailure = view.checkpointFailure();
+  if (checkpointFailure !== undefined) reasons.push(`checkpoints not writable: ${checkpointFailure}`);
+  if (view.hasIdentityConflict()) reasons.push(`identity ${view.ip} is in use by another agent`);
+  return reasons;
+}
+
+/**
+ * What a person should know of an agent that is ready all the same. A store that is away is no reason to call it unready: it
+ * ships what its config says, and an orchestrator that counts pods would stop every rollout of the fleet at once.
+ */
+export function readinessNotes(view: AgentView): readonly string[] {
+  const { topics, reasons } = waitingTopics(view);
+  const shown = reasons.length < topics ? [...new Set(reasons)].slice(0, WAITING_SHOWN_MAX) : [];
+  return [
+    ...storeNotes(view),
+    ...messagesOf(view.conditions()),
+    ...shown.map((reason) => `${reasons.length} of ${topics} topics wait: ${reason}`),
+  ];
+}
+
+function storeNotes(view: AgentView): readonly string[] {
+  const { applied, storeAway } = view.config();
+  if (storeAway === undefined) return [];
+  const runs = applied === undefined ? "" : `, revision ${applied.revision} runs on`;
+  const since = new Date(storeAway.sinceMs).toISOString();
+  return [`store not reached since ${since}${runs}: ${storeAway.reason}`];
+}
+
+/** Of the topics that something is known of, for something was sent to them. */
+function waitingTopics(view: AgentView): { readonly topics: number; readonly reasons: readonly string[] } {
+  const topics = topicsOf(view.tasks())
+    .map((name) => view.topic(name))
+    .filter(({ kind }) => kind !== "unknown");
+  return {
+    topics: topics.length,
+    reasons: topics.flatMap((status) => (status.kind === "waiting" ? [status.problem.message] : [])),
+  };
+}

@@ -1,0 +1,79 @@
+import { CodedError } from "../../../base/errors.ts";
+import { type AgentInstance, agentStatusSchema } from "../../../conf/agent-status.ts";
+import type { StoreClient } from "../../../store/client/client.ts";
+import type { Operation, Transaction } from "../../../store/client/operations.ts";
+
+/** Another lease holds the key. */
+export interface TakenKey {
+  readonly kind: "taken";
+  readonly lease: bigint;
+  readonly modRevision: number;
+  /** What its status says of it, where it can be read. */
+  readonly holder: AgentInstance | undefined;
+}
+
+export type ClaimResult = { readonly kind: "written" } | TakenKey;
+
+/** Rounds of one claim: the key may vanish or change between two transactions. */
+const ROUNDS_MAX = 5;
+
+/**
+ * Puts the status under our lease, if the key is absent or under our lease already; a key under an earlier lease of
+ * this agent is ours too and is taken over. Throws what the client throws, and
+ * CodedError "ECONTENDED" when others change the key all the time.
+ */
+export async function claimStatusKey(
+  client: Pick<StoreClient, "txn">,
+  claim: {
+    readonly key: string;
+    readonly value: Uint8Array;
+    readonly lease: bigint;
+    /** Most likely the key is under this lease already. One transaction is enough then. */
+    readonly isHeld: boolean;
+    readonly wasOurs: (lease: bigint) => boolean;
+    readonly signal: AbortSignal;
+  },
+): Promise<ClaimResult> {
+  const { key, value, lease, isHeld, wasOurs, signal } = claim;
+  const put: Operation = { kind: "put", key, value, lease };
+  const read: Operation = { kind: "range", key };
+  let transaction: Transaction = {
+    compare: isHeld
+      ? [{ key, target: "lease", result: "=", operand: lease }]
+      : [{ key, target: "create", result: "=", operand: 0 }],
+    success: [put],
+    failure: [read],
+  };
+  for (let round = 0; round < ROUNDS_MAX; round += 1) {
+    const { succeeded, responses } = await client.txn(transaction, { signal });
+    if (succeeded) return { kind: "written" };
+    const [response] = responses;
+    const found = response?.kind === "range" ? response.kvs[0] : undefined;
+    if (found !== undefined && found.lease !== lease && !wasOurs(found.lease)) {
+      return {
+        kind: "taken",
+        lease: found.lease,
+        modRevision: found.modRevision,
+        holder: holderIn(found.value),
+      };
+    }
+    transaction = {
+      compare:
+        found === undefined
+          ? [{ key, target: "create", result: "=", operand: 0 }]
+          : [{ key, target: "mod", result: "=", operand: found.modRevision }],
+      success: [put],
+      failure: [read],
+    };
+  }
+  const reason = `it changed under each of ${ROUNDS_MAX} tries`;
+  throw new CodedError("ECONTENDED", `Cannot write status key ${key}: ${reason}`);
+}
+
+function holderIn(value: Uint8Array): AgentInstance | undefined {
+  try {
+    return agentStatusSchema.parse(JSON.parse(Buffer.from(value).toString("utf8"))).instance;
+  } catch {
+    return undefined; // only named in a log line
+  }
+}

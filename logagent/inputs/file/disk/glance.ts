@@ -1,0 +1,88 @@
+import { type BigIntStats, fstatSync, readSync } from "node:fs";
+import { errorCode } from "../../../../base/errors.ts";
+import { msOf } from "./kernel-tick.ts";
+
+/** A glance keeps this much of the start of a file, and this much of its end. */
+export const GLANCE_BYTES = 4096;
+
+/** What the checks of a content read from: a descriptor, or a glance at its file. */
+export type FileBytes = number | Glance;
+
+/** Reads like `pread`, and returns the number of bytes. Throws what `read` throws. */
+export function readBytes(file: FileBytes, into: Buffer, range: ReadRange): number {
+  if (typeof file !== "number") return file.read(into, range);
+  return readSync(file, into, range.offset, range.length, range.position);
+}
+
+/** Returns a new buffer, which is shorter if the file ends earlier. Throws what `read` throws. */
+export function bytesAt(file: FileBytes, position: number, length: number): Buffer {
+  const bytes = Buffer.allocUnsafe(length);
+  return bytes.subarray(0, readBytes(file, bytes, { offset: 0, length, position }));
+}
+
+export function descriptorOf(file: FileBytes): number {
+  return typeof file === "number" ? file : file.fd;
+}
+
+interface ReadRange {
+  /** In the buffer. */
+  readonly offset: number;
+  readonly length: number;
+  /** In the file. */
+  readonly position: number;
+}
+
+/** Bytes that all glances take turns to use. */
+class Window {
+  readonly bytes = Buffer.allocUnsafeSlow(GLANCE_BYTES);
+  owner: Glance | undefined;
+  /** False: the read failed, or the file no longer had the size of the glance. */
+  isWhole = false;
+}
+
+const [head, end] = [new Window(), new Window()];
+
+/**
+ * An open file at one moment. To recognize a file takes ten checks of its first and last bytes, and a glance reads each end once
+ * for all of them. So a glance must not be kept over an `await`, or used to see a change.
+ */
+export class Glance {
+  readonly fd: number;
+  readonly size: number;
+  /** The same numbers as `fstat` gives without `bigint`. */
+  readonly blocks: number;
+  readonly mtimeMs: number;
+  readonly ctimeMs: number;
+
+  /** `stats` must be of just now. Throws what `fstat` throws. */
+  constructor(fd: number, stats: BigIntStats = fstatSync(fd, { bigint: true })) {
+    this.fd = fd;
+    this.size = Number(stats.size);
+    this.blocks = Number(stats.blocks);
+    this.mtimeMs = msOf(stats.mtimeNs);
+    this.ctimeMs = msOf(stats.ctimeNs);
+  }
+
+  /** A range that lies in neither end is read from the file. So is one in an end that has a bad page, or another length by now. */
+  read(into: Buffer, { offset, length, position }: ReadRange): number {
+    const to = Math.min(position + length, this.size);
+    const window = to <= GLANCE_BYTES ? head : end;
+    const from = window === head ? 0 : this.size - GLANCE_BYTES;
+    if (position < from || position > to || !this.#fill(window, from))
+      return readSync(this.fd, into, offset, length, position);
+    return window.bytes.copy(into, offset, position - from, to - from);
+  }
+
+  #fill(window: Window, from: number): boolean {
+    if (window.owner === this) return window.isWhole;
+    window.owner = this;
+    window.isWhole = false;
+    try {
+      const got = readSync(this.fd, window.bytes, 0, GLANCE_BYTES, from);
+      window.isWhole = got === Math.min(this.size, GLANCE_BYTES);
+    } catch (error) {
+      if (errorCode(error) === undefined) throw error;
+    }
+    return window.isWhole;
+  }
+}

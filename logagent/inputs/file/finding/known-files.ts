@@ -1,0 +1,112 @@
+import { isCompressedName, isNamedAfter } from "../../../../base/generation-name.ts";
+import { Slice } from "../../../../base/slice.ts";
+import type { CheckpointRecord, FileIdentity } from "../../../state/checkpoints/record.ts";
+import { isDone, isParted, lastingKeyOf } from "../../../state/checkpoints/record.ts";
+import type { SourceContext } from "../context/source-context.ts";
+import type { Whereabouts } from "../copies/made-of.ts";
+import type { HeldFiles } from "../held/held-files.ts";
+import type { Generation } from "../lanes/generation.ts";
+import type { Place, Sighting } from "../lanes/sighting.ts";
+import { fileKeyOf } from "../lanes/sighting.ts";
+import type { Present } from "../matching/pattern-files.ts";
+import type { Findings } from "./findings.ts";
+import type { FolderView } from "./folder-view.ts";
+
+/** The sighting of a file that the pattern matches. Its lane follows from its history, and not from the name that matched. */
+export function sightMatch(key: string, { paths, stats }: Present, { lanes, context }: HeldFiles): Sighting {
+  const generation = lanes.get(key);
+  const [first = ""] = paths;
+  const record = generation?.isHeld === true ? generation.record : recordOfFile(stats, context);
+  const lane =
+    generation?.isHeld === true ? generation.lane : laneOfClosed({ paths, record, generation }, context);
+  const place: Place = paths.includes(lane)
+    ? { kind: "live", path: lane, stats }
+    : { kind: "moved", path: first, stats };
+  return { key, lane, record, place, isMatched: true, formerHead: generation?.awaitedSearch?.formerHead };
+}
+
+/** Finds where the content of each record is, and adds a sighting for those that are neither open nor matched. */
+export async function locateRecords(
+  findings: Findings,
+  held: HeldFiles,
+  view: FolderView,
+  options: { readonly signal: AbortSignal },
+): Promise<ReadonlyMap<CheckpointRecord, Whereabouts>> {
+  const { context } = held;
+  const { checkpoints, claims, clock } = context.deps;
+  const slice = new Slice(clock);
+  const places = new Map<CheckpointRecord, Whereabouts>();
+  const matched = new Map<string, Place>();
+  for (const { place } of findings.sightings.values())
+    if ("stats" in place) matched.set(lastingKeyOf(place.stats), place);
+  const writtenOff = new Set<CheckpointRecord>();
+  for (const { key, fd, record, recordOnDisk, replacement } of held.files.values()) {
+    const place = findings.sightings.get(key)?.place;
+    places.set(recordOnDisk, place?.kind === "live" ? place : { kind: "open", fd });
+    if (replacement?.lostBy !== undefined) writtenOff.add(record);
+  }
+  for (const record of [...checkpoints.recordsOf(context.entry.path)]) {
+    if (slice.isOver) await slice.giveTurn(options);
+    if (places.has(record) || writtenOff.has(record) || context.settling.isRetired(record)) continue;
+    const isTaken = claims.isContentHeldByOther(record, context);
+    const hasPlainFile = !isTaken && record.isPacked !== true && !isParted(record);
+    const match = hasPlainFile ? matched.get(lastingKeyOf(record)) : undefined;
+    const place = match ?? (isTaken ? { kind: "taken" } : await placeOf(record, view, findings));
+    places.set(record, place);
+    if (match !== undefined) continue;
+    const key = place.kind === "moved" ? fileKeyOf(place.stats) : record.id;
+    // After a crash a file may have several records. Only opening it tells which one goes on.
+    findings.sightings.set(key, {
+      key,
+      lane: record.path,
+      record: findings.sightings.has(key) ? undefined : record,
+      place,
+      isMatched: false,
+    });
+  }
+  return places;
+}
+
+/** Without birth times, a compressed file may have the inode number of a deleted log. */
+export function mayReuseInode(path: string, { birthtimeNs }: FileIdentity): boolean {
+  return birthtimeNs === 0n && isCompressedName(path);
+}
+
+async function placeOf(
+  record: CheckpointRecord,
+  view: FolderView,
+  { unsureLanes }: Findings,
+): Promise<Place> {
+  const there = isParted(record) ? "gone" : await view.locate(record);
+  const isReused = typeof there !== "string" && record.isPacked !== true && mayReuseInode(there.path, record);
+  const own = isReused ? "gone" : there;
+  const [ino, birthtimeNs] = record.packedAs?.split(":").map(BigInt) ?? [];
+  const isInCopy = own === "gone" && ino !== undefined && birthtimeNs !== undefined;
+  const found = isInCopy ? await view.locate(record, { ino, birthtimeNs }) : own;
+  if (found === "moving") unsureLanes.add(record.path);
+  if (typeof found === "string") return { kind: found === "gone" ? "gone" : "unknown" };
+  return { kind: isInCopy || record.isPacked === true ? "compressed" : "moved", ...found };
+}
+
+/** A file may have had several contents. The last one may still be in it. */
+function recordOfFile(file: FileIdentity, { deps }: SourceContext): CheckpointRecord | undefined {
+  const records = deps.checkpoints.find(file).filter(({ isPacked }) => isPacked !== true);
+  return records.findLast(({ dev }) => dev === file.dev) ?? records.at(-1);
+}
+
+function laneOfClosed(
+  file: {
+    readonly paths: readonly string[];
+    readonly record: CheckpointRecord | undefined;
+    readonly generation: Generation | undefined;
+  },
+  { entry, deps }: SourceContext,
+): string {
+  const { paths, record, generation } = file;
+  const [first = ""] = paths;
+  if (record === undefined) return first;
+  const known = generation?.lane ?? record.path;
+  if (deps.claims.ownerOf(known) !== entry.path) return first;
+  // A file that was renamed to the name of another log is that log's live file, once it is done in its old lane.
+  return isDone(record) && !paths.includes(known) && !isNamedAfter(first, { log: known }) ? first : known;
+}

@@ -1,0 +1,97 @@
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { unlessSystemError } from "../../../../base/errors.ts";
+import { statFile } from "../../../../base/file-stats.ts";
+import { isCompressedName, isNamedAfter } from "../../../../base/generation-name.ts";
+import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
+import { foldersOf } from "../../../state/checkpoints/gone-records.ts";
+import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import { hasEndedInPlace, isDone, isWrittenUnseen } from "../../../state/checkpoints/record.ts";
+import type { SourceContext } from "../context/source-context.ts";
+import type { FileStamp } from "../disk/file-stamp.ts";
+import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
+import { msOf } from "../disk/kernel-tick.ts";
+import type { MountTable } from "../disk/mount-table.ts";
+import { statOf } from "../disk/stat-of.ts";
+import { lastAtPathMs, wasAtPath } from "../lanes/gap.ts";
+import type { NamedFile } from "../lanes/sighting.ts";
+
+/** A copy is made right before its file is truncated. A large one takes this long at most. */
+export const COPY_TAKES_MS = 600_000;
+
+/** A larger folder is not read here, because thousands of its files may be truncated at once. The next search reads it once for all. */
+const FOLDER_BYTES_MAX = 8n * 1024n;
+
+/** May this content have a copy? The check uses only names and times. */
+export function mayHaveCopy(record: CheckpointRecord, { deps }: SourceContext): boolean {
+  // `rotatelogs -n` has come round to its first name. The files beside it are separate logs.
+  if (hasEndedInPlace(record) && isKnownLog(`${record.path}.1`, deps.checkpoints)) return false;
+  // Without births a copy may have the number of any file that is gone.
+  const recordsOf = ({ stats }: NamedFile) => (stats.birthtimeNs === 0n ? [] : deps.checkpoints.find(stats));
+  const isCandidate = (file: NamedFile) =>
+    mayBeCopyByTime(file.stats, record) &&
+    (isCompressedName(file.path) ||
+      recordsOf(file).every((known) => known !== record && isWrittenAgain(known, file.stats)));
+  return hasNamesake(record, isCandidate, deps.scans.mounts) !== false;
+}
+
+/** Was a file with the name of a generation made since this time? A renamed log does not count. Undefined: its folder is too large to tell. */
+export function isCopiedSince(
+  record: CheckpointRecord,
+  sinceMs: number,
+  { deps }: SourceContext,
+): boolean | undefined {
+  const isFresh = ({ stats }: NamedFile) =>
+    Math.ceil(copiedAtMs(stats)) >= sinceMs &&
+    stats.ino !== record.ino &&
+    !deps.checkpoints.find(stats).some(wasAtPath);
+  return hasNamesake(record, isFresh, deps.scans.mounts);
+}
+
+/** Tests the files that are named like generations of the record's path. Undefined: a folder is too large to be read here. */
+function hasNamesake(
+  record: CheckpointRecord,
+  test: (file: NamedFile) => boolean,
+  mounts: MountTable,
+): boolean | undefined {
+  const logs = [record.path, mounts.linkTarget(record.path) ?? []].flat();
+  let isComplete = true;
+  const passes = (path: string) => {
+    if (!logs.some((log) => isNamedAfter(path, { log }))) return false;
+    const found = unlessSystemError(() => ({ stats: statFile(path) }));
+    // A name that has just gone is rotated or compressed right now.
+    return found !== undefined && (found.stats === undefined || test({ path, stats: found.stats }));
+  };
+  const isIn = (folder: string, depth: number): boolean => {
+    if (mounts.refusalBehind(folder) !== undefined) return false;
+    if ((statOf(folder)?.size ?? 0n) > FOLDER_BYTES_MAX) {
+      isComplete = false;
+      return false;
+    }
+    const entries = unlessSystemError(() => readdirSync(folder, { withFileTypes: true })) ?? [];
+    if (entries.some((entry) => entry.isFile() && passes(join(folder, entry.name)))) return true;
+    const below = depth === 0 ? [] : entries.filter((entry) => entry.isDirectory()).slice(0, SUBFOLDERS_MAX);
+    return below.some(({ name }) => isIn(join(folder, name), depth - 1));
+  };
+  return foldersOf(record).some((folder) => isIn(folder, 1)) || (isComplete ? false : undefined);
+}
+
+/** An older copy belongs to an earlier content, even if it has the same bytes. */
+export function mayBeCopyByTime(stats: FileStamp, record: CheckpointRecord): boolean {
+  return copiedAtMs(stats) >= lastAtPathMs(record) - COPY_TAKES_MS;
+}
+
+/** When a copy was made. It may have been written into an older file. */
+export function copiedAtMs({ birthtimeNs, mtimeNs, ctimeNs }: FileStamp): number {
+  return Math.max(msOf(birthtimeNs || ctimeNs), msOf(mtimeNs));
+}
+
+/** Was a file written after it had been shipped to its end? */
+export function isWrittenAgain(record: CheckpointRecord, { mtimeNs }: FileStamp): boolean {
+  return isDone(record) && isWrittenUnseen(record, msOf(mtimeNs));
+}
+
+function isKnownLog(path: string, checkpoints: CheckpointStore): boolean {
+  const stats = statOf(path);
+  return stats !== undefined && checkpoints.find(stats).some((record) => record.path === path);
+}

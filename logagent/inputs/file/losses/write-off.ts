@@ -1,0 +1,25 @@
+import type { CheckpointRecord, LossReason } from "../../../state/checkpoints/record.ts";
+import type { SourceContext } from "../context/source-context.ts";
+import type { Digest } from "../identity/digest.ts";
+
+/** Reports the unshipped rest of a closed content as lost. Its record stays, in case the file turns up again. */
+export function writeOff(record: CheckpointRecord, reason: LossReason, context: SourceContext): void {
+  const { checkpoints } = context.deps;
+  checkpoints.believe(record);
+  // The end of such a content is known.
+  if (record.cutBy !== undefined && record.isResting === true)
+    context.lostSeen(record, record.offset, reason);
+  else context.lostRest(record, record.offset, reason);
+  checkpoints.note(record, { kind: "ended" });
+}
+
+/** Ends a content at the size of its copy. Seen bytes after that are lost. */
+export function endWithCopy(record: CheckpointRecord, { size, tail }: Digest, context: SourceContext): void {
+  const { checkpoints } = context.deps;
+  checkpoints.believe(record);
+  context.lostSeen(record, size, record.cutBy ?? "shortened before it was read");
+  checkpoints.cutBack(record, size, { offset: size, tail });
+  if (size < record.fingerprint.length) checkpoints.setFingerprint(record, tail);
+  checkpoints.saw(record, size);
+  checkpoints.reached(record, size, tail);
+}

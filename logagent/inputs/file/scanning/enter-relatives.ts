@@ -1,0 +1,171 @@
+import { isCompressedName } from "../../../../base/generation-name.ts";
+import type { Problem } from "../../../../conf/problems.ts";
+import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import { isDone, lastingKeyOf, NO_BYTES } from "../../../state/checkpoints/record.ts";
+import type { SourceContext } from "../context/source-context.ts";
+import type { Origin } from "../copies/origins.ts";
+import { msOf } from "../disk/kernel-tick.ts";
+import type { Findings, Relative } from "../finding/findings.ts";
+import type { HeldFiles } from "../held/held-files.ts";
+import { mintUnseen } from "../identity/mint-record.ts";
+import { neverAtPathMs } from "../lanes/gap.ts";
+import type { Place } from "../lanes/sighting.ts";
+import { fileKeyOf } from "../lanes/sighting.ts";
+import { endWithCopy } from "../losses/write-off.ts";
+
+/** Records the search's results for unknown files. Each generation among them gets a sighting. */
+export function enterRelatives(findings: Findings, held: HeldFiles): void {
+  const { context } = held;
+  for (const relative of findings.relatives) {
+    const { origin, verdict, path, stats } = relative;
+    if (origin.kind === "copy") enterCopy(relative, origin, findings, held);
+    else if (origin.kind === "being made") {
+      const match = isCompressedName(path) ? undefined : findings.sightings.get(fileKeyOf(stats));
+      if (match !== undefined)
+        findings.sightings.set(match.key, { ...match, place: { kind: "copying", path, stats } });
+    } else if (origin.kind !== "changing" && verdict?.kind === "generation")
+      enterUnseen(relative, findings, context);
+  }
+  reportUnreadable(findings, context);
+  if (findings.overrunLanes.size > 0) reportOverrunCopies(findings, held);
+}
+
+/** `copytruncate` leaves no trace in a closed file that was empty. So no other record says that copies of it may be gone. */
+function reportOverrunCopies(
+  { sightings, overrunLanes, unsureLanes }: Findings,
+  { context, lanes }: HeldFiles,
+): void {
+  for (const { key, lane, record, place } of sightings.values()) {
+    const wasEmpty = place.kind === "live" && record?.seen === 0 && lanes.get(key)?.isHeld !== true;
+    if (wasEmpty && overrunLanes.has(lane) && !unsureLanes.has(lane))
+      context.lostRest(record, 0, "replaced while the agent was down");
+  }
+}
+
+function reportUnreadable({ relatives, sightings }: Findings, { problems }: SourceContext): void {
+  const unreadable = new Map<string, Problem>();
+  const lanes = new Set<string>();
+  for (const { origin, verdict, path, lane } of relatives) {
+    if (origin.kind !== "unreadable" || verdict?.kind === "other") continue;
+    unreadable.set(path, origin.problem);
+    lanes.add(lane);
+  }
+  problems.replace("relative ", unreadable);
+  // A content that is gone may be in the file that can't be read.
+  for (const sighting of sightings.values()) {
+    if (sighting.place.kind === "gone" && lanes.has(sighting.lane))
+      sightings.set(sighting.key, { ...sighting, place: { kind: "unknown" } });
+  }
+}
+
+function enterUnseen(relative: Relative, findings: Findings, context: SourceContext): void {
+  const { checkpoints } = context.deps;
+  const { path, stats, origin } = relative;
+  if (!isCompressedName(path)) {
+    sightPlain(relative, undefined, findings);
+    return;
+  }
+  const record =
+    checkpoints.find(stats)[0] ??
+    mintUnseen(relative, { isPacked: true, fingerprint: NO_BYTES, seen: 0 }, context);
+  if (origin.kind === "new") {
+    checkpoints.setFingerprint(record, origin.head);
+    checkpoints.saw(record, origin.head.length);
+    // In an overrun lane the empty file's record stays. Its loss record stands for the generations that may be gone.
+    if (origin.blank !== undefined && !findings.overrunLanes.has(relative.lane))
+      drop(origin.blank, findings, context);
+  }
+  sightContent(
+    record,
+    origin.kind === "new" ? { kind: "compressed", path, stats } : { kind: "unknown" },
+    findings,
+  );
+}
+
+function enterCopy(
+  copy: Relative,
+  { record, digest, isOriginalGone }: Extract<Origin, { kind: "copy" }>,
+  findings: Findings,
+  held: HeldFiles,
+): void {
+  const { context } = held;
+  const { checkpoints } = context.deps;
+  const { path, stats } = copy;
+  for (const earlier of checkpoints.find(stats))
+    if (earlier.isPacked === true) drop(earlier, findings, context);
+    else if (!isCompressedName(path)) dropOverwritten(earlier, findings, held);
+  if (record.cutBy !== undefined && record.isResting !== true)
+    noteTruncation(record, { copy: path, bytes: digest?.size }, context);
+  // The program went on writing after the copy was made. Then it has most likely written more than the agent saw.
+  if (record.cutBy !== undefined && digest !== undefined && digest.size < record.seen)
+    context.lostRest(record, record.seen, record.cutBy);
+  // The agent may have read lines that were written after the copy was made.
+  const isBehind = digest !== undefined && digest.size < held.sentTo(record);
+  if (isOriginalGone && digest !== undefined) {
+    if (!isBehind) endWithCopy(record, digest, context);
+    checkpoints.note(record, { kind: "ended" });
+  }
+  if (isCompressedName(path)) {
+    context.logger.info({ path, file: record.id }, "compressed file is made of one that is known");
+    checkpoints.note(record, { kind: "compressed", into: lastingKeyOf(stats) });
+    if (isOriginalGone) sightContent(record, { kind: "compressed", path, stats }, findings);
+  } else if (isBehind) {
+    const own = mintUnseen(copy, { fingerprint: record.fingerprint, seen: digest.size }, context);
+    endWithCopy(own, digest, context);
+    checkpoints.passOver(own, digest.tail);
+    checkpoints.note(own, { kind: "ended" });
+    sightPlain(copy, own, findings);
+  } else {
+    checkpoints.reidentify(record, stats);
+    checkpoints.note(record, { kind: "gap opened", sinceMs: neverAtPathMs(stats) });
+    checkpoints.note(record, { kind: "written", mtimeMs: msOf(stats.mtimeNs) });
+    checkpoints.note(record, { kind: "seen", atMs: context.deps.clock.wallMs() });
+    findings.sightings.delete(record.id);
+    sightPlain(copy, record, findings);
+  }
+}
+
+/** No tool can see the lines between a copy and the truncation. Usually there are none, so this is counted without a loss record. */
+function noteTruncation(
+  record: CheckpointRecord,
+  found: { readonly copy: string; readonly bytes: number | undefined },
+  { totals, logger }: SourceContext,
+): void {
+  totals.lossesUnknown += 1;
+  totals.copyTruncations += 1;
+  logger.info({ path: record.path, file: record.id, ...found }, "truncated file is read on in its copy");
+}
+
+function sightPlain(
+  { path, stats, lane }: Relative,
+  record: CheckpointRecord | undefined,
+  { sightings }: Findings,
+): void {
+  const key = fileKeyOf(stats);
+  sightings.set(key, {
+    key,
+    lane,
+    record,
+    place: { kind: "moved", path, stats },
+    isMatched: sightings.get(key)?.isMatched === true,
+  });
+}
+
+function sightContent(record: CheckpointRecord, place: Place, { sightings }: Findings): void {
+  sightings.set(record.id, { key: record.id, lane: record.path, record, place, isMatched: false });
+}
+
+/** A copy has taken the place of this record's file. */
+function dropOverwritten(record: CheckpointRecord, { sightings }: Findings, held: HeldFiles): void {
+  const { context } = held;
+  if (!isDone(record)) context.lostRest(record, held.sentTo(record), "gone while nobody held it");
+  context.settling.retire(record);
+  sightings.delete(record.id);
+}
+
+/** Removes a record that has nothing to ship. Another one stands for its file now. */
+function drop(record: CheckpointRecord, { sightings }: Findings, { deps }: SourceContext): void {
+  deps.checkpoints.unwritten(record, record.offset);
+  deps.checkpoints.remove(record);
+  sightings.delete(record.id);
+}

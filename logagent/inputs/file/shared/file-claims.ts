@@ -1,0 +1,184 @@
+import { clearPathsBefore } from "../../../../base/generation-name.ts";
+import { compileGlob, type Glob, matchesAny } from "../../../../base/glob.ts";
+import type { FileEntry } from "../../../../conf/collect-config.ts";
+import { type ExcludedPaths, excludedPaths } from "../../../../conf/excluded-paths.ts";
+import { ENTRIES_MAX } from "../../../../conf/parse-collect-config.ts";
+import { APPLIED_ENTRIES_MAX } from "../../../state/checkpoints/applied-entries.ts";
+import {
+  type CheckpointRecord,
+  type FileIdentity,
+  isParted,
+  keyOf,
+} from "../../../state/checkpoints/record.ts";
+import { PatternIndex } from "./pattern-index.ts";
+
+interface Claim {
+  readonly holder: object;
+  /** Tells a file from one that had its inode before. */
+  readonly birthtimeNs: bigint | undefined;
+}
+
+interface Claimant {
+  readonly path: string;
+  /** Its place in the config. */
+  readonly place: number;
+  readonly globs: readonly Glob[];
+  readonly excludePaths: readonly string[];
+  /** Undefined: no path is excluded. */
+  readonly excluded: ExcludedPaths | undefined;
+}
+
+/** The fields that decide which files an entry claims. */
+type Claiming = Pick<FileEntry, "path"> & Partial<Pick<FileEntry, "excludePaths">>;
+
+/** The owner of a file that every matching entry excludes. No real entry has this path. */
+export const LEFT_OUT = "left out";
+
+/** The cache of compiled patterns fits all current entries and the remembered ones of earlier configs. It is cleared when full. */
+const PATTERNS_MAX = ENTRIES_MAX + APPLIED_ENTRIES_MAX;
+/** The size of the cache of owners by path. It is cleared when it is full or the order changes. */
+const OWNER_CACHE_MAX = 200_000;
+
+/**
+ * Decides for all tasks which entry ships a file, so that each file ships once. A path belongs to the first entry in the config that
+ * matches it and does not exclude it. An open file (device and inode) belongs to the task that holds it. So a hard link or a rename
+ * never makes two tasks ship one file. An entry is named by its `path`, which is unique within a config.
+ */
+export class FileClaims {
+  #version = 0;
+  /** By the path of the entry, in config order. */
+  #order: ReadonlyMap<string, Claimant> = new Map();
+  #byFolder = new PatternIndex<Claimant>();
+  readonly #patterns = new Map<string, readonly Glob[]>();
+  readonly #owners = new Map<string, string | undefined>();
+  readonly #claims = new Map<string, Claim>();
+
+  /** Sets the order. `followPaths` calls it with every entry before the tasks of a config start or stop. */
+  setOrder(entries: readonly (string | Claiming)[]): void {
+    this.#setOrder(entries.map((entry, place) => this.#claimantOf(entry, place)));
+  }
+
+  /** Would this entry claim files that it excludes now? Call this before `setOrder`. */
+  leavesOutLess({ path, excludePaths = [] }: Claiming): boolean {
+    const now = this.#order.get(path)?.excludePaths ?? [];
+    return now.some((pattern) => !excludePaths.includes(pattern));
+  }
+
+  /** Goes up each time the order is set. */
+  get version(): number {
+    return this.#version;
+  }
+
+  /** Appends an entry, unless it is already in the order. */
+  add(entry: string | Claiming): void {
+    const path = typeof entry === "string" ? entry : entry.path;
+    if (!this.#order.has(path))
+      this.#setOrder([...this.#order.values(), this.#claimantOf(entry, this.#order.size)]);
+  }
+
+  #setOrder(claimants: readonly Claimant[]): void {
+    this.#order = new Map(claimants.map((claimant) => [claimant.path, claimant]));
+    this.#byFolder = new PatternIndex();
+    for (const claimant of claimants) this.#byFolder.add(claimant.globs, claimant);
+    this.#owners.clear();
+    this.#version += 1;
+  }
+
+  #claimantOf(entry: string | Claiming, place: number): Claimant {
+    const { path, excludePaths = [] } = typeof entry === "string" ? { path: entry } : entry;
+    const excluded = excludedPaths({ excludePaths });
+    return { path, place, globs: this.globsOf(path), excludePaths, excluded };
+  }
+
+  /** The patterns of an entry, whether it is in the config or not. */
+  globsOf(path: string): readonly Glob[] {
+    const known = this.#patterns.get(path);
+    if (known !== undefined) return known;
+    const globs = compileGlob(path);
+    if (this.#patterns.size >= PATTERNS_MAX) this.#patterns.clear();
+    this.#patterns.set(path, globs);
+    return globs;
+  }
+
+  /** The `path` of the entry that a file at `path` belongs to, or LEFT_OUT. */
+  ownerOf(path: string): string | undefined {
+    if (this.#owners.has(path)) return this.#owners.get(path);
+    const owner = this.#find(path);
+    if (this.#owners.size >= OWNER_CACHE_MAX) this.#owners.clear();
+    this.#owners.set(path, owner);
+    return owner;
+  }
+
+  /** Returns the `path` of an entry if the entry is still in the config. */
+  known(entry: string): string | undefined {
+    return this.#order.get(entry)?.path;
+  }
+
+  #find(path: string): string | undefined {
+    let isLeftOut = false;
+    const claimants = [...this.#byFolder.leadingTo(path)].sort((a, b) => a.place - b.place);
+    for (const claimant of claimants) {
+      if (!matchesAny(claimant.globs, path)) continue;
+      if (claimant.excluded?.has(path) !== true) return claimant.path;
+      isLeftOut = true;
+    }
+    if (!isLeftOut) return undefined;
+    // A rotated file of a shipped log still belongs to that log, under any name. Its lines were not excluded.
+    return clearPathsBefore(path).some((one) => this.#isShipped(one)) ? undefined : LEFT_OUT;
+  }
+
+  #isShipped(path: string): boolean {
+    const owner = this.ownerOf(path);
+    return owner !== undefined && owner !== LEFT_OUT;
+  }
+
+  /**
+   * The entry that takes over a file from its current entry, or LEFT_OUT. Undefined: the file keeps its entry. If the entry found the
+   * file under a later name, it keeps the file for as long as it is in the config.
+   */
+  heirOf({ path, entry }: Pick<CheckpointRecord, "path" | "entry">): string | undefined {
+    const claimant = this.#order.get(entry);
+    if (claimant !== undefined && !matchesAny(claimant.globs, path)) return undefined;
+    const owner = this.ownerOf(path);
+    return owner === entry ? undefined : owner;
+  }
+
+  /** Does another task hold this file? A closed and deleted file may still be claimed, and this file may have reused its inode. */
+  isHeldByOther(file: FileIdentity, holder: object): boolean {
+    return this.#isTaken(keyOf(file), { holder, birthtimeNs: file.birthtimeNs });
+  }
+
+  /** Does another task hold the file of this record, or its unpacked content? */
+  isContentHeldByOther(record: CheckpointRecord, holder: object): boolean {
+    return (
+      this.#isTaken(record.id, { holder, birthtimeNs: undefined }) ||
+      (!isParted(record) && this.isHeldByOther(record, holder))
+    );
+  }
+
+  /** Takes the file for `holder`; false when another holds it. */
+  take(file: FileIdentity, holder: object): boolean {
+    return this.#take(keyOf(file), { holder, birthtimeNs: file.birthtimeNs });
+  }
+
+  /** Takes a content that is unpacked, or waits for acknowledgements. False when another holds it. */
+  takeContent({ id }: CheckpointRecord, holder: object): boolean {
+    return this.#take(id, { holder, birthtimeNs: undefined });
+  }
+
+  /** Releases a file by its key, or an unpacked content by its record id. Does nothing if `holder` does not hold it. */
+  release(key: string, holder: object): void {
+    if (this.#claims.get(key)?.holder === holder) this.#claims.delete(key);
+  }
+
+  #take(key: string, claim: Claim): boolean {
+    if (this.#isTaken(key, claim)) return false;
+    this.#claims.set(key, claim);
+    return true;
+  }
+
+  #isTaken(key: string, { holder, birthtimeNs }: Claim): boolean {
+    const claim = this.#claims.get(key);
+    return claim !== undefined && claim.holder !== holder && claim.birthtimeNs === birthtimeNs;
+  }
+}

@@ -1,0 +1,91 @@
+import { compilePattern } from "../../../base/linear-pattern.ts";
+import { type Journal, PRIORITIES } from "../../../conf/journal-field.ts";
+import { fieldOf, type JournalRecord } from "./export-parser.ts";
+
+/** All that the filter looks at. */
+export const FILTER_FIELDS = [
+  "PRIORITY",
+  "SYSLOG_IDENTIFIER",
+  "_SYSTEMD_UNIT",
+  "_SYSTEMD_SLICE",
+  "UNIT",
+  "OBJECT_SYSTEMD_UNIT",
+  "COREDUMP_UNIT",
+  "MESSAGE_ID",
+  "_PID",
+  "_UID",
+  "_TRANSPORT",
+];
+
+/** From systemd's catalog of messages. */
+const COREDUMP_ID = "fc2e22bc6ee647b6b90729ab34a250b1";
+const SUPPRESSED_ID = "a596d6fe7bfa4994828e72309e95d61e";
+const UNIT_TYPE = /\.(?:service|socket|target|device|mount|automount|swap|timer|path|slice|scope)$/;
+const GLOB_PARTS = /\[[!^]?[\w.:@-]+\]|./gsu;
+
+/**
+ * Chooses entries as journalctl's `--unit`, `--identifier` and `--priority` do. journalctl itself gets no filter: the agent has to see
+ * each sequence number to know that none is missing, and its cursor has to move while the units are quiet.
+ */
+export class JournalFilter {
+  readonly #isUnit: ((name: string) => boolean) | undefined;
+  readonly #isIdentifier: ((name: string) => boolean) | undefined;
+  readonly #isPriority: ((digit: string) => boolean) | undefined;
+
+  constructor({ units, identifiers, priority }: Journal) {
+    const tests = units?.map(unitTest);
+    const digits = priority && PRIORITIES.slice(0, PRIORITIES.indexOf(priority) + 1).map((_, i) => `${i}`);
+    this.#isUnit = tests && ((name) => tests.some((test) => test(name)));
+    this.#isIdentifier = identifiers && ((name) => identifiers.includes(name));
+    // To journalctl "debug" is no filter, so entries without a priority pass too.
+    this.#isPriority =
+      digits === undefined || priority === "debug" ? undefined : (digit) => digits.includes(digit);
+  }
+
+  takes(record: JournalRecord): boolean {
+    return (
+      (this.#isPriority === undefined || has(record, "PRIORITY", this.#isPriority)) &&
+      (this.#isIdentifier === undefined || has(record, "SYSLOG_IDENTIFIER", this.#isIdentifier)) &&
+      (this.#isUnit === undefined || isOfUnit(record, this.#isUnit))
+    );
+  }
+
+  /** If the record is journald's note of messages that it did not keep, and the filter may have taken them: how many. */
+  suppressedBy(record: JournalRecord): number | undefined {
+    if (fieldOf(record, "MESSAGE_ID") !== SUPPRESSED_ID || fieldOf(record, "_TRANSPORT") !== "driver")
+      return undefined;
+    const [, count, unit = ""] =
+      /^Suppressed (\d+) messages from (.+)$/.exec(record.message.toString()) ?? [];
+    return count !== undefined && (this.#isUnit?.(unit) ?? true) ? Number(count) : undefined;
+  }
+}
+
+/** What the unit wrote, and what systemd or root say about it. Anybody can write the fields without an underscore. */
+function isOfUnit(record: JournalRecord, isUnit: (name: string) => boolean): boolean {
+  if (has(record, "_SYSTEMD_UNIT", isUnit) || has(record, "_SYSTEMD_SLICE", isUnit)) return true;
+  if (fieldOf(record, "_PID") === "1" && has(record, "UNIT", isUnit)) return true;
+  if (fieldOf(record, "_UID") !== "0") return false;
+  const isCoredump = fieldOf(record, "MESSAGE_ID") === COREDUMP_ID;
+  return has(record, "OBJECT_SYSTEMD_UNIT", isUnit) || (isCoredump && has(record, "COREDUMP_UNIT", isUnit));
+}
+
+function has({ fields }: JournalRecord, name: string, test: (value: string) => boolean): boolean {
+  return fields.get(name)?.some(test) ?? false;
+}
+
+/** A name without a type is a service. A pattern also matches units that start later. */
+function unitTest(unit: string): (name: string) => boolean {
+  if (!/[*?[]/.test(unit)) {
+    const whole = UNIT_TYPE.test(unit) ? unit : `${unit}.service`;
+    return (name) => name === whole;
+  }
+  const pattern = compilePattern(`^${unit.replaceAll(GLOB_PARTS, expressionOf)}$`);
+  return (name) => pattern.test(Buffer.from(name));
+}
+
+function expressionOf(part: string): string {
+  if (part === "*") return ".*";
+  if (part === "?") return ".";
+  if (part.startsWith("[") && part.length > 1) return part.replace("[!", "[^");
+  return /^[\w\P{ASCII}]/u.test(part) ? part : `\\x${part.charCodeAt(0).toString(16).padStart(2, "0")}`;
+}

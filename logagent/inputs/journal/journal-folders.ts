@@ -1,0 +1,118 @@
+import type { Dirent } from "node:fs";
+import { constants, open, readdir, readFile, realpath } from "node:fs/promises";
+import { basename, join } from "node:path";
+import { errorCode } from "../../../base/errors.ts";
+import type { AllowList } from "../file/disk/allow-list.ts";
+import { HEADER_BYTES, type JournalFile, parseHeader } from "./file-header.ts";
+import { journalRoots, MACHINE_ID_FILE, machineIdIn } from "./journal-roots.ts";
+
+/** journalctl enters a folder with an id in any spelling. */
+const MACHINE_FOLDER = /^(?:[0-9a-f]{32}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$/i;
+const JOURNAL_NAME = /\.journal~?$/;
+/** A file that is rotated during a look may be found under neither name. So many looks are tried. */
+const LOOKS_MAX = 3;
+
+/** What is in a journal now. */
+export interface JournalLook {
+  readonly files: readonly JournalFile[];
+  /** The error of the first folder or file that cannot be opened, if any. journalctl would show nothing of it, and report no error. */
+  readonly unreadable: unknown;
+}
+
+/** Looks at the files that journalctl reads, and at their headers only. */
+export class JournalFolders {
+  readonly #directory: string | undefined;
+  readonly #allow: AllowList;
+  /** By path, the files of the last look. A closed one is not read again. */
+  #known = new Map<string, JournalFile>();
+
+  /** Without a directory it is the journal of this machine. */
+  constructor(directory: string | undefined, allow: AllowList) {
+    this.#directory = directory;
+    this.#allow = allow;
+  }
+
+  /** For messages. */
+  get name(): string {
+    return journalRoots(this.#directory)
+      .map(({ folder }) => folder)
+      .join(" or ");
+  }
+
+  /** Throws if a file of the journal is outside `allow`. */
+  async look(): Promise<JournalLook> {
+    const failures: unknown[] = [];
+    const known = new Map<string, JournalFile>();
+    for (const directory of await this.#directories())
+      for (const [path, file] of await this.#filesIn(directory, failures)) known.set(path, file);
+    this.#known = known;
+    const failure = failures.find((error) => errorCode(error) !== "ENOENT");
+    return {
+      files: [...known.values()],
+      unreadable: failure,
+    };
+  }
+
+  async #directories(): Promise<readonly string[]> {
+    const directories: string[] = [];
+    for (const { folder, isOwnMachineOnly } of journalRoots(this.#directory)) {
+      if (isOwnMachineOnly) {
+        const machine = machineIdIn(await readFile(MACHINE_ID_FILE, "latin1").catch(() => ""));
+        if (machine !== undefined) directories.push(join(folder, machine));
+      } else directories.push(folder);
+    }
+    return directories;
+  }
+
+  async #filesIn(directory: string, failures: unknown[]): Promise<ReadonlyMap<string, JournalFile>> {
+    let paths = await pathsBelow(directory, failures);
+    for (let looks = 1; ; looks++) {
+      const files = new Map<string, JournalFile>();
+      for (const path of paths) {
+        const file = await this.#fileAt({ directory, path }, failures);
+        if (file !== undefined) files.set(path, file);
+      }
+      const before = paths;
+      if (paths.length > 0) paths = await pathsBelow(directory, failures);
+      if (looks === LOOKS_MAX || paths.join() === before.join()) return files;
+    }
+  }
+
+  async #fileAt(
+    { directory, path }: { readonly directory: string; readonly path: string },
+    failures: unknown[],
+  ): Promise<JournalFile | undefined> {
+    const known = this.#known.get(path);
+    if (known?.isClosed) return known;
+    try {
+      // The journal of this machine is allowed as a whole, wherever journald keeps it.
+      const real = this.#directory === undefined ? undefined : await realpath(path);
+      if (real !== undefined && !this.#allow.allows(real))
+        throw new Error(`${real} is outside allow (${this.#allow.patterns.join(", ")})`);
+      await using file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+      const { buffer, bytesRead } = await file.read(Buffer.alloc(HEADER_BYTES), 0, HEADER_BYTES, 0);
+      return parseHeader({ directory, name: basename(path) }, buffer.subarray(0, bytesRead));
+    } catch (error) {
+      if (errorCode(error) === undefined) throw error;
+      failures.push(error);
+      return undefined;
+    }
+  }
+}
+
+/** The journal files in a folder, and in its folders of machines. */
+async function pathsBelow(root: string, failures: unknown[]): Promise<readonly string[]> {
+  const list = (folder: string) =>
+    readdir(folder, { withFileTypes: true }).catch((error: unknown): Dirent[] => {
+      failures.push(error);
+      return [];
+    });
+  const top = await list(root);
+  const inner = await Promise.all(
+    top.filter(({ name }) => MACHINE_FOLDER.test(name)).map(({ name }) => list(join(root, name))),
+  );
+  return [...top, ...inner.flat()]
+    .filter((found) => JOURNAL_NAME.test(found.name) && (found.isFile() || found.isSymbolicLink()))
+    .map(({ parentPath, name }) => join(parentPath, name))
+    .sort();
+}

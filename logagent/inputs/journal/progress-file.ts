@@ -1,0 +1,63 @@
+import { join } from "node:path";
+import type { Disk } from "../../../base/disk.ts";
+import { CodedError, errorMessage } from "../../../base/errors.ts";
+import type { VersionedFile } from "../../../base/versioned-file.ts";
+import { dataPath } from "../../runtime/own-files/data-files.ts";
+import { cursorFile, cursorFileName, type StoredCursor } from "../../state/checkpoints/cursor-file.ts";
+import type { JournalLosses } from "../../state/checkpoints/lost-entries.ts";
+import { parseCursor } from "./cursor.ts";
+import type { Place } from "./place.ts";
+
+/** What an entry of the config has done. Place and losses are written together, so a crash neither drops a loss nor counts it twice. */
+export interface JournalProgress {
+  /** Undefined: no file of the journal could be read yet. */
+  readonly place: Place | undefined;
+  /** For `"from": "end"` on a journal that could not be read at first: older entries of its history are left out. Else 0. */
+  readonly notBeforeUs: number;
+  readonly losses: JournalLosses;
+}
+
+/** Whose progress it is. */
+export type Owner = Pick<StoredCursor, "entry" | "directory">;
+
+export function progressPath(dataDir: string, entry: string): string {
+  return join(dataPath(dataDir, "checkpoints"), cursorFileName(entry));
+}
+
+/** The folder must exist before a write. */
+export function progressFile(disk: Disk, path: string): VersionedFile<Owner & JournalProgress> {
+  const file = cursorFile(disk, path);
+  return {
+    path,
+    async read() {
+      const stored = await file.read();
+      try {
+        return stored && decoded(stored);
+      } catch (error) {
+        throw new CodedError("EDAMAGED", `Cannot use ${path}: ${errorMessage(error)}`, { cause: error });
+      }
+    },
+    write: (content) => file.write(encoded(content)),
+  };
+}
+
+function encoded({ place, ...rest }: Owner & JournalProgress): StoredCursor {
+  if (place === undefined) return rest;
+  const { last, givenUp } = place;
+  const at = last && new Date(last.timeUs / 1000).toISOString();
+  const earlier = [...place.earlier.values()].map(({ text }) => text);
+  return {
+    ...rest,
+    place: { cursor: last?.text, at, earlier, history: Object.fromEntries(place.history), givenUp },
+  };
+}
+
+function decoded({ place, ...rest }: StoredCursor): Owner & JournalProgress {
+  if (place === undefined) return { ...rest, place };
+  const last = place.cursor === undefined ? undefined : parseCursor(place.cursor);
+  const earlier = new Map(place.earlier.map(parseCursor).map((cursor) => [cursor.series, cursor]));
+  return {
+    ...rest,
+    place: { last, earlier, history: new Map(Object.entries(place.history)), givenUp: place.givenUp },
+  };
+}

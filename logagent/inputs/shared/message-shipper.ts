@@ -1,0 +1,262 @@
+import { hostname } from "node:os";
+import { type BackoffLimits, doubledMs } from "../../../base/backoff.ts";
+import { errorMessage } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log.ts";
+import { Slice } from "../../../base/slice.ts";
+import { untilAborted } from "../../../base/until-aborted.ts";
+import type { Entry } from "../../../conf/collect-config.ts";
+import { problem } from "../../../conf/problems.ts";
+import { RateLimit } from "../../pipeline/rules/rate-limit.ts";
+import type { TaskStatus } from "../../runtime/types.ts";
+import { Problems } from "../file/context/problems.ts";
+import { RefusedLines } from "../file/context/refused-lines.ts";
+import { newTotals, type TailTotals } from "../file/context/totals.ts";
+import { type Chunk, SMALL_CHUNK_BYTES } from "../file/shared/chunk-pool.ts";
+import { RuleScheduler } from "../file/shared/rule-scheduler.ts";
+import { MessageLedger, type Passed } from "./message-ledger.ts";
+import { MessageRules, type RuledMessage } from "./message-rules.ts";
+import { Parcel } from "./parcel.ts";
+import type { Message, MessageDeps, MessageParser } from "./types.ts";
+
+/** The waits after an unexpected error, as for a file. */
+const RETRY: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
+
+export interface ShipperOptions<Mark, Read extends Message<Mark>> {
+  /** What the log calls the source: "problem with the journal". */
+  readonly source: string;
+  /** The message with this mark and all before it are acknowledged, refused for good or left out by the rules. Not for each message. */
+  readonly onAcked: (mark: Mark) => void;
+  /** For a source whose time and attributes stand in the text. */
+  readonly parser?: MessageParser<Read>;
+}
+
+/** What is gathered for one delivery. */
+interface Load<Mark> {
+  parcel?: Parcel;
+  passed?: Passed<Mark>;
+  /** The messages of `passed`. They are counted when the sink has them, so a second try counts nothing twice. */
+  readonly ruled: RuledMessage[];
+  readonly readAtMs: number;
+}
+
+/**
+ * Ships the whole messages of one task: rules, rate limit, delivery, acknowledgements, and the figures of its status.
+ * The task reads, calls `ship()`, and remembers what `onAcked` tells it.
+ */
+export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
+  readonly logger: Logger;
+  /** The task adds its own problems. */
+  readonly problems: Problems;
+  /** The task adds its losses. Bytes are those of the texts. */
+  readonly totals: TailTotals = newTotals();
+  readonly #entry: Entry;
+  readonly #deps: MessageDeps;
+  readonly #rules: MessageRules<Read>;
+  readonly #scheduler: RuleScheduler;
+  readonly #rateLimit: RateLimit | undefined;
+  readonly #ledger: MessageLedger<Mark>;
+  readonly #refused: RefusedLines;
+  readonly #stopping = new AbortController();
+  #stopped: Promise<void> | undefined;
+  /** The index of the first message of this `ship()` that is not wholly with the sink. */
+  #next = 0;
+  /** Since the last message that was shipped. */
+  #failures = 0;
+
+  /** Throws PatternError. */
+  constructor(entry: Entry, deps: MessageDeps, { source, onAcked, parser }: ShipperOptions<Mark, Read>) {
+    const { path, topic, fields, rateLimit } = entry;
+    const { ip, partitionBy, clock } = deps;
+    this.#entry = entry;
+    this.#deps = deps;
+    this.logger = deps.logger.child({ entry: path, topic });
+    this.problems = new Problems(this.logger, source);
+    this.#scheduler = new RuleScheduler(deps);
+    const origin = { ip, host: deps.machineName ?? hostname(), path, fields };
+    this.#rules = new MessageRules(entry, origin, { parser, budget: this.#scheduler.budget });
+    this.#rateLimit = rateLimit === undefined ? undefined : new RateLimit(rateLimit);
+    this.#refused = new RefusedLines({ entry, clock, logger: this.logger, problems: this.problems });
+    this.#ledger = new MessageLedger({
+      sender: { ip, partitionBy, path, entry: path },
+      totals: this.totals,
+      onAcked,
+      onRejected: (id, refused) => this.#refused.add({ id, path }, refused),
+    });
+  }
+
+  /** Aborted as soon as `stop()` is called. */
+  get signal(): AbortSignal {
+    return this.#stopping.signal;
+  }
+
+  /** False: a source may save the work of finding attributes. */
+  get usesAttributes(): boolean {
+    return this.#rules.usesAttributes;
+  }
+
+  /**
+   * Resolves when the sink has taken the messages, not when they are acknowledged. It waits for the rate limit and for memory, without
+   * bound. An unexpected error is a problem, and the message is tried again. One call at a time. Rejects only with the reason of `signal`.
+   */
+  async ship(messages: readonly Read[]): Promise<void> {
+    const { clock } = this.#deps;
+    const { signal } = this;
+    const slice = new Slice(clock);
+    for (const { bytes } of messages) this.totals.bytesRead += bytes.length;
+    for (this.#next = 0; this.#next < messages.length; ) {
+      signal.throwIfAborted();
+      const end = await this.#allowedEnd(messages, this.#next);
+      while (this.#next < end) await this.#tryToShip(messages.slice(this.#next, end), slice);
+    }
+  }
+
+  /** The source has got further without a message to ship. `onAcked` gets the mark in its turn. Not while `ship()` runs. */
+  pass(mark: Mark): void {
+    if (!this.signal.aborted) this.#ledger.pass({ mark, bytes: 0 });
+  }
+
+  /** `unreadBytes`: what the source holds and has not given to `ship()` yet. */
+  status(source: { readonly isStarting: boolean; readonly unreadBytes: number }): TaskStatus {
+    const { path, topic } = this.#entry;
+    const destination = this.#deps.sink.topic(topic);
+    const waiting = destination.kind === "waiting" ? [destination.problem] : [];
+    const running = waiting.length > 0 ? "waiting" : "running";
+    const nowMs = this.#deps.clock.monotonicMs();
+    this.#refused.clearIfOver();
+    return {
+      path,
+      topic,
+      topics: [topic],
+      state: this.signal.aborted ? "stopped" : source.isStarting ? "starting" : running,
+      problems: [...waiting, ...this.problems.list(), ...this.#scheduler.problems],
+      ...(this.#rateLimit?.isHolding(nowMs) && { isHeldByRate: true }),
+      ...NO_FILES,
+      ...this.totals,
+      bytesBehind: source.unreadBytes + this.totals.bytesRead - this.totals.bytesAcked,
+      oldestUnackedAgeMs: nowMs - (this.#ledger.oldestReadAtMs ?? nowMs),
+    };
+  }
+
+  /**
+   * Ends `ship()` at once. With `drain`, waits for acknowledgements until the signal is aborted. When it resolves, `onAcked` has been
+   * called for the last time. Idempotent.
+   */
+  stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
+    this.#stopped ??= this.#stop(options);
+    return this.#stopped;
+  }
+
+  async #stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
+    this.#stopping.abort(new Error("the task stops"));
+    try {
+      if (options.drain) await untilAborted(this.#ledger.whenSettled(), options);
+    } catch (error) {
+      if (!options.signal.aborted) throw error;
+      this.logger.warn("task stopped before everything was acknowledged; the rest is sent again later");
+    }
+    this.#deps.sink.letGo?.({ topics: [this.#entry.topic], files: this.#ledger.close() });
+  }
+
+  /** Waits until the rate limit allows a message, and returns the index behind the last one that it allows. */
+  async #allowedEnd(messages: readonly Read[], first: number): Promise<number> {
+    const { clock } = this.#deps;
+    if (this.#rateLimit === undefined) return messages.length;
+    let allowed = this.#rateLimit.allowance(clock.monotonicMs());
+    while (allowed.waitMs > 0) {
+      await clock.sleep(allowed.waitMs, { signal: this.signal });
+      allowed = this.#rateLimit.allowance(clock.monotonicMs());
+    }
+    let [end, bytes] = [first, 0];
+    while (end < messages.length && end - first < allowed.lines && bytes < allowed.bytes)
+      bytes += messages[end++]?.bytes.length ?? 0;
+    this.#rateLimit.taken({ bytes, lines: end - first }, clock.monotonicMs());
+    return end;
+  }
+
+  /** After an error it waits until the next try is due. */
+  async #tryToShip(messages: readonly Read[], slice: Slice): Promise<void> {
+    const { chunks, clock } = this.#deps;
+    const { signal } = this;
+    try {
+      // The pool gives out no chunk while the agent is short of memory.
+      const chunk = await chunks.acquire(SMALL_CHUNK_BYTES, { signal });
+      await this.#shipIn(chunk, messages, slice).finally(() => chunks.release(chunk));
+    } catch (error) {
+      signal.throwIfAborted();
+      this.problems.set(
+        "shipping",
+        problem("message-shipping-failed", { reason: errorMessage(error) }),
+        error,
+      );
+      await clock.sleep(doubledMs(this.#failures++, RETRY), { signal });
+    }
+  }
+
+  async #shipIn(chunk: Chunk, messages: readonly Read[], slice: Slice): Promise<void> {
+    const readAtMs = this.#deps.clock.wallMs();
+    const readAt = new Date(readAtMs).toISOString();
+    let load: Load<Mark> = { ruled: [], readAtMs };
+    for (const message of messages) {
+      let ruled: RuledMessage;
+      try {
+        ruled = this.#rules.isCostly
+          ? await this.#schedule(message, readAt)
+          : this.#rules.apply(message, readAt);
+      } catch (error) {
+        // The messages before it do not wait with it.
+        await this.#deliver(load);
+        throw error;
+      }
+      for (const record of ruled.records) {
+        if (!load.parcel?.takes(record.id, message.offset)) {
+          await this.#deliver(load);
+          load = { ruled: [], readAtMs };
+        }
+        load.parcel ??= new Parcel(record.id, message.offset, chunk);
+        load.parcel.add(record, message.offset, ruled.key);
+      }
+      load.ruled.push(ruled);
+      load.passed = { mark: message.mark, bytes: (load.passed?.bytes ?? 0) + message.bytes.length };
+      if (!this.#rules.isCostly && slice.isOver) await slice.giveTurn({ signal: this.signal });
+    }
+    await this.#deliver(load);
+  }
+
+  #schedule(message: Read, readAt: string): Promise<RuledMessage> {
+    const rules = this.#rules;
+    const run = { inline: () => rules.apply(message, readAt), job: () => rules.job(message, readAt) };
+    return this.#scheduler.run(run, this);
+  }
+
+  async #deliver({ parcel, passed, ruled, readAtMs }: Load<Mark>): Promise<void> {
+    const { sink, clock } = this.#deps;
+    const { topic, headers, compression } = this.#entry;
+    this.signal.throwIfAborted();
+    if (parcel !== undefined) {
+      const { spans } = parcel;
+      const file = this.#ledger.enter(parcel.id, spans, clock.monotonicMs());
+      if (passed !== undefined) this.#ledger.pass(passed);
+      try {
+        await sink.deliver({ topic, file, spans, readAtMs, headers, compression }, { signal: this.signal });
+      } catch (error) {
+        this.#ledger.withdraw();
+        throw error;
+      }
+    } else if (passed !== undefined) this.#ledger.pass(passed);
+    if (passed === undefined) return;
+    for (const one of ruled) this.#count(one);
+    this.#next += ruled.length;
+    this.#failures = 0;
+    this.problems.clear("shipping");
+  }
+
+  #count({ records, truncatedBytes }: RuledMessage): void {
+    const { totals } = this;
+    if (records.length === 0) totals.linesDropped += 1;
+    else totals.linesCut += records.length - 1;
+    if (truncatedBytes > 0) totals.linesTruncated += 1;
+    totals.bytesTruncated += truncatedBytes;
+  }
+}
+
+const NO_FILES = { files: 0, openFiles: 0, closedFiles: 0, waitingFiles: 0, heldDeletedBytes: 0 };

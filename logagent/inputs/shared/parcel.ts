@@ -1,0 +1,61 @@
+import type { LineSpans, PartMark } from "../../pipeline/framing/types.ts";
+import { ByteArena } from "../../pipeline/rules/byte-arena.ts";
+import type { Chunk } from "../file/shared/chunk-pool.ts";
+import type { MessageRecord } from "./message-rules.ts";
+
+/** A parcel is full with so many bytes of values. */
+const PARCEL_BYTES = 256 * 1024;
+/** The sink charges a byte of memory for each offset that a delivery spans, so a wider gap ends the parcel. */
+const OFFSETS_MAX = PARCEL_BYTES;
+const CAPACITY_MIN = 16 * 1024;
+
+/** The records of one delivery: they have one id, and their offsets ascend. It is valid until the next parcel in the same room. */
+export class Parcel {
+  readonly id: string;
+  readonly #base: number;
+  readonly #room: Pick<Chunk, "starts" | "ends">;
+  readonly #arena: ByteArena;
+  readonly #positions: number[] = [];
+  readonly #keys: (Buffer | undefined)[] = [];
+  readonly #parts: PartMark[] = [];
+
+  /** Its first record will have this id and offset. */
+  constructor(id: string, offset: number, room: Pick<Chunk, "starts" | "ends">) {
+    this.id = id;
+    this.#base = offset;
+    this.#room = room;
+    this.#arena = new ByteArena(CAPACITY_MIN, room.starts.buffer);
+  }
+
+  takes(id: string, offset: number): boolean {
+    const position = offset - this.#base;
+    const isFull = this.#positions.length === this.#room.starts.length || this.#arena.length >= PARCEL_BYTES;
+    return !isFull && id === this.id && position > (this.#positions.at(-1) ?? -1) && position < OFFSETS_MAX;
+  }
+
+  add({ value, part }: MessageRecord, offset: number, key: Buffer | undefined): void {
+    const record = this.#positions.length;
+    this.#positions.push(offset - this.#base);
+    this.#keys.push(key);
+    if (part !== undefined) this.#parts.push({ ...part, record });
+    this.#room.starts[record] = this.#arena.length;
+    if (typeof value === "string") this.#arena.writeText(value);
+    else this.#arena.write(value);
+    this.#room.ends[record] = this.#arena.length;
+  }
+
+  get spans(): LineSpans {
+    return {
+      bytes: this.#arena.bytes,
+      base: this.#base,
+      count: this.#positions.length,
+      starts: this.#room.starts,
+      ends: this.#room.ends,
+      positions: Uint32Array.from(this.#positions),
+      ...(this.#parts.length > 0 ? { parts: this.#parts } : {}),
+      ...(this.#keys.some((key) => key !== undefined) ? { keys: this.#keys } : {}),
+      from: this.#base,
+      to: this.#base + (this.#positions.at(-1) ?? -1) + 1,
+    };
+  }
+}

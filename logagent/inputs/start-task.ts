@@ -1,0 +1,43 @@
+import { type Entry, type FileEntry, isFileEntry, type JournalEntry } from "../../conf/collect-config.ts";
+import { isExactlyOnce } from "../../conf/delivery-field.ts";
+import type { Taps } from "../control/queries/taps.ts";
+import type { ExactlyOnceOnDemand } from "../exactly-once-on-demand.ts";
+import { startLoadedTask } from "../runtime/loaded-task.ts";
+import type { Pulse } from "../runtime/pulse.ts";
+import type { Sender, StartTask, TailTask, TaskDeps } from "../runtime/types.ts";
+import { startTailTask } from "./file/tail-task.ts";
+import type { SyslogOnDemand } from "./syslog/syslog-on-demand.ts";
+
+interface Parts {
+  readonly syslog: SyslogOnDemand;
+  readonly exactlyOnce: ExactlyOnceOnDemand;
+  readonly taps: Taps;
+  /** The same object for as long as the identity lasts. */
+  readonly sender: Sender;
+}
+
+/** The one place that chooses the kind of task. The code for the journal, syslog and transactions is loaded when an entry needs it. */
+export function startTask(entry: Entry, deps: TaskDeps & Parts, pulse: Pulse): TailTask {
+  if (isFileEntry(entry) && isExactlyOnce(entry)) return startExactlyOnce(entry, deps, pulse);
+  if (isFileEntry(entry)) return startTailTask(entry, deps, pulse);
+  if (entry.journal !== undefined) return startLoadedTask(entry, deps, loadJournal);
+  return startLoadedTask(entry, deps, () => deps.syslog.load());
+}
+
+function startExactlyOnce(entry: FileEntry, deps: TaskDeps & Parts, pulse: Pulse): TailTask {
+  return startLoadedTask(entry, deps, async (options) => {
+    const { exactlyOnce, sender, taps } = deps;
+    const start = await exactlyOnce.load();
+    await exactlyOnce.noteBeginning(entry, deps, options);
+    return () =>
+      start(entry, sender, (sink) => {
+        const beginning = exactlyOnce.enterBeginning(entry, deps);
+        return startTailTask(entry, { ...deps, beginning, sink: taps.before(sink) }, pulse);
+      });
+  });
+}
+
+/** Needs `journalctl` only when it runs. */
+async function loadJournal(): Promise<StartTask<JournalEntry>> {
+  return (await import("./journal/journal-task.ts")).startJournalTask;
+}

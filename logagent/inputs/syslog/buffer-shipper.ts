@@ -1,0 +1,133 @@
+import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { errorMessage } from "../../../base/errors.ts";
+import { untilAborted } from "../../../base/until-aborted.ts";
+import type { SyslogEntry } from "../../../conf/collect-config.ts";
+import { problem } from "../../../conf/problems.ts";
+import type { Sender, TaskStatus } from "../../runtime/types.ts";
+import { MessageShipper } from "../shared/message-shipper.ts";
+import type { BufferProgress, DiskBuffer } from "./buffer/disk-buffer.ts";
+import type { StoredMessage } from "./buffer/frame.ts";
+import { type SyslogMessage, SyslogParser } from "./syslog-parser.ts";
+import type { SyslogPort } from "./syslog-port.ts";
+import type { StopOptions, SyslogDeps } from "./types.ts";
+
+const RETRY_MS = 1_000;
+const NO_ATTRIBUTES = {};
+
+/** Ships the buffer of a port by the rules of one entry, from the first message that is not acknowledged. */
+export class BufferShipper {
+  readonly #deps: SyslogDeps;
+  readonly #shipper: MessageShipper<BufferProgress, SyslogMessage<BufferProgress>>;
+  #port: SyslogPort | undefined;
+  #stopCounting: (() => void) | undefined;
+  #pumped: Promise<void> | undefined;
+  #emptied: PromiseWithResolvers<void> | undefined;
+
+  /** Throws PatternError. */
+  constructor(entry: SyslogEntry, deps: SyslogDeps & Sender) {
+    this.#deps = deps;
+    this.#shipper = new MessageShipper<BufferProgress, SyslogMessage<BufferProgress>>(entry, deps, {
+      source: "a syslog port",
+      parser: new SyslogParser(entry),
+      onAcked: (progress) => {
+        this.#port?.buffer?.acknowledge(progress);
+        if (this.#bytesBehind === 0) this.#emptied?.resolve();
+      },
+    });
+  }
+
+  get status(): TaskStatus {
+    const status = this.#shipper.status({ isStarting: this.#port === undefined, unreadBytes: 0 });
+    const problems = [...(this.#port?.problems.list() ?? []), ...status.problems];
+    return { ...status, problems, bytesBehind: this.#bytesBehind };
+  }
+
+  start(port: SyslogPort): void {
+    this.#port = port;
+    this.#stopCounting = port.countLossesIn(this.#shipper.totals);
+    this.#pumped = this.#pump(port);
+  }
+
+  /** Call it when nothing listens. Resolves with true when all of the buffer is acknowledged, with false at the signal or the stop. */
+  async whenEmpty(options: { readonly signal?: AbortSignal } = {}): Promise<boolean> {
+    const signal = AbortSignal.any([this.#shipper.signal, options.signal ?? this.#shipper.signal]);
+    try {
+      while (this.#port !== undefined && this.#port.buffer === undefined)
+        await this.#port.changed({ signal });
+      this.#emptied = Promise.withResolvers();
+      if (this.#bytesBehind > 0) await untilAborted(this.#emptied.promise, { signal });
+      return true;
+    } catch (error) {
+      if (!signal.aborted) throw error;
+      return false;
+    }
+  }
+
+  async stop(options: StopOptions): Promise<void> {
+    try {
+      await this.#shipper.stop(options);
+      await this.#pumped;
+    } finally {
+      this.#stopCounting?.();
+    }
+  }
+
+  get #bytesBehind(): number {
+    const buffer = this.#port?.buffer;
+    return buffer === undefined ? 0 : buffer.state.synced - buffer.state.acked + buffer.unsyncedBytes;
+  }
+
+  async #pump(port: SyslogPort): Promise<void> {
+    const { signal, problems } = this.#shipper;
+    let position: number | undefined;
+    while (!signal.aborted) {
+      try {
+        const { buffer } = port;
+        position ??= buffer?.state.frame;
+        if (buffer === undefined || position === undefined || position >= buffer.state.synced)
+          await port.changed({ signal });
+        else position = await this.#shipFrom(position, port, buffer);
+        problems.clear("read");
+      } catch (error) {
+        if (signal.aborted) return;
+        problems.set(
+          "read",
+          problem("syslog-buffer-read-failed", { folder: port.folder, reason: errorMessage(error) }),
+        );
+        await sleepUnlessAborted(this.#deps.clock, RETRY_MS, { signal });
+      }
+    }
+  }
+
+  /** Returns the position of the next frame. */
+  async #shipFrom(position: number, port: SyslogPort, buffer: DiskBuffer): Promise<number> {
+    const reading = await buffer.read(position);
+    const { acked } = buffer.state;
+    const { to } = reading;
+    this.#shipper.signal.throwIfAborted();
+    if (reading.kind === "messages") {
+      const wanted = reading.messages.filter((message) => message.to > acked);
+      await this.#shipper.ship(wanted.map((message) => messageOf(message, reading.id)));
+    } else {
+      const from = Math.max(position, acked, port.damageKnownTo);
+      port.damageKnownTo = Math.max(port.damageKnownTo, to);
+      if (from < to) port.lose({ from, bytes: to - from, reason: "syslog: the buffer is damaged" });
+      // The loss record is on disk before the buffer passes over the bytes.
+      await this.#deps.checkpoints.persisted();
+    }
+    this.#shipper.pass({ acked: to, frame: to });
+    return to;
+  }
+}
+
+function messageOf(stored: StoredMessage, source: string): SyslogMessage<BufferProgress> {
+  const { bytes, from, to, frame } = stored;
+  return {
+    source,
+    offset: from,
+    bytes,
+    arrival: stored,
+    attributes: NO_ATTRIBUTES,
+    mark: { acked: to, frame },
+  };
+}

@@ -1,0 +1,195 @@
+import type { Socket } from "node:net";
+import { invariant } from "../../../../base/invariant.ts";
+import { LogLimits } from "../../../../base/log-limits.ts";
+import { problem } from "../../../../conf/problems.ts";
+import { StreamFramer } from "../wire/stream-framer.ts";
+import { type Intake, peerOf } from "./intake.ts";
+
+/** The unfinished messages of a port may take this much memory. Beyond it the largest are passed on as they are. */
+const UNFINISHED_BYTES_MAX = 32 * 1024 * 1024;
+/** An unfinished message is passed on after so much silence. */
+const UNFINISHED_MS_MAX = 30_000;
+/** Most senders never read, so they do not see that we have closed our side. This much silence counts as their end. */
+const LEAVING_MS = 500;
+/** Senders that speak TLS to a plain port are logged once in this time. */
+const TLS_LOG_MS = 60_000;
+/** A wrong octet count is shown as a problem for this long after the last one. */
+const WRONG_COUNT_SHOWN_MS = 600_000;
+
+interface Connection {
+  readonly socket: Socket;
+  readonly framer: StreamFramer;
+  /** Time in which it was read, and sent nothing. */
+  silentMs: number;
+  isLeaving: boolean;
+  hasSpoken: boolean;
+}
+
+/** The open connections of one port. It reads them only while the intake has room, and the one that has waited longest first. */
+export class Connections {
+  readonly #intake: Intake;
+  readonly #logLimits: LogLimits;
+  /** The one that has been silent for longest comes first. */
+  readonly #all = new Set<Connection>();
+  /** In the order in which they go on. */
+  readonly #waiting = new Set<Connection>();
+  #unfinishedBytes = 0;
+  #readAtMs = 0;
+  #sinceWrongCountMs = Number.POSITIVE_INFINITY;
+
+  constructor(intake: Intake) {
+    this.#intake = intake;
+    this.#logLimits = new LogLimits({ clock: intake.clock, intervalMs: TLS_LOG_MS });
+  }
+
+  add(socket: Socket): void {
+    const peer = peerOf(socket.remoteAddress, socket.remotePort);
+    const framer = new StreamFramer({
+      onMessage: (bytes, isRest) => this.#intake.add(bytes, { peer, atMs: this.#readAtMs, isRest }),
+      onWrongCount: () => this.#reportWrongCount(peer.address),
+    });
+    const connection: Connection = { socket, framer, silentMs: 0, isLeaving: false, hasSpoken: false };
+    this.#all.add(connection);
+    socket.on("data", (chunk: Buffer) => this.#read(connection, chunk));
+    // A reset is how many senders and health checks say goodbye.
+    socket.on("error", () => socket.destroy());
+    socket.once("end", () => this.#flush(connection));
+    socket.once("close", () => this.#remove(connection));
+    socket.resume();
+    if (this.#intake.room === "plenty") setReading(socket, true);
+    else this.#hold(connection);
+  }
+
+  resume(): void {
+    if (this.#intake.room !== "plenty") return;
+    for (const { socket } of this.#waiting) setReading(socket, true);
+    this.#waiting.clear();
+  }
+
+  tick(elapsedMs: number): void {
+    this.#sinceWrongCountMs += elapsedMs;
+    if (this.#sinceWrongCountMs >= WRONG_COUNT_SHOWN_MS) this.#intake.problems.clear("wrong count");
+    for (const connection of this.#all) {
+      if (this.#waiting.has(connection)) continue;
+      // The time before the first tick does not count: the tick may come right after a read.
+      const { silentMs } = connection;
+      connection.silentMs += elapsedMs;
+      if (connection.isLeaving && silentMs >= LEAVING_MS) connection.socket.destroy();
+      else if (silentMs >= UNFINISHED_MS_MAX && this.#intake.room === "plenty") this.#flush(connection);
+    }
+  }
+
+  /** Closes our side of the connections that have been silent for longest, and reads them to their end. */
+  dismiss(count: number): void {
+    const staying = this.#all.values().filter(({ isLeaving }) => !isLeaving);
+    for (const connection of staying.take(count)) {
+      connection.isLeaving = true;
+      connection.silentMs = 0;
+      connection.socket.end();
+    }
+  }
+
+  /** Ends all at once. Returns how many there were. */
+  cut(): number {
+    const count = this.#all.size;
+    for (const connection of this.#all) {
+      this.#remove(connection);
+      connection.socket.destroy();
+    }
+    return count;
+  }
+
+  #read(connection: Connection, chunk: Buffer): void {
+    if (!connection.hasSpoken && isClientHello(chunk)) {
+      this.#refuseTls(connection.socket);
+      return;
+    }
+    connection.hasSpoken = true;
+    if (!this.#all.delete(connection)) return;
+    this.#all.add(connection);
+    connection.silentMs = 0;
+    this.#frame(connection, (framer) => framer.push(chunk));
+    if (this.#unfinishedBytes > UNFINISHED_BYTES_MAX) this.#flushLargest();
+    const { room } = this.#intake;
+    if (room === "plenty") return;
+    if (room !== "little" && this.#waiting.size < this.#all.size) this.#holdAll();
+    this.#hold(connection);
+  }
+
+  /** The problem names the first such sender, so that several of them do not flood the log. */
+  #reportWrongCount(peer: string): void {
+    if (this.#sinceWrongCountMs >= WRONG_COUNT_SHOWN_MS)
+      this.#intake.problems.set("wrong count", problem("syslog-wrong-count", { peer }));
+    this.#sinceWrongCountMs = 0;
+  }
+
+  /** Its handshake would become records, and it would wait for an answer for ever. */
+  #refuseTls(socket: Socket): void {
+    const suppressed = this.#logLimits.admit("tls");
+    if (suppressed !== undefined)
+      this.#intake.logger.warn(
+        { peer: socket.remoteAddress, suppressed },
+        "a sender speaks TLS to a plain port and is refused; listen on tls://, or turn its TLS off",
+      );
+    socket.destroy();
+  }
+
+  /** Those that have had no turn go on before those that have. */
+  #holdAll(): void {
+    this.#waiting.clear();
+    for (const connection of this.#all) this.#hold(connection);
+  }
+
+  #hold(connection: Connection): void {
+    this.#waiting.add(connection);
+    setReading(connection.socket, false);
+  }
+
+  #flushLargest(): void {
+    for (const connection of [...this.#all].sort((a, b) => b.framer.memoryBytes - a.framer.memoryBytes)) {
+      if (this.#unfinishedBytes <= UNFINISHED_BYTES_MAX * 0.9) return;
+      this.#flush(connection);
+    }
+  }
+
+  #flush(connection: Connection): void {
+    if (connection.framer.memoryBytes > 0) this.#frame(connection, (framer) => framer.flush());
+  }
+
+  #frame({ framer }: Connection, action: (framer: StreamFramer) => void): void {
+    this.#readAtMs = this.#intake.clock.wallMs();
+    this.#unfinishedBytes -= framer.memoryBytes;
+    action(framer);
+    this.#unfinishedBytes += framer.memoryBytes;
+  }
+
+  #remove(connection: Connection): void {
+    this.#flush(connection);
+    this.#all.delete(connection);
+    this.#waiting.delete(connection);
+  }
+}
+
+/** A handshake record of TLS 1.x whose first message is a ClientHello (RFC 8446, 5.1 and 4). */
+function isClientHello(bytes: Buffer): boolean {
+  return bytes[0] === 0x16 && bytes[1] === 0x03 && bytes[5] === 0x01;
+}
+
+interface StreamHandle {
+  reading: boolean;
+  readStart(): number;
+  readStop(): number;
+}
+
+/**
+ * After `socket.pause()` Node still reads up to 64 KiB of each connection into memory. Only the handle below can stop at once.
+ * The stream is told that the handle reads, so that it never starts the handle by itself.
+ */
+function setReading(socket: Socket & { readonly _handle?: StreamHandle | null }, reads: boolean): void {
+  const handle = socket._handle;
+  if (socket.destroyed || handle === null) return;
+  invariant(handle !== undefined, "a socket of Node has a handle");
+  handle.reading = true;
+  if (reads) handle.readStart();
+  else handle.readStop();
+}

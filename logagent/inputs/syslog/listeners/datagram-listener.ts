@@ -1,0 +1,121 @@
+import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
+import { once } from "node:events";
+import { isIPv6 } from "node:net";
+import { sleepUnlessAborted } from "../../../../base/clock.ts";
+import { errorMessage, unlessSystemError } from "../../../../base/errors.ts";
+import type { HostPort } from "../../../../base/host-port.ts";
+import { problem } from "../../../../conf/problems.ts";
+import type { Peer } from "../buffer/frame.ts";
+import { withoutTrailer } from "../wire/stream-framer.ts";
+import { type Intake, type Listener, peerOf } from "./intake.ts";
+import { kernelDrops } from "./kernel-drops.ts";
+
+/** What is asked of the kernel for bursts. It gives at most net.core.rmem_max. */
+const RECEIVE_BUFFER_BYTES = 16 * 1024 * 1024;
+/** Drops go into one loss record in this time. */
+const REPORT_EVERY_MS = 10_000;
+/** They stay a problem for so long. */
+const SHOWN_MS = 5 * 60_000;
+/** A close reads on until the socket is empty for one look, and for at most so many. */
+const CLOSING_LOOKS_MAX = 10;
+const CLOSING_LOOK_MS = 20;
+
+/** A port for UDP (RFC 5426). One datagram is one message. */
+export class DatagramListener implements Listener {
+  readonly #address: HostPort;
+  readonly #intake: Intake;
+  #socket: Socket | undefined;
+  #last: { readonly from: RemoteInfo; readonly peer: Peer } | undefined;
+  #hasHeard = false;
+  #dropped = { datagrams: 0, bytes: 0 };
+  #kernelDropped = 0;
+  #sinceReportMs = Number.POSITIVE_INFINITY;
+
+  constructor(address: HostPort, intake: Intake) {
+    this.#address = address;
+    this.#intake = intake;
+  }
+
+  async listen(): Promise<void> {
+    if (this.#socket !== undefined) return;
+    const { host, port } = this.#address;
+    const socket = createSocket(isIPv6(host) ? "udp6" : "udp4", (bytes, from) => this.#receive(bytes, from));
+    try {
+      await once(socket.bind({ address: host, port }), "listening");
+    } catch (error) {
+      socket.close();
+      throw error;
+    }
+    socket.on("error", (error) =>
+      this.#intake.problems.set(
+        "drops/receive",
+        problem("syslog-socket-error", { action: "receive a datagram", reason: errorMessage(error) }),
+      ),
+    );
+    // Other systems than Linux refuse a size that is too large.
+    unlessSystemError(() => socket.setRecvBufferSize(RECEIVE_BUFFER_BYTES));
+    this.#socket = socket;
+  }
+
+  resume(): void {
+    // Datagrams are never held back.
+  }
+
+  async tick(elapsedMs: number): Promise<void> {
+    this.#sinceReportMs += elapsedMs;
+    if (this.#sinceReportMs >= SHOWN_MS) this.#intake.problems.clearOthers("drops/", new Set());
+    if (!this.#hasHeard || this.#sinceReportMs < REPORT_EVERY_MS) return;
+    this.#hasHeard = false;
+    this.#report(await kernelDrops(this.#address));
+  }
+
+  async close({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+    if (this.#socket === undefined) return;
+    let drops: number | undefined;
+    let looks = 0;
+    do {
+      this.#hasHeard = false;
+      await sleepUnlessAborted(this.#intake.clock, CLOSING_LOOK_MS, { signal });
+      drops = await kernelDrops(this.#address);
+    } while (this.#hasHeard && ++looks < CLOSING_LOOKS_MAX);
+    this.#socket.close();
+    this.#socket = undefined;
+    this.#report(drops);
+    if (this.#hasHeard) this.#intake.lose({ reason: "syslog: the port was closed while datagrams came" });
+  }
+
+  #receive(datagram: Buffer, from: RemoteInfo): void {
+    this.#hasHeard = true;
+    const bytes = withoutTrailer(datagram);
+    if (bytes.length === 0) return;
+    if (this.#intake.room === "overflow") {
+      this.#dropped.datagrams += 1;
+      this.#dropped.bytes += bytes.length;
+      return;
+    }
+    if (this.#last?.from.address !== from.address || this.#last.from.port !== from.port)
+      this.#last = { from, peer: peerOf(from.address, from.port) };
+    this.#intake.add(bytes, { peer: this.#last.peer, atMs: this.#intake.clock.wallMs(), isRest: false });
+  }
+
+  #report(kernelDropped = this.#kernelDropped): void {
+    const intake = this.#intake;
+    const { datagrams, bytes } = this.#dropped;
+    // The kernel counts in 32 bits.
+    const byKernel = (kernelDropped - this.#kernelDropped) >>> 0;
+    this.#dropped = { datagrams: 0, bytes: 0 };
+    this.#kernelDropped = kernelDropped;
+    if (datagrams + byKernel > 0) this.#sinceReportMs = 0;
+    if (datagrams > 0) {
+      intake.lose({ bytes, reason: `syslog: datagrams found no room in the buffer (${datagrams})` });
+      intake.problems.set("drops/agent", problem("syslog-dropped-by-agent", {}));
+    }
+    if (byKernel > 0) {
+      intake.lose({ reason: `syslog: datagrams were dropped by the kernel (${byKernel})` });
+      intake.problems.set(
+        "drops/kernel",
+        problem("syslog-dropped-by-kernel", { bufferBytes: RECEIVE_BUFFER_BYTES }),
+      );
+    }
+  }
+}

@@ -1,0 +1,158 @@
+import { createServer, type Server, type Socket } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { sleepUnlessAborted } from "../../../../base/clock.ts";
+import { errorMessage } from "../../../../base/errors.ts";
+import type { HostPort } from "../../../../base/host-port.ts";
+import { listenOn } from "../../../../base/listen.ts";
+import { problem } from "../../../../conf/problems.ts";
+import { Connections } from "./connections.ts";
+import { Handshakes, type SyslogTls } from "./handshakes.ts";
+import type { Intake, Listener } from "./intake.ts";
+
+/** Finds senders that are gone without a word. Firewalls forget a connection that is silent for longer. */
+const KEEP_ALIVE_MS = 60_000;
+const CLOSING_TICK_MS = 50;
+/** From this share of the limit on, each new connection makes the most silent one leave. */
+const CROWDED = 0.9;
+/** A port that closes still takes the connections that the kernel has accepted, up to this many times its limit. */
+const CLOSING_CROWD = 2;
+/** It takes them for so long at most. A stop needs the rest of its time to read them. */
+const ACCEPTING_MS_MAX = 2_000;
+/** A port closes when nobody has connected for one look, and after at most so many. */
+const CLOSING_LOOKS_MAX = 10;
+const CLOSING_LOOK_MS = 20;
+
+export interface StreamOptions {
+  readonly address: HostPort;
+  /** Undefined: plain TCP. */
+  readonly tls: SyslogTls | undefined;
+  readonly connectionsMax: number;
+}
+
+/** A port for TCP or TLS. */
+export class StreamListener implements Listener {
+  readonly #options: StreamOptions;
+  readonly #intake: Intake;
+  readonly #connections: Connections;
+  readonly #handshakes: Handshakes | undefined;
+  #server: Server | undefined;
+  /** With those whose handshake is not over. */
+  #sockets = 0;
+  #accepted = 0;
+  #closingPort: Promise<void> | undefined;
+
+  constructor(options: StreamOptions, intake: Intake) {
+    this.#options = options;
+    this.#intake = intake;
+    this.#connections = new Connections(intake);
+    this.#handshakes =
+      options.tls && new Handshakes(options.tls, intake, (socket) => this.#connections.add(socket));
+  }
+
+  async listen(): Promise<void> {
+    await this.#handshakes?.readFiles();
+    if (this.#server !== undefined || this.#closingPort !== undefined) return;
+    if (this.#sockets >= this.#options.connectionsMax) return;
+    const server = createServer({
+      pauseOnConnect: true,
+      keepAlive: true,
+      keepAliveInitialDelay: KEEP_ALIVE_MS,
+    });
+    server.on("connection", (socket) => this.#accept(socket));
+    await listenOn(server, this.#options.address);
+    server.on("error", (error) =>
+      this.#intake.problems.set(
+        "connections",
+        problem("syslog-socket-error", { action: "accept a connection", reason: errorMessage(error) }),
+      ),
+    );
+    this.#server = server;
+  }
+
+  resume(): void {
+    this.#connections.resume();
+    this.#handshakes?.resume();
+  }
+
+  async tick(elapsedMs: number): Promise<void> {
+    this.#connections.tick(elapsedMs);
+    if (this.#sockets < this.#options.connectionsMax * CROWDED) this.#intake.problems.clear("connections");
+  }
+
+  async close({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+    await this.#closePort([signal]);
+    this.#handshakes?.dropWaiting();
+    while (this.#sockets > 0 && !signal.aborted) {
+      this.#connections.dismiss(Number.POSITIVE_INFINITY);
+      await sleepUnlessAborted(this.#intake.clock, CLOSING_TICK_MS, { signal });
+      this.#connections.tick(CLOSING_TICK_MS);
+    }
+    this.#handshakes?.close();
+    const cut = this.#connections.cut();
+    if (cut > 0) this.#intake.lose({ reason: `syslog: connections were closed before their end (${cut})` });
+  }
+
+  #accept(socket: Socket): void {
+    const { connectionsMax } = this.#options;
+    this.#sockets += 1;
+    this.#accepted += 1;
+    socket.once("close", () => {
+      this.#sockets -= 1;
+    });
+    if (this.#sockets > connectionsMax * CROWDED) {
+      this.#intake.problems.set(
+        "connections",
+        problem("syslog-too-many-connections", { limit: connectionsMax }),
+      );
+      this.#connections.dismiss(1);
+    }
+    if (this.#handshakes === undefined) this.#connections.add(socket);
+    else this.#handshakes.add(socket);
+    // A sender that is refused keeps its messages. One that is accepted and thrown out believes that they have arrived.
+    if (this.#sockets >= connectionsMax) void this.#closePort();
+    if (this.#sockets >= connectionsMax * CLOSING_CROWD) this.#closeServer();
+  }
+
+  async #closePort(signals: readonly AbortSignal[] = []): Promise<void> {
+    // A sender whose TLS handshake has not begun has sent no message.
+    if (this.#handshakes !== undefined) this.#closeServer();
+    if (this.#server !== undefined)
+      this.#closingPort ??= this.#closeWhenNoneIsQueued(signals).finally(() => {
+        this.#closingPort = undefined;
+      });
+    await this.#closingPort;
+  }
+
+  /**
+   * The kernel accepts connections and their messages before the agent does, and throws them away when the port closes. Nobody sees
+   * one that comes right before the close. So the port waits for a pause, and without one it records a loss.
+   */
+  async #closeWhenNoneIsQueued(signals: readonly AbortSignal[]): Promise<void> {
+    const signal = AbortSignal.any([...signals, AbortSignal.timeout(ACCEPTING_MS_MAX)]);
+    let isQuiet = false;
+    for (let looks = 0; !isQuiet && looks < CLOSING_LOOKS_MAX; looks++) {
+      const before = this.#accepted;
+      await sleepUnlessAborted(this.#intake.clock, CLOSING_LOOK_MS, { signal });
+      if (!(await this.#acceptQueued(signal)) || this.#server === undefined) break;
+      isQuiet = this.#accepted === before;
+    }
+    this.#closeServer();
+    if (!isQuiet) this.#intake.lose({ reason: "syslog: the port was closed while senders connected" });
+  }
+
+  /** False: some may be left. Node takes at least one in each turn of its loop, so a whole turn without one shows an empty queue. */
+  async #acceptQueued(signal: AbortSignal): Promise<boolean> {
+    await nextTurn();
+    do {
+      const before = this.#accepted;
+      await nextTurn();
+      if (this.#accepted === before) return true;
+    } while (!signal.aborted);
+    return false;
+  }
+
+  #closeServer(): void {
+    this.#server?.close();
+    this.#server = undefined;
+  }
+}

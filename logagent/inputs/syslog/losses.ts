@@ -1,0 +1,27 @@
+import type { Entry } from "../../../conf/collect-config.ts";
+import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
+import type { LossRecord } from "../../state/checkpoints/loss.ts";
+import { NO_BYTES } from "../../state/checkpoints/record.ts";
+
+/** Messages that have reached the machine, and that nobody can ship. */
+export interface SyslogLoss {
+  readonly reason: `syslog: ${string}`;
+  /** Their position in the buffer. Absent: they never had one. */
+  readonly from?: number;
+  /** Absent: nobody knows how many. */
+  readonly bytes?: number;
+}
+
+/** Writes a loss record. It gets an account of its own that ends at once, so the audit adds up as for a file that is long gone. */
+export function recordLoss(
+  checkpoints: CheckpointStore,
+  { path, topic }: Entry,
+  { reason, from = 0, bytes }: SyslogLoss,
+): LossRecord {
+  const seen = from + (bytes ?? 0);
+  const noFile = { dev: 0n, ino: 0n, birthtimeNs: 0n, fingerprint: NO_BYTES, tail: NO_BYTES, seenAtMs: 0 };
+  const record = checkpoints.mint({ ...noFile, path, entry: path, topic, offset: from, seen });
+  const loss = checkpoints.lost(record, { from, to: bytes === undefined ? "unknown" : seen, reason });
+  checkpoints.remove(record);
+  return loss;
+}

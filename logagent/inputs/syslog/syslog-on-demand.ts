@@ -1,0 +1,76 @@
+import { existsSync } from "node:fs";
+import { errorMessage } from "../../../base/errors.ts";
+import type { Entry, SyslogEntry } from "../../../conf/collect-config.ts";
+import type { Remains } from "../../runtime/supervisor.ts";
+import { NO_COUNTS, type TaskCounts } from "../../runtime/task-counts.ts";
+import type { Sender, StartTask, TaskStatus } from "../../runtime/types.ts";
+import type { Wish } from "./address-slot.ts";
+import type { SyslogSources } from "./syslog-sources.ts";
+import type { SyslogDeps } from "./types.ts";
+
+/** Knows what the agent wants of its syslog sources. Their code is loaded when an entry needs it, or when a buffer is on disk. */
+export class SyslogOnDemand implements Remains {
+  readonly #deps: SyslogDeps;
+  #paths: ReadonlySet<string> = new Set();
+  /** For an address that is not among the paths. */
+  #otherwise: Wish = { kind: "listen" };
+  #loading: Promise<SyslogSources> | undefined;
+  #sources: SyslogSources | undefined;
+
+  constructor(deps: SyslogDeps) {
+    this.#deps = deps;
+  }
+
+  get statuses(): readonly TaskStatus[] {
+    return this.#sources?.restStatuses ?? [];
+  }
+
+  get endedCounts(): TaskCounts {
+    return this.#sources?.endedCounts ?? NO_COUNTS;
+  }
+
+  follow(entries: readonly Entry[], sender: Sender): void {
+    this.#paths = new Set(entries.flatMap(({ syslog, path }) => (syslog === undefined ? [] : [path])));
+    this.#otherwise = { kind: "ship the rest", sender };
+    if (this.#loading !== undefined || existsSync(this.#deps.folder)) void this.#review();
+  }
+
+  renewIds(): void {
+    this.#sources?.renewIds();
+  }
+
+  async close({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+    this.#paths = new Set();
+    this.#otherwise = { kind: "close", signal };
+    if (this.#loading !== undefined) await this.#review();
+  }
+
+  async load(): Promise<StartTask<SyslogEntry, Sender>> {
+    const sources = await this.#load();
+    return (entry, sender) => sources.startTask(entry, sender);
+  }
+
+  async #review(): Promise<void> {
+    try {
+      await (await this.#load()).review();
+    } catch (error) {
+      this.#deps.logger.error({ reason: errorMessage(error) }, "syslog buffers are not shipped");
+    }
+  }
+
+  #load(): Promise<SyslogSources> {
+    this.#loading ??= import("./syslog-sources.ts").then(
+      ({ SyslogSources }) => {
+        this.#sources = new SyslogSources(this.#deps, (path) =>
+          this.#paths.has(path) ? { kind: "listen" } : this.#otherwise,
+        );
+        return this.#sources;
+      },
+      (error: unknown) => {
+        this.#loading = undefined;
+        throw error;
+      },
+    );
+    return this.#loading;
+  }
+}

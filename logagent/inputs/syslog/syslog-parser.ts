@@ -1,0 +1,46 @@
+import { asBuffer } from "../../../base/as-buffer.ts";
+import type { SyslogEntry } from "../../../conf/collect-config.ts";
+import { isJson } from "../../../conf/record-fields.ts";
+import type { Message, MessageContent, MessageParser } from "../shared/types.ts";
+import type { Arrival } from "./buffer/frame.ts";
+import { fromLatin1, isLatin1, toLatin1 } from "./wire/latin1.ts";
+import { MessageParts } from "./wire/message-parts.ts";
+
+/** A message as its sender wrote it, header included. */
+export interface SyslogMessage<Mark = unknown> extends Message<Mark> {
+  readonly arrival: Arrival;
+}
+
+/** A JSON record has the text without its header. A raw record has all of it, in the encoding of its sender. */
+export class SyslogParser implements MessageParser<SyslogMessage> {
+  readonly #parts: MessageParts;
+  readonly #isJson: boolean;
+  readonly #guessesLatin1: boolean;
+
+  constructor(entry: SyslogEntry) {
+    this.#parts = new MessageParts(entry);
+    this.#isJson = isJson(entry);
+    this.#guessesLatin1 = entry.invalidUtf8 !== "replace";
+  }
+
+  /** Patterns see the characters that a JSON record would show. */
+  decoded(bytes: Uint8Array): Uint8Array | undefined {
+    return this.#isLatin1(bytes) ? fromLatin1(asBuffer(bytes)) : undefined;
+  }
+
+  parse(
+    message: SyslogMessage,
+    text: Uint8Array,
+    wanted: { readonly usesAttributes: boolean },
+  ): MessageContent {
+    const goesBack = !this.#isJson && text !== message.bytes && this.#isLatin1(message.bytes);
+    const bytes = goesBack ? toLatin1(asBuffer(text)) : asBuffer(text);
+    if (!wanted.usesAttributes) return { bytes, attributes: message.attributes };
+    const parts = this.#parts.of({ ...message.arrival, bytes });
+    return this.#isJson ? parts : { ...parts, bytes };
+  }
+
+  #isLatin1(bytes: Uint8Array): boolean {
+    return this.#guessesLatin1 && isLatin1(asBuffer(bytes));
+  }
+}

@@ -1,0 +1,73 @@
+import { errorMessage } from "../../../base/errors.ts";
+import type { SyslogEntry } from "../../../conf/collect-config.ts";
+import { addCounts, NO_COUNTS, type TaskCounts } from "../../runtime/task-counts.ts";
+import type { Sender, TailTask, TaskStatus } from "../../runtime/types.ts";
+import { AddressSlot, type Wish } from "./address-slot.ts";
+import { leftBuffers } from "./buffer-folders.ts";
+import type { SyslogDeps } from "./types.ts";
+
+/** All syslog sources of an agent: those of its entries, and the buffers of entries that are gone. */
+export class SyslogSources {
+  readonly #deps: SyslogDeps;
+  readonly #wishFor: (path: string) => Wish;
+  readonly #slots = new Map<string, AddressSlot>();
+  #adopted: Promise<void> | undefined;
+  #endedCounts = NO_COUNTS;
+
+  constructor(deps: SyslogDeps, wishFor: (path: string) => Wish) {
+    this.#deps = deps;
+    this.#wishFor = wishFor;
+  }
+
+  /** Of the buffers that no entry has any more. */
+  get restStatuses(): readonly TaskStatus[] {
+    return [...this.#slots.values()].flatMap((slot) => slot.restStatus ?? []);
+  }
+
+  /** Of the buffers that are no longer among `restStatuses`, and the last losses of closed ports. */
+  get endedCounts(): TaskCounts {
+    return this.#endedCounts;
+  }
+
+  startTask(entry: SyslogEntry, { ip, partitionBy }: Sender): TailTask {
+    return this.#slotOf(entry.path).startTask(entry, { ip, partitionBy });
+  }
+
+  renewIds(): void {
+    for (const slot of this.#slots.values()) slot.renewId();
+  }
+
+  /** The wishes have changed. Resolves when each address without a task follows its own. Never rejects. */
+  async review(): Promise<void> {
+    this.#adopted ??= this.#adoptLeft();
+    await this.#adopted;
+    for (const [path, slot] of this.#slots) if (slot.isIdle) this.#slots.delete(path);
+    await Promise.all(this.#slots.values().map((slot) => slot.review()));
+  }
+
+  async #adoptLeft(): Promise<void> {
+    const { folder, logger } = this.#deps;
+    try {
+      for (const left of await leftBuffers(this.#deps)) await this.#slotOf(left.entry.path).adopt(left);
+    } catch (error) {
+      logger.error(
+        { folder, reason: errorMessage(error) },
+        "syslog buffers of earlier runs cannot be listed",
+      );
+      this.#adopted = undefined;
+    }
+  }
+
+  #slotOf(path: string): AddressSlot {
+    const slot =
+      this.#slots.get(path) ??
+      new AddressSlot(this.#deps, {
+        wish: () => this.#wishFor(path),
+        onEnded: (counts) => {
+          this.#endedCounts = addCounts(this.#endedCounts, counts);
+        },
+      });
+    this.#slots.set(path, slot);
+    return slot;
+  }
+}

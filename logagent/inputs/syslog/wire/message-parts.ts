@@ -1,0 +1,48 @@
+import type { Entry } from "../../../../conf/collect-config.ts";
+import type { Instant } from "../../../pipeline/rules/time/instant.ts";
+import { LineTimes } from "../../../pipeline/rules/time/line-times.ts";
+import type { Message } from "../../shared/types.ts";
+import type { Arrival } from "../buffer/frame.ts";
+import { isLatin1 } from "./latin1.ts";
+import { parseHeader } from "./parse-header.ts";
+
+/** Takes the messages of one entry apart. The answer depends on the message and its arrival alone, so a repeat is the same. */
+export class MessageParts {
+  readonly #times: LineTimes;
+  readonly #guessesLatin1: boolean;
+  /** Messages that arrive together mostly share their time. */
+  #last: { readonly text: string; readonly atMs: number; readonly time: Instant | undefined } | undefined;
+
+  constructor({ timeZone, invalidUtf8 }: Pick<Entry, "timeZone" | "invalidUtf8">) {
+    this.#times = new LineTimes({ timeZone });
+    this.#guessesLatin1 = invalidUtf8 !== "replace";
+  }
+
+  /** `bytes` of the answer are the text without its header. Without a time of its own, a message has that of its arrival. */
+  of(message: Arrival & { readonly bytes: Buffer }): Pick<Message, "bytes" | "time" | "attributes"> {
+    const { bytes, peer, atMs, isRest } = message;
+    const utf8 = bytes.toString();
+    const text = this.#guessesLatin1 && isLatin1(bytes) ? bytes.toString("latin1") : utf8;
+    const header = isRest ? undefined : parseHeader(text, atMs);
+    const time = this.#timeOf(header?.time, atMs);
+    // A time that can't be believed stays in the text, where a person can still see it.
+    const end = header === undefined || (header.time !== undefined && time === undefined) ? 0 : header.end;
+    return {
+      bytes:
+        text === utf8 && text.length === bytes.length ? bytes.subarray(end) : Buffer.from(text.slice(end)),
+      time: time ?? instantAt(atMs),
+      attributes: { ...header?.attributes, peer: peer.address },
+    };
+  }
+
+  #timeOf(text: string | undefined, atMs: number): Instant | undefined {
+    if (text === undefined) return undefined;
+    if (this.#last?.text !== text || this.#last.atMs !== atMs)
+      this.#last = { text, atMs, time: this.#times.of(text, undefined, atMs) };
+    return this.#last.time;
+  }
+}
+
+function instantAt(ms: number): Instant {
+  return { seconds: Math.floor(ms / 1000), fraction: String(ms % 1000).padStart(3, "0") };
+}

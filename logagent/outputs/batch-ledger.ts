@@ -1,0 +1,163 @@
+import { invariant } from "../../base/invariant.ts";
+import type { LineSpans } from "../pipeline/framing/types.ts";
+import { LEDGER_RUN_BYTES } from "./line-overhead.ts";
+import type { Rejection, ShippedFile } from "./port.ts";
+
+/** Lines of one file that follow one another in a batch. */
+interface Run {
+  readonly file: ShippedFile;
+  /** Offset in the file that the run's positions count from. */
+  readonly base: number;
+  readonly from: number;
+  readonly to: number;
+  readonly lines: number;
+  readonly lineOverheadBytes: number;
+}
+
+const POSITIONS_MIN = 64;
+const NO_POSITIONS = new Uint32Array(0);
+/** Arrays of acknowledged ledgers serve the next ones, because dead arrays make V8 collect the whole heap. So many, and so long. */
+const SPARES_MAX = 16;
+const SPARE_POSITIONS_MAX = 32 * 1024;
+const spares: Uint32Array<ArrayBuffer>[] = [];
+
+/**
+ * What a batch holds, line by line: which file's bytes [from, to) are settled when it is. It keeps four bytes a line, so that
+ * a batch that turns out too large can be cut between any two lines.
+ */
+export class BatchLedger {
+  readonly #runs: Run[] = [];
+  /** Start of each line, relative to its run's base. */
+  #positions = NO_POSITIONS;
+  #lines = 0;
+  #bytes = 0;
+  #chargedBytes = 0;
+
+  get lines(): number {
+    return this.#lines;
+  }
+
+  /** Bytes of the files that the batch accounts for. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Memory charged for the batch: bytes, plus the overhead of each line. */
+  get chargedBytes(): number {
+    return this.#chargedBytes;
+  }
+
+  /** Memory that the ledger itself takes. */
+  get ownBytes(): number {
+    return this.#positions.byteLength + this.#runs.length * LEDGER_RUN_BYTES;
+  }
+
+  /** Enters the lines [first, end) of `spans`. */
+  add(
+    file: ShippedFile,
+    spans: LineSpans,
+    range: { readonly first: number; readonly end: number; readonly lineOverheadBytes: number },
+  ): void {
+    const { first, end, lineOverheadBytes } = range;
+    if (first === end) return;
+    this.#reserve(this.#lines + end - first);
+    const positions = spans.positions ?? spans.starts;
+    this.#positions.set(positions.subarray(first, end), this.#lines);
+    this.#push({
+      file,
+      base: spans.base,
+      from: first === 0 ? spans.from : spans.base + (positions[first] as number),
+      to: end === spans.count ? spans.to : spans.base + (positions[end] as number),
+      lines: end - first,
+      lineOverheadBytes,
+    });
+  }
+
+  /** Reports everything as durable: one call per contiguous range of a file. From now on the ledger knows no single lines. */
+  acked(): void {
+    const { length } = this.#positions;
+    if (length > 0 && length <= SPARE_POSITIONS_MAX && spares.length < SPARES_MAX)
+      spares.push(this.#positions);
+    this.#positions = NO_POSITIONS;
+    for (const { file, from, to, lines } of this.ranges()) file.acked(from, to, lines);
+  }
+
+  /** Reports everything as refused for good. */
+  rejected(error: Rejection): void {
+    for (const { file, from, to, lines } of this.ranges()) file.rejected(from, to, lines, error);
+  }
+
+  /** What it holds, each contiguous range of a file once. */
+  *ranges(): Generator<Pick<Run, "file" | "from" | "to" | "lines">> {
+    for (let i = 0; i < this.#runs.length; ) {
+      const { file, from, to, lines } = this.#runs[i] as Run;
+      let end = to;
+      let sum = lines;
+      for (i += 1; i < this.#runs.length; i++) {
+        const next = this.#runs[i] as Run;
+        if (next.file !== file || next.from !== end) break;
+        end = next.to;
+        sum += next.lines;
+      }
+      yield { file, from, to: end, lines: sum };
+    }
+  }
+
+  /** Each line by itself, in order. */
+  *eachLine(): Generator<Run> {
+    let line = 0;
+    for (const run of this.#runs) {
+      let { from } = run;
+      for (let left = run.lines; left > 0; left--) {
+        line += 1;
+        const to = left === 1 ? run.to : run.base + (this.#positions[line] as number);
+        yield { ...run, from, to, lines: 1 };
+        from = to;
+      }
+    }
+  }
+
+  /** A ledger with only these lines. The indexes ascend. */
+  select(lines: readonly number[]): BatchLedger {
+    const all = [...this.eachLine()];
+    const runs: Run[] = [];
+    for (const index of lines) {
+      const line = all[index];
+      invariant(line !== undefined, `line ${index} is inside a batch of ${this.#lines}`);
+      const last = runs.at(-1);
+      const isNext =
+        last?.file === line.file &&
+        last.base === line.base &&
+        last.to === line.from &&
+        last.lineOverheadBytes === line.lineOverheadBytes;
+      if (isNext) runs[runs.length - 1] = { ...last, to: line.to, lines: last.lines + 1 };
+      else runs.push(line);
+    }
+    const selected = new BatchLedger();
+    for (const run of runs) selected.#push(run);
+    selected.#positions = Uint32Array.from(lines, (index) => this.#positions[index] as number);
+    return selected;
+  }
+
+  /** The indexes of the lines that pass a test. */
+  linesWhere(test: (line: number, file: ShippedFile) => boolean): readonly number[] {
+    return this.eachLine()
+      .flatMap(({ file }, line) => (test(line, file) ? [line] : []))
+      .toArray();
+  }
+
+  #push(run: Run): void {
+    this.#runs.push(run);
+    this.#lines += run.lines;
+    this.#bytes += run.to - run.from;
+    this.#chargedBytes += run.to - run.from + run.lines * run.lineOverheadBytes;
+  }
+
+  #reserve(lines: number): void {
+    if (this.#lines === 0) this.#positions = spares.pop() ?? NO_POSITIONS;
+    if (lines <= this.#positions.length) return;
+    const grown = new Uint32Array(Math.max(POSITIONS_MIN, lines, this.#positions.length * 2));
+    grown.set(this.#positions.subarray(0, this.#lines));
+    this.#positions = grown;
+  }
+}

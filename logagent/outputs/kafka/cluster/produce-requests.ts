@@ -1,0 +1,213 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { sleepUnlessAborted } from "../../../../base/clock.ts";
+import { BATCH_HEADER_BYTES } from "../../../pipeline/encode/batch-header.ts";
+import type { ProducerStamp } from "../../destination.ts";
+import { DeliveryError } from "../../destination.ts";
+import type { SinkDeps } from "../../options.ts";
+import type { KafkaConnection } from "../connection/connection.ts";
+import { connectionError, isCutOff } from "../kafka-errors.ts";
+import { CODES, SILENCES } from "../outcomes.ts";
+import type { PartitionAddress, PartitionResult, ProduceRequest } from "../protocol/produce.ts";
+import { PRODUCE, produceApiFor, ZSTD_FROM } from "../protocol/produce.ts";
+import type { KafkaBatch } from "../records/kafka-batch.ts";
+import type { Broker, BrokerParts } from "./broker.ts";
+import { RequestLimit } from "./request-limit.ts";
+import { isCutForSize } from "./size-probe.ts";
+
+/** Requests to one broker that wait for their answer. */
+const REQUESTS_IN_FLIGHT_MAX = 5;
+/** What a request needs around the records of a batch and the name of its topic, at most. */
+const AROUND_BATCH_BYTES = BATCH_HEADER_BYTES + 64;
+const TOPIC_BYTES_MAX = 249;
+/** The broker gives up on its replicas before the agent gives up on the broker. */
+const REPLICA_WAIT_SHARE = 0.75;
+/** One line that is cut off this often for its size is set aside. */
+const LINE_CUTS_MAX = 3;
+const CUT_OFF = "REQUEST_CUT_OFF";
+
+interface Waiting extends PromiseWithResolvers<PartitionResult> {
+  readonly address: PartitionAddress;
+  readonly batch: KafkaBatch;
+  readonly stamp: ProducerStamp;
+  readonly bytes: number;
+}
+
+interface Request {
+  readonly batches: readonly Waiting[];
+  readonly bytes: number;
+}
+
+/** The Produce requests to one broker. Each has batches of many partitions, and is no larger than the broker takes. */
+export class ProduceRequests {
+  readonly #broker: Broker;
+  readonly #deps: SinkDeps;
+  readonly #replicaWaitMs: number;
+  readonly #limit = new RequestLimit();
+  readonly #lineCuts = new WeakMap<KafkaBatch, number>();
+  readonly #inFlight = new Set<Request>();
+  #waiting: Waiting[] = [];
+  #isSending = false;
+  #isProbing = false;
+  #throttledUntilMs = 0;
+  #hasToldLimit = false;
+
+  constructor(broker: Broker, { deps, dialer }: BrokerParts) {
+    this.#broker = broker;
+    this.#deps = deps;
+    this.#replicaWaitMs = Math.ceil(dialer.requestTimeoutMs * REPLICA_WAIT_SHARE);
+  }
+
+  get isIdle(): boolean {
+    return !this.#isProbing && this.#waiting.length + this.#inFlight.size === 0;
+  }
+
+  /** The records of a larger batch do not fit into a request. */
+  get recordsBytesMax(): number {
+    return this.#bytesMax - AROUND_BATCH_BYTES - TOPIC_BYTES_MAX;
+  }
+
+  /** Resolves with the broker's verdict on a batch. Rejects with DeliveryError if there is none. */
+  async send(address: PartitionAddress, batch: KafkaBatch, stamp: ProducerStamp): Promise<PartitionResult> {
+    const bytes = batch.recordsBytes + address.topic.length + AROUND_BATCH_BYTES;
+    // One line gets its chances, because the true limit may be twice the one that was found.
+    if (
+      bytes > this.#bytesMax &&
+      (batch.ledger.lines > 1 || (this.#lineCuts.get(batch) ?? 0) >= LINE_CUTS_MAX)
+    )
+      throw new DeliveryError(CUT_OFF, this.#cutOffText(bytes), {
+        remedy: SILENCES["batch too large for any request"],
+        mayBeWritten: false,
+      });
+    const waiting = { ...Promise.withResolvers<PartitionResult>(), address, batch, stamp, bytes };
+    this.#waiting.push(waiting);
+    void this.#sendWaiting();
+    return await waiting.promise;
+  }
+
+  get #bytesMax(): number {
+    return this.#limit.bytesMax(this.#deps.clock.monotonicMs());
+  }
+
+  get #maySend(): boolean {
+    return !this.#isProbing && this.#waiting.length > 0 && this.#inFlight.size < REQUESTS_IN_FLIGHT_MAX;
+  }
+
+  async #sendWaiting(): Promise<void> {
+    if (this.#isSending || !this.#maySend) return;
+    const { clock } = this.#deps;
+    this.#isSending = true;
+    try {
+      // Batches that become ready in one turn of the event loop share a request.
+      await nextTurn();
+      const throttledMs = this.#throttledUntilMs - clock.monotonicMs();
+      if (throttledMs > 0) await sleepUnlessAborted(clock, throttledMs, this.#broker);
+      const connection = await this.#broker.connection();
+      if (connection.versionOf(PRODUCE) < ZSTD_FROM) this.#refuseZstd();
+      while (this.#maySend) void this.#request(connection, this.#takeRequest());
+    } catch (error) {
+      for (const { reject } of this.#waiting.splice(0)) reject(error);
+    } finally {
+      this.#isSending = false;
+    }
+  }
+
+  /** Such a broker would close the connection, or call the batch corrupt. */
+  #refuseZstd(): void {
+    const { zstd = [], other = [] } = Object.groupBy(this.#waiting, ({ batch }) =>
+      batch.compression === "zstd" ? "zstd" : "other",
+    );
+    for (const { resolve } of zstd)
+      resolve({ errorCode: CODES.UNSUPPORTED_COMPRESSION_TYPE, errorMessage: "", recordErrors: new Map() });
+    this.#waiting = other;
+  }
+
+  /** The first batch of each partition, as far as they fit. */
+  #takeRequest(): Request {
+    const bytesMax = this.#bytesMax;
+    const partitions = new Set<string>();
+    const batches: Waiting[] = [];
+    let bytes = 0;
+    for (const waiting of this.#waiting.splice(0)) {
+      const key = `${waiting.address.topic}/${waiting.address.partition}`;
+      if (partitions.has(key) || (bytes > 0 && bytes + waiting.bytes > bytesMax)) this.#waiting.push(waiting);
+      else {
+        batches.push(waiting);
+        bytes += waiting.bytes;
+      }
+      partitions.add(key);
+    }
+    return { batches, bytes };
+  }
+
+  async #request(connection: KafkaConnection, request: Request): Promise<void> {
+    this.#inFlight.add(request);
+    try {
+      this.#deps.observer?.onRequest?.({ bytes: request.bytes, batches: request.batches.length });
+      const sealed = this.#seal(request);
+      const response = await connection.request(produceApiFor(sealed.batches, sealed.transaction), sealed);
+      this.#inFlight.delete(request);
+      this.#limit.passed(request.bytes);
+      this.#throttledUntilMs = Math.max(
+        this.#throttledUntilMs,
+        this.#deps.clock.monotonicMs() + response.throttleTimeMs,
+      );
+      for (const { address, resolve, reject } of request.batches) {
+        const result = response.resultOf(address);
+        if (result === undefined)
+          reject(this.#lost(new Error(`no answer for partition ${address.partition} of ${address.topic}`)));
+        else resolve(result);
+      }
+    } catch (error) {
+      connection.close(error);
+      if (this.#inFlight.has(request)) await this.#failAll(error);
+    }
+    void this.#sendWaiting();
+  }
+
+  #seal({ batches }: Request): ProduceRequest {
+    return {
+      timeoutMs: this.#replicaWaitMs,
+      // A transactional producer has connections of its own.
+      transaction: batches[0]?.stamp.transaction,
+      batches: batches.map(({ address, batch, stamp }) => ({ ...address, parts: batch.seal(stamp) })),
+    };
+  }
+
+  /** The waiting batches fail too. On the next connection they would overtake those that were sent. */
+  async #failAll(cause: unknown): Promise<void> {
+    const requests = [...this.#inFlight];
+    this.#inFlight.clear();
+    const largest = requests.reduce((a, b) => (b.bytes > a.bytes ? b : a));
+    this.#isProbing =
+      !this.#broker.signal.aborted &&
+      isCutOff(cause) &&
+      this.#limit.cutOff(largest.bytes, this.#deps.clock.monotonicMs());
+    const isTooLarge = this.#isProbing && (await isCutForSize(this.#broker, this.#seal(largest)));
+    this.#isProbing = false;
+    const error = isTooLarge ? this.#noteCutOff(largest) : this.#lost(cause);
+    for (const { reject } of [...requests.flatMap(({ batches }) => batches), ...this.#waiting.splice(0)])
+      reject(error);
+  }
+
+  #noteCutOff({ batches: [first, second], bytes }: Request): DeliveryError {
+    if (first !== undefined && second === undefined)
+      this.#lineCuts.set(first.batch, (this.#lineCuts.get(first.batch) ?? 0) + 1);
+    this.#limit.halve(bytes, this.#deps.clock.monotonicMs());
+    const reason = this.#cutOffText(bytes);
+    if (!this.#hasToldLimit)
+      this.#deps.logger.warn(
+        { reason },
+        "A broker cuts off large requests, so they are halved until they pass (said once)",
+      );
+    this.#hasToldLimit = true;
+    return new DeliveryError(CUT_OFF, reason, { remedy: SILENCES["request cut off"], isTopicStale: true });
+  }
+
+  #cutOffText(bytes: number): string {
+    return `${this.#broker.name} cuts off a request of ${bytes} bytes (socket.request.max.bytes, or the limit of a proxy)`;
+  }
+
+  #lost(cause: unknown): DeliveryError {
+    return connectionError(`Lost ${this.#broker.name} before it confirmed`, cause);
+  }
+}

@@ -1,0 +1,161 @@
+import type { Socket } from "node:net";
+import type { Clock } from "../../../../base/clock.ts";
+import { sleepUnlessAborted } from "../../../../base/clock.ts";
+import { CodedError } from "../../../../base/errors.ts";
+import { writeRequest } from "../../../pipeline/encode/write-request.ts";
+import { DeliveryError } from "../../destination.ts";
+import { protocolError } from "../kafka-errors.ts";
+import { CODES } from "../outcomes.ts";
+import type { Api, VersionRange } from "../protocol/api.ts";
+import { commonVersion, decodeResponse, encodeRequest } from "../protocol/api.ts";
+import { API_VERSIONS } from "../protocol/session.ts";
+import { FrameReader } from "./frame-reader.ts";
+
+/** The connection is checked for silence this often while it waits for answers. */
+const WATCH_MS = 1_000;
+const ID_MAX = 0x7fff_ffff;
+
+interface Pending extends PromiseWithResolvers<Buffer> {
+  readonly sentAtMs: number;
+}
+
+interface Options {
+  readonly clock: Clock;
+  /** A request without an answer for this long ends the connection. */
+  readonly requestTimeoutMs: number;
+  /** In UTF-8. */
+  readonly clientId: Buffer;
+  readonly onThrottle: (throttleTimeMs: number) => void;
+}
+
+/** Requests and their answers on one socket. An idle connection has no timer. Times are monotonic milliseconds. */
+export class KafkaConnection {
+  /** The connection is to be replaced then, because its login runs out. */
+  renewAtMs = Number.POSITIVE_INFINITY;
+  readonly openedAtMs: number;
+  readonly #socket: Socket;
+  readonly #options: Options;
+  readonly #frames = new FrameReader();
+  readonly #pending = new Map<number, Pending>();
+  readonly #ended = new AbortController();
+  #versions: ReadonlyMap<number, VersionRange> = new Map([[API_VERSIONS.key, API_VERSIONS.versions]]);
+  #lastId = 0;
+  /** A broker that throttles responds at once, and then reads nothing from the connection until this time (KIP-219). */
+  #mutedUntilMs = 0;
+  #isWatching = false;
+
+  constructor(socket: Socket, options: Options) {
+    this.#socket = socket;
+    this.#options = options;
+    this.openedAtMs = options.clock.monotonicMs();
+    const onEnd = () => this.close(new CodedError("ECONNRESET", "the connection was closed"));
+    socket.on("data", (chunk: Buffer) => this.#receive(chunk));
+    socket
+      .on("error", (error) => this.close(error))
+      .on("end", onEnd)
+      .on("close", onEnd);
+  }
+
+  get isOpen(): boolean {
+    return !this.#ended.signal.aborted;
+  }
+
+  /** Asks which versions the broker speaks. This is the first request. */
+  async negotiate(): Promise<void> {
+    const { errorCode, byKey } = await this.request(API_VERSIONS, undefined);
+    if (errorCode !== CODES.NONE) throw protocolError(errorCode, "it does not tell its versions");
+    this.#versions = byKey;
+  }
+
+  /** The newest version that both sides know. Throws DeliveryError if there is none. */
+  versionOf(api: Api<never, unknown>): number {
+    const theirs = this.#versions.get(api.key);
+    const version = commonVersion(api.versions, theirs);
+    if (version === undefined) throw versionError(api, theirs);
+    return version;
+  }
+
+  /** Writes the request at once. Its buffers must not change until this settles. Rejects with the reason why the connection ended. */
+  async request<Request, Response>(api: Api<Request, Response>, request: Request): Promise<Response> {
+    this.#ended.signal.throwIfAborted();
+    const version = this.versionOf(api);
+    const id = (this.#lastId % ID_MAX) + 1;
+    const parts = encodeRequest(api, request, { version, id, clientId: this.#options.clientId });
+    const pending = { ...Promise.withResolvers<Buffer>(), sentAtMs: this.#options.clock.monotonicMs() };
+    this.#lastId = id;
+    this.#pending.set(id, pending);
+    writeRequest(this.#socket, parts);
+    if (!this.#isWatching) void this.#watch();
+    const { response, throttleTimeMs } = decodeResponse(api, await pending.promise, version);
+    if (throttleTimeMs > 0) {
+      this.#mutedUntilMs = Math.max(this.#mutedUntilMs, this.#options.clock.monotonicMs() + throttleTimeMs);
+      this.#options.onThrottle(throttleTimeMs);
+    }
+    return response;
+  }
+
+  /** Closes it when all requests so far have their answers. */
+  async drain(): Promise<void> {
+    while (this.#pending.size > 0)
+      await Promise.allSettled(this.#pending.values().map(({ promise }) => promise));
+    this.close(new CodedError("ECANCELED", "the connection was replaced"));
+  }
+
+  /** Each waiting request rejects with `reason`. Idempotent. */
+  close(reason: unknown): void {
+    this.#ended.abort(reason);
+    this.#socket.destroy();
+    for (const { reject } of this.#pending.values()) reject(reason);
+    this.#pending.clear();
+  }
+
+  #receive(chunk: Buffer): void {
+    try {
+      for (const { id, body } of this.#frames.push(chunk)) {
+        const pending = this.#pending.get(id);
+        if (pending === undefined)
+          throw new CodedError("EPROTO", `it has answered request ${id}, which was not sent`);
+        this.#pending.delete(id);
+        pending.resolve(body);
+      }
+    } catch (error) {
+      this.close(error);
+    }
+  }
+
+  async #watch(): Promise<void> {
+    const { clock, requestTimeoutMs } = this.#options;
+    this.#isWatching = true;
+    while (this.#pending.size > 0) {
+      await sleepUnlessAborted(clock, Math.min(WATCH_MS, requestTimeoutMs / 4), this.#ended);
+      const [oldest] = this.#pending.values();
+      const silentMs =
+        oldest === undefined ? 0 : clock.monotonicMs() - Math.max(oldest.sentAtMs, this.#mutedUntilMs);
+      if (silentMs < requestTimeoutMs) continue;
+      this.close(
+        new CodedError(
+          "ETIMEDOUT",
+          `no answer to a request for ${Math.round(silentMs)} ms, it timed out after ${requestTimeoutMs} ms`,
+        ),
+      );
+    }
+    this.#isWatching = false;
+  }
+}
+
+/** A broker does not tell its release, so the message gives the versions of the request. */
+function versionError(
+  { name, versions }: Api<never, unknown>,
+  theirs: VersionRange | undefined,
+): DeliveryError {
+  const spoken = theirs === undefined ? `no ${name}` : `${name} in versions ${theirs.min} to ${theirs.max}`;
+  const cure =
+    theirs !== undefined && theirs.min > versions.max
+      ? "upgrade the agent"
+      : "the broker is too old, Kafka 2.1 or newer is needed";
+  return new DeliveryError(
+    "UNSUPPORTED_VERSION",
+    `it speaks ${spoken}, expected one of ${versions.min} to ${versions.max}: ${cure}`,
+    { remedy: "wait" },
+  );
+}

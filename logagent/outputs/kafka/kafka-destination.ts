@@ -1,0 +1,169 @@
+import { CodedError, errorCode } from "../../../base/errors.ts";
+import { invariant } from "../../../base/invariant.ts";
+import type { Compression } from "../../pipeline/encode/batch-header.ts";
+import { BATCH_HEADER_BYTES, NO_PRODUCER } from "../../pipeline/encode/batch-header.ts";
+import {
+  type Batch,
+  DeliveryError,
+  type Destination,
+  type ProducerIdentity,
+  type ProducerStamp,
+  type SendTarget,
+  type TopicInfo,
+} from "../destination.ts";
+import type { SinkDeps } from "../options.ts";
+import type { Delivery } from "../port.ts";
+import type { TopicConfig, TopicMetadata } from "./cluster/cluster.ts";
+import { Cluster } from "./cluster/cluster.ts";
+import { ClusterPin } from "./cluster/cluster-pin.ts";
+import { Dialer } from "./connection/dial.ts";
+import { protocolError } from "./kafka-errors.ts";
+import { CODES, outcomeOf } from "./outcomes.ts";
+import { HeaderTemplates, KafkaBatch, newKafkaBatch } from "./records/kafka-batch.ts";
+import { RecordBuffers } from "./records/record-buffers.ts";
+import { Timestamps } from "./timestamps.ts";
+import type { KafkaOptions } from "./topic-facts.ts";
+import { BATCH_BYTES_MAX, missingTopic, warningsOf } from "./topic-facts.ts";
+
+/** The limits of a topic are read again after this time at most. */
+const CONFIG_AGE_MS = 60_000;
+/** What is tried when a broker refuses a compression. */
+const NEXT_COMPRESSION = { zstd: "gzip", gzip: "none", none: undefined } as const;
+/** Then `sink.compression` is tried again. */
+const COMPRESSION_KEPT_MS = 3_600_000;
+
+/** Kafka, through our own connections and requests. */
+export class KafkaDestination implements Destination {
+  readonly identify?: (options: { readonly isFresh: boolean }) => Promise<ProducerIdentity>;
+  readonly #options: KafkaOptions;
+  readonly #deps: SinkDeps;
+  readonly #buffers = new RecordBuffers();
+  readonly #templates = new HeaderTemplates();
+  readonly #timestamps: Timestamps;
+  readonly #configs = new Map<string, { readonly config: TopicConfig; readonly readAtMs: number }>();
+  /** By topic and compression: until when it counts as refused. */
+  readonly #refusedUntilMs = new Map<string, number>();
+  #cluster: Cluster;
+
+  constructor(options: KafkaOptions, deps: SinkDeps) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#timestamps = new Timestamps(deps);
+    const onReplaced = () => {
+      this.#cluster.close(new CodedError("ECANCELED", "the cluster was replaced"));
+      this.#cluster = new Cluster(options.brokers, parts);
+      this.#configs.clear();
+    };
+    const parts = {
+      deps,
+      dialer: new Dialer(options, deps),
+      pin: new ClusterPin(options, { logger: deps.logger, onReplaced }),
+    };
+    this.#cluster = new Cluster(options.brokers, parts);
+    if (options.idempotent)
+      this.identify = ({ isFresh }) =>
+        isFresh ? this.#cluster.producerIds.fresh() : this.#cluster.producerIds.shared();
+  }
+
+  /** It is another one after the cluster was replaced. */
+  get cluster(): Cluster {
+    return this.#cluster;
+  }
+
+  async describe(topic: string): Promise<TopicInfo> {
+    const metadata = await this.#metadata(topic);
+    const config = await this.#config(topic);
+    return {
+      name: topic,
+      partitions: metadata.partitions,
+      batchBytesMax: Math.min(BATCH_BYTES_MAX, config.maxMessageBytes ?? BATCH_BYTES_MAX),
+      warnings: warningsOf({ ...metadata, minInsyncReplicas: config.minInsyncReplicas }),
+    };
+  }
+
+  limitSpares(bytes: number): void {
+    this.#buffers.limitSpares(bytes);
+  }
+
+  newBatch({ name, batchBytesMax }: TopicInfo, wanted: Compression = this.#options.compression): KafkaBatch {
+    return newKafkaBatch(
+      { compression: this.#compressionOf(name, wanted), templates: this.#templates },
+      {
+        recordsBytesMax: Math.min(batchBytesMax - BATCH_HEADER_BYTES, this.#cluster.recordsBytesMax),
+        buffers: this.#buffers,
+      },
+    );
+  }
+
+  lineOverheadBytes(delivery: Delivery): number {
+    return this.#templates.lineOverheadBytes(delivery);
+  }
+
+  async send(target: SendTarget, batch: Batch, stamp: ProducerStamp = NO_PRODUCER): Promise<void> {
+    invariant(batch instanceof KafkaBatch, "a Kafka sink sends the batches it made");
+    const { topic, partition } = target;
+    const what = `Cannot deliver to partition ${partition} of topic ${topic} on ${this.#options.brokers.join(",")}`;
+    if (this.#cluster.producerIds.isForeign(stamp))
+      throw new DeliveryError("CLUSTER_REPLACED", `${what}: the new cluster needs a new producer id`, {
+        remedy: "new-producer",
+        isTopicStale: true,
+        mayBeWritten: false,
+      });
+    if (this.#timestamps.wouldRefuse(topic, batch)) throw protocolError(CODES.INVALID_TIMESTAMP, what);
+    const result = await this.#cluster.produce(target, batch, stamp);
+    const { remedy } = outcomeOf(result.errorCode);
+    if (remedy === "done") return;
+    if (remedy === "too-large") this.#configs.delete(topic);
+    if (result.errorCode === CODES.INVALID_TIMESTAMP)
+      this.#timestamps.learn(topic, result, (await this.#config(topic)).aheadMaxMs);
+    throw protocolError(result.errorCode, what, result);
+  }
+
+  async rewrite(topic: string, batch: Batch, { code }: DeliveryError): Promise<Batch | undefined> {
+    invariant(batch instanceof KafkaBatch, "a Kafka sink rewrites the batches it made");
+    if (code === "INVALID_TIMESTAMP") return await this.#timestamps.retime(topic, batch);
+    const compression = NEXT_COMPRESSION[batch.compression];
+    if (compression === undefined) return undefined;
+    if (batch.compression === this.#compressionOf(topic, batch.compression)) {
+      this.#refusedUntilMs.set(
+        `${topic} ${batch.compression}`,
+        this.#deps.clock.monotonicMs() + COMPRESSION_KEPT_MS,
+      );
+      this.#deps.logger.warn(
+        { topic, code, compression },
+        "A topic refuses sink.compression, so another one is used",
+      );
+    }
+    return await batch.recompressed(compression);
+  }
+
+  async close(): Promise<void> {
+    this.#cluster.close(new CodedError("ESINKCLOSED", "the sink is closed"));
+  }
+
+  #compressionOf(topic: string, wanted: Compression): Compression {
+    const isRefused = this.#deps.clock.monotonicMs() < (this.#refusedUntilMs.get(`${topic} ${wanted}`) ?? 0);
+    return isRefused && wanted !== "none" ? this.#compressionOf(topic, NEXT_COMPRESSION[wanted]) : wanted;
+  }
+
+  async #metadata(topic: string): Promise<TopicMetadata> {
+    try {
+      return await this.#cluster.metadata(topic);
+    } catch (error) {
+      if (errorCode(error) !== "UNKNOWN_TOPIC_OR_PARTITION") throw error;
+    }
+    if (!this.#options.createTopics) throw missingTopic(topic, this.#options.brokers);
+    await this.#cluster.createTopic(topic);
+    this.#deps.logger.info({ topic }, "A topic was created");
+    return await this.#cluster.metadata(topic);
+  }
+
+  async #config(topic: string): Promise<TopicConfig> {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const known = this.#configs.get(topic);
+    if (known !== undefined && nowMs - known.readAtMs < CONFIG_AGE_MS) return known.config;
+    const config = await this.#cluster.config(topic);
+    this.#configs.set(topic, { config, readAtMs: nowMs });
+    return config;
+  }
+}

@@ -1,0 +1,82 @@
+import { CodedError } from "../../../../base/errors.ts";
+import {
+  BATCH_HEADER_BYTES,
+  CHECKED_FROM,
+  COMPRESSION_CODES,
+  TRANSACTIONAL_BIT,
+  UNCOUNTED_BYTES,
+} from "../../../pipeline/encode/batch-header.ts";
+import { checksum } from "../../../pipeline/encode/checksum.ts";
+import { decompress } from "../../../pipeline/encode/compress.ts";
+import type { PositionWrite } from "../../transactional-port.ts";
+import type { Fetched } from "../protocol/fetch.ts";
+import { keyAndValueOf, readRecords } from "./decoded-records.ts";
+
+/** Places in the header of a record batch (message format v2). */
+const AT = { length: 8, magic: 16, checksum: 17, lastOffsetDelta: 23, producerId: 43 };
+const MAGIC = 2;
+const CODEC_BITS = 0b111;
+const CONTROL_BIT = 0x20;
+/** The key of a control record has a version and this type. */
+const ABORT_MARKER = 0;
+
+/**
+ * The keyed records of one answer that a `read_committed` consumer sees, as views of it, and the offset behind its last whole batch.
+ * Throws CodedError "EKAFKABATCH" for a batch that can't be read.
+ */
+export async function committedRecords(
+  fetched: Fetched,
+): Promise<{ readonly changes: readonly PositionWrite[]; readonly nextOffset: number | undefined }> {
+  const ahead = fetched.aborted.toSorted((a, b) => b.firstOffset - a.firstOffset);
+  const aborting = new Set<bigint>();
+  const changes: PositionWrite[] = [];
+  let nextOffset: number | undefined;
+  for (const batch of wholeBatches(fetched.batches)) {
+    nextOffset = Number(batch.readBigInt64BE(0)) + batch.readInt32BE(AT.lastOffsetDelta) + 1;
+    for (let next = ahead.at(-1); next !== undefined && next.firstOffset < nextOffset; next = ahead.at(-1)) {
+      aborting.add(next.producerId);
+      ahead.pop();
+    }
+    const attributes = batch.readInt16BE(CHECKED_FROM);
+    const producerId = batch.readBigInt64BE(AT.producerId);
+    const isAborted = (attributes & TRANSACTIONAL_BIT) !== 0 && aborting.has(producerId);
+    if ((attributes & CONTROL_BIT) !== 0) {
+      // Compaction may leave a control batch without its record.
+      const [marker] = isAborted ? await recordsOf(batch) : [];
+      if (marker?.key?.readInt16BE(2) === ABORT_MARKER) aborting.delete(producerId);
+    } else if (!isAborted) {
+      for (const { key, value } of await recordsOf(batch))
+        if (key !== undefined) changes.push({ key, value });
+    }
+  }
+  return { changes, nextOffset };
+}
+
+function* wholeBatches(bytes: Buffer): Generator<Buffer> {
+  for (let rest = bytes; rest.length > AT.magic; ) {
+    const length = UNCOUNTED_BYTES + rest.readInt32BE(AT.length);
+    const magic = rest.readInt8(AT.magic);
+    if (magic !== MAGIC) throw unreadable(rest, `has message format ${magic}, expected ${MAGIC}`);
+    if (length < BATCH_HEADER_BYTES) throw unreadable(rest, `has only ${length} bytes`);
+    if (length > rest.length) return;
+    const batch = rest.subarray(0, length);
+    if (checksum(batch.subarray(CHECKED_FROM), 0) !== batch.readUInt32BE(AT.checksum))
+      throw unreadable(batch, "has a wrong checksum");
+    yield batch;
+    rest = rest.subarray(length);
+  }
+}
+
+async function recordsOf(batch: Buffer): Promise<ReturnType<typeof keyAndValueOf>[]> {
+  const bytes = batch.subarray(BATCH_HEADER_BYTES);
+  const code = batch.readInt16BE(CHECKED_FROM) & CODEC_BITS;
+  if (code === COMPRESSION_CODES.none || bytes.length === 0) return readRecords(bytes).map(keyAndValueOf);
+  const compression = (["gzip", "zstd"] as const).find((name) => COMPRESSION_CODES[name] === code);
+  if (compression === undefined)
+    throw unreadable(batch, "is compressed with snappy or lz4, expected gzip, zstd or none");
+  return readRecords(await decompress(bytes, compression)).map(keyAndValueOf);
+}
+
+function unreadable(batch: Buffer, why: string): CodedError {
+  return new CodedError("EKAFKABATCH", `the batch at offset ${batch.readBigInt64BE(0)} ${why}`);
+}

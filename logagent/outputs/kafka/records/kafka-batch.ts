@@ -1,0 +1,204 @@
+import { invariant } from "../../../../base/invariant.ts";
+import { type Compression, sealBatchHeader } from "../../../pipeline/encode/batch-header.ts";
+import { compress, decompress, withCompressed } from "../../../pipeline/encode/compress.ts";
+import { BatchLedger } from "../../batch-ledger.ts";
+import type { Batch, ProducerStamp } from "../../destination.ts";
+import type { Delivery, ShippedFile } from "../../port.ts";
+import type { TimedBatch } from "../timestamps.ts";
+import { READ_AT_HEADER } from "../timestamps.ts";
+import type { RecordFields } from "./decoded-records.ts";
+import { readRecords, withHeader, writeRecords } from "./decoded-records.ts";
+import { HeaderTemplate, PART_HEADER_BYTES_MAX, STAMP_HEADERS_BYTES_MAX } from "./header-template.ts";
+import { RECORD_OVERHEAD_BYTES_MAX, RecordBatchEncoder } from "./record-batch.ts";
+import type { RecordBuffers } from "./record-buffers.ts";
+
+/** Records that are complete. */
+interface PreparedRecords {
+  readonly bytes: Buffer;
+  readonly compression: Compression;
+  readonly count: number;
+  readonly baseTimestampMs: number;
+  readonly maxTimestampMs: number;
+  readonly retimes?: number;
+}
+
+/** A record batch on its way: gathered, compressed, and sealed each time it is sent. */
+export class KafkaBatch implements TimedBatch {
+  readonly ledger: BatchLedger;
+  readonly #compression: Compression;
+  readonly #templates: HeaderTemplates;
+  readonly #encoder: RecordBatchEncoder | undefined;
+  #prepared: PreparedRecords | undefined;
+
+  constructor(
+    shared: { readonly compression: Compression; readonly templates: HeaderTemplates },
+    content: RecordBatchEncoder | { readonly ledger: BatchLedger; readonly prepared: PreparedRecords },
+  ) {
+    this.#compression = shared.compression;
+    this.#templates = shared.templates;
+    if (content instanceof RecordBatchEncoder) {
+      this.#encoder = content;
+      this.ledger = new BatchLedger();
+    } else {
+      this.#prepared = content.prepared;
+      this.ledger = content.ledger;
+    }
+  }
+
+  append(delivery: Delivery, lines: { readonly first: number; readonly lineOverheadBytes: number }): number {
+    invariant(this.#encoder !== undefined, "lines are appended only before a batch is prepared");
+    const { file, headers, spans } = delivery;
+    const { first, lineOverheadBytes } = lines;
+    const template = headers ? this.#templates.of(file) : undefined;
+    const end = this.#encoder.append(delivery, template, first);
+    this.ledger.add(file, spans, { first, end, lineOverheadBytes });
+    return end;
+  }
+
+  async prepare(): Promise<void> {
+    const encoder = this.#encoder;
+    invariant(encoder !== undefined && this.#prepared === undefined, "a batch is prepared once");
+    const raw = encoder.records;
+    const { count, baseTimestampMs, maxTimestampMs } = encoder;
+    const uncompressed = { bytes: raw, compression: "none", count, baseTimestampMs, maxTimestampMs } as const;
+    this.#prepared = uncompressed;
+    if (this.#compression === "none") return;
+    await withCompressed(raw, this.#compression, (packed) => {
+      if (packed.length >= raw.length || this.#prepared !== uncompressed) return;
+      this.#prepared = {
+        ...uncompressed,
+        bytes: encoder.replaceWith(packed),
+        compression: this.#compression,
+      };
+    });
+  }
+
+  /** Of the prepared records. */
+  get count(): number {
+    return this.#records().count;
+  }
+
+  /** Size of the prepared records. */
+  get recordsBytes(): number {
+    return this.#records().bytes.length;
+  }
+
+  /** Of the prepared records. Those that do not shrink are not compressed. */
+  get compression(): Compression {
+    return this.#records().compression;
+  }
+
+  get firstTimestampMs(): number {
+    return this.#records().baseTimestampMs;
+  }
+
+  get retimes(): number {
+    return this.#records().retimes ?? 0;
+  }
+
+  /** Header and records, as they go into a request. The batch's memory. */
+  seal(stamp: ProducerStamp): readonly [header: Buffer, records: Buffer] {
+    const { bytes, ...rest } = this.#records();
+    return [sealBatchHeader({ records: bytes, ...rest, stamp }), bytes];
+  }
+
+  select(lines: readonly number[]): Promise<Batch> {
+    const wanted = new Set(lines);
+    return this.#copy((records) => records.filter((_, line) => wanted.has(line)), {
+      ledger: this.ledger.select(lines),
+    });
+  }
+
+  retimed(timestampMs: number): Promise<Batch> {
+    const { firstTimestampMs, retimes } = this;
+    const keepTime = (record: RecordFields) =>
+      retimes > 0
+        ? record
+        : withHeader(record, [
+            READ_AT_HEADER,
+            new Date(firstTimestampMs + record.timestampDelta).toISOString(),
+          ]);
+    return this.#copy((records) => records.map((record) => ({ ...keepTime(record), timestampDelta: 0 })), {
+      baseMs: timestampMs,
+      retimes: retimes + 1,
+    });
+  }
+
+  recompressed(compression: Compression): Promise<Batch> {
+    return this.#copy((records) => records, { compression });
+  }
+
+  async lines(): Promise<readonly Buffer[]> {
+    return (await this.#fields()).map(({ value }) => value);
+  }
+
+  release(): void {
+    this.#encoder?.release();
+    this.#prepared = undefined;
+  }
+
+  #records(): PreparedRecords {
+    invariant(this.#prepared !== undefined, "a batch is sent after it is prepared and before it is released");
+    return this.#prepared;
+  }
+
+  async #fields(): Promise<readonly RecordFields[]> {
+    const { bytes, compression } = this.#records();
+    const copy = Buffer.from(bytes);
+    return readRecords(compression === "none" ? copy : await decompress(copy, compression));
+  }
+
+  /** A prepared batch with changed records. `baseMs` is the time that their deltas count from. */
+  async #copy(
+    change: (records: readonly RecordFields[]) => readonly RecordFields[],
+    {
+      ledger = this.ledger,
+      compression = this.#compression,
+      baseMs = this.firstTimestampMs,
+      retimes = this.retimes,
+    },
+  ): Promise<KafkaBatch> {
+    const records = change(await this.#fields());
+    const firstDelta = records[0]?.timestampDelta ?? 0;
+    const raw = writeRecords(
+      records.map((record) => ({ ...record, timestampDelta: record.timestampDelta - firstDelta })),
+    );
+    const packed = compression === "none" ? raw : await compress(raw, compression);
+    const prepared: PreparedRecords = {
+      ...(packed.length < raw.length ? { bytes: packed, compression } : { bytes: raw, compression: "none" }),
+      count: records.length,
+      baseTimestampMs: baseMs + firstDelta,
+      maxTimestampMs:
+        baseMs + records.reduce((most, { timestampDelta }) => Math.max(most, timestampDelta), firstDelta),
+      retimes,
+    };
+    return new KafkaBatch({ compression, templates: this.#templates }, { ledger, prepared });
+  }
+}
+
+/** Keeps the header template of the file that was asked for last. A template for each of thousands of files would cost more than it saves. */
+export class HeaderTemplates {
+  #last: HeaderTemplate | undefined;
+
+  of(file: ShippedFile): HeaderTemplate {
+    if (this.#last?.file !== file) this.#last = new HeaderTemplate(file);
+    return this.#last;
+  }
+
+  /** Memory that a line takes beyond value and key, at most. */
+  lineOverheadBytes(delivery: Delivery): number {
+    const headersBytes = delivery.headers ? this.of(delivery.file).bytesMax : 0;
+    const { parts, stamps } = delivery.spans;
+    const partBytes = parts === undefined ? 0 : PART_HEADER_BYTES_MAX;
+    const stampBytes = stamps === undefined || !delivery.headers ? 0 : STAMP_HEADERS_BYTES_MAX;
+    return RECORD_OVERHEAD_BYTES_MAX + headersBytes + partBytes + stampBytes;
+  }
+}
+
+/** Makes an empty batch. */
+export function newKafkaBatch(
+  shared: { readonly compression: Compression; readonly templates: HeaderTemplates },
+  options: { readonly recordsBytesMax: number; readonly buffers: RecordBuffers },
+): KafkaBatch {
+  return new KafkaBatch(shared, new RecordBatchEncoder(options));
+}

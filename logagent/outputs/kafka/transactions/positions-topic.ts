@@ -1,0 +1,202 @@
+import { errorCode, errorMessage } from "../../../../base/errors.ts";
+import { BATCH_HEADER_BYTES } from "../../../pipeline/encode/batch-header.ts";
+import type { SendTarget } from "../../destination.ts";
+import { DeliveryError } from "../../destination.ts";
+import type { SinkDeps } from "../../options.ts";
+import { ProducerLost } from "../../transaction-log.ts";
+import type { Cluster, TopicMetadata } from "../cluster/cluster.ts";
+import { DESCRIBE_CONFIGS } from "../protocol/topic-admin.ts";
+import { Patience } from "./patience.ts";
+
+const REQUIRED = { "cleanup.policy": "compact" };
+/** The newest segment is never compacted, and each start reads all of it. */
+const WANTED = { ...REQUIRED, "segment.bytes": String(16 * 1024 * 1024), "compression.type": "producer" };
+/** As for Kafka's own transaction log. `default.replication.factor` is 1 unless somebody has changed it. */
+const REPLICAS_WANTED = 3;
+/** Hosted clusters allow only some settings, and a small cluster has too few brokers. */
+const SHAPE_REFUSED: readonly (string | undefined)[] = [
+  "POLICY_VIOLATION",
+  "INVALID_CONFIG",
+  "INVALID_REPLICATION_FACTOR",
+];
+const KEYS = ["cleanup.policy", "compression.type", "max.message.bytes", "min.insync.replicas"];
+const UNREADABLE_COMPRESSIONS: readonly string[] = ["snappy", "lz4"];
+const BATCH_BYTES_MAX = 256 * 1024;
+/** The brokers hear of a new topic within this time. */
+const NEW_TOPIC_MS = 5_000;
+const GONE: readonly (string | undefined)[] = ["UNKNOWN_TOPIC_OR_PARTITION", "UNKNOWN_TOPIC_ID"];
+
+export interface PositionsTopicParts {
+  readonly cluster: Cluster;
+  readonly topic: string;
+  /** For the commands in messages. */
+  readonly brokers: readonly string[];
+  readonly deps: SinkDeps;
+}
+
+/** The positions topic as it was found: it exists, and keeps the last value of each key for ever. */
+export class PositionsTopic {
+  readonly target: SendTarget;
+  readonly recordsBytesMax: number;
+  /** Explains NOT_ENOUGH_REPLICAS, if the topic can never have enough. */
+  readonly replicaError: DeliveryError | undefined;
+  readonly #cluster: Cluster;
+  readonly #topicId: string | undefined;
+
+  private constructor(
+    { cluster, topic }: PositionsTopicParts,
+    batchBytesMax: number,
+    replicaError: DeliveryError | undefined,
+  ) {
+    this.replicaError = replicaError;
+    this.target = { topic, partition: 0 };
+    this.recordsBytesMax = Math.min(batchBytesMax - BATCH_HEADER_BYTES, cluster.recordsBytesMax);
+    this.#cluster = cluster;
+    this.#topicId = cluster.leaderOf(this.target)?.topicId;
+  }
+
+  /** Creates the topic if it is missing. Rejects with DeliveryError, whose message has the cure. */
+  static async open(parts: PositionsTopicParts, signal: AbortSignal): Promise<PositionsTopic> {
+    const { cluster, topic, deps } = parts;
+    let metadata: TopicMetadata;
+    try {
+      metadata = await cluster.metadata(topic);
+    } catch (error) {
+      if (errorCode(error) === "TOPIC_AUTHORIZATION_FAILED") throw missingRights(topic);
+      if (errorCode(error) !== "UNKNOWN_TOPIC_OR_PARTITION") throw error;
+      await create(parts);
+      metadata = await new Patience(deps, NEW_TOPIC_MS).insist(() => cluster.metadata(topic), signal);
+    }
+    const settings = await settingsOf(parts);
+    refuseUnfit(parts, settings);
+    const batchBytesMax = Number(settings.get("max.message.bytes")) || BATCH_BYTES_MAX;
+    return new PositionsTopic(
+      parts,
+      Math.min(batchBytesMax, BATCH_BYTES_MAX),
+      tooFewReplicas(parts, metadata, settings),
+    );
+  }
+
+  /** False: another topic has its name now. */
+  get isCurrent(): boolean {
+    return this.#cluster.leaderOf(this.target)?.topicId === this.#topicId;
+  }
+
+  /** After a write, which may have failed: has the topic gone, and all positions with it? */
+  lossAfter(failure: unknown): ProducerLost | undefined {
+    if (this.isCurrent && !GONE.includes(errorCode(failure))) return undefined;
+    return new ProducerLost(
+      "UNKNOWN_TOPIC_OR_PARTITION",
+      `The positions topic ${this.target.topic} was deleted`,
+    );
+  }
+}
+
+/** A broker does not tell which right is missing. */
+export function missingRights(topic: string): DeliveryError {
+  return new DeliveryError(
+    "TOPIC_AUTHORIZATION_FAILED",
+    `Cannot use the positions topic ${topic}: TOPIC_AUTHORIZATION_FAILED (grant this agent Read, Write and DescribeConfigs on it)`,
+    { remedy: "wait", problemCode: "positions-topic-unusable" },
+  );
+}
+
+async function create(parts: PositionsTopicParts): Promise<void> {
+  const { cluster, topic, deps } = parts;
+  try {
+    await createBestAllowed(parts);
+  } catch (cause) {
+    if (!(cause instanceof DeliveryError) || cause.remedy !== "wait") throw cause;
+    const why =
+      cause.code === "TOPIC_AUTHORIZATION_FAILED" ? "This agent lacks the right Create" : errorMessage(cause);
+    const configs = Object.entries(WANTED).map(([key, value]) => `--config=${key}=${value}`);
+    const cure = command(
+      "topics",
+      parts,
+      `--create --partitions=1 --replication-factor=${Math.min(REPLICAS_WANTED, cluster.brokerCount)} ${configs.join(" ")}`,
+    );
+    throw new DeliveryError(
+      cause.code,
+      `The positions topic ${topic} does not exist. ${why}. Create it: ${cure}`,
+      {
+        remedy: "wait",
+        problemCode: "positions-topic-unusable",
+        cause,
+      },
+    );
+  }
+  deps.logger.info({ topic }, "The positions topic was created");
+}
+
+/**
+ * Tries 3 replicas, then 2, then the brokers' default. The count of live brokers is no guide: Kafka also places replicas on a broker
+ * that is restarting.
+ */
+async function createBestAllowed({ cluster, topic }: PositionsTopicParts): Promise<void> {
+  const byDefault = (await cluster.defaultReplicas(topic)) ?? 1;
+  const factors = [...[REPLICAS_WANTED, 2].filter((replicas) => replicas > byDefault), undefined];
+  let refusal: unknown;
+  for (const replicas of factors) {
+    for (const configs of [WANTED, REQUIRED]) {
+      try {
+        return await cluster.createTopic(topic, { partitions: 1, replicas, configs });
+      } catch (error) {
+        if (!SHAPE_REFUSED.includes(errorCode(error))) throw error;
+        refusal = error;
+        if (errorCode(error) === "INVALID_REPLICATION_FACTOR") break;
+      }
+    }
+  }
+  throw refusal;
+}
+
+/** The leader is asked, because another broker may not have heard of a new topic. */
+async function settingsOf({ cluster, topic }: PositionsTopicParts): Promise<ReadonlyMap<string, string>> {
+  const found = await cluster.ask(
+    (connection) => connection.request(DESCRIBE_CONFIGS, { topics: [topic], keys: KEYS }),
+    cluster.leaderOf({ topic, partition: 0 })?.address,
+  );
+  return found.get(topic) ?? new Map();
+}
+
+function refuseUnfit(parts: PositionsTopicParts, settings: ReadonlyMap<string, string>): void {
+  const refusal = (why: string) =>
+    new DeliveryError("EPOSITIONSTOPIC", `Cannot use the positions topic ${parts.topic}: ${why}`, {
+      remedy: "wait",
+    });
+  const change = (setting: string) => command("configs", parts, `--alter --add-config=${setting}`);
+  const policy = settings.get("cleanup.policy");
+  if (policy === undefined)
+    throw refusal("its cleanup.policy can't be read. Grant this agent DescribeConfigs on it");
+  if (policy.trim() !== "compact")
+    throw refusal(
+      `its cleanup.policy is ${policy}, expected compact alone, because Kafka would delete positions by age. Name another topic in sink.transactions.positionsTopic, or change it: ${change("cleanup.policy=compact")}`,
+    );
+  const compression = settings.get("compression.type") ?? "";
+  if (UNREADABLE_COMPRESSIONS.includes(compression))
+    throw refusal(
+      `its compression.type is ${compression}, which the agent can't read. Change it: ${change("compression.type=producer")}`,
+    );
+}
+
+/** Since Kafka 3.7, brokers cap min.insync.replicas at the replication factor (KAFKA-15583). Older ones refuse every write. */
+function tooFewReplicas(
+  parts: PositionsTopicParts,
+  { replicas }: TopicMetadata,
+  settings: ReadonlyMap<string, string>,
+): DeliveryError | undefined {
+  const required = Number(settings.get("min.insync.replicas") ?? 1);
+  if (replicas >= required) return undefined;
+  const fix = command("configs", parts, `--alter --add-config=min.insync.replicas=${replicas}`);
+  return new DeliveryError(
+    "EPOSITIONSTOPIC",
+    `Cannot write to the positions topic ${parts.topic}: its replication factor is ${replicas}, but min.insync.replicas is ${required}. Add replicas with kafka-reassign-partitions.sh, or run: ${fix}`,
+    { remedy: "wait" },
+  );
+}
+
+/** The brackets of an IPv6 address are a pattern for a shell. */
+function command(tool: string, { brokers, topic }: PositionsTopicParts, words: string): string {
+  const servers = brokers.join(",");
+  return `kafka-${tool}.sh --bootstrap-server=${servers.includes("[") ? `'${servers}'` : servers} --topic=${topic} ${words}`;
+}

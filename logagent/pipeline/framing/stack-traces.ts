@@ -1,0 +1,34 @@
+import type { Multiline } from "../../../conf/multiline-field.ts";
+import type { LineJoiner } from "./joining.ts";
+import { DOTNET } from "./traces/dotnet.ts";
+import { GO } from "./traces/go.ts";
+import { compileGrammar, type TraceGrammar } from "./traces/grammar.ts";
+import { JAVA } from "./traces/java.ts";
+import { NODE } from "./traces/node.ts";
+import { PHP } from "./traces/php.ts";
+import { PYTHON } from "./traces/python.ts";
+import { RUBY } from "./traces/ruby.ts";
+
+type Preset = NonNullable<Multiline["preset"]>;
+
+const GRAMMARS: Readonly<Record<Preset, TraceGrammar>> = {
+  java: JAVA,
+  python: PYTHON,
+  go: GO,
+  node: NODE,
+  dotnet: DOTNET,
+  ruby: RUBY,
+  php: PHP,
+};
+
+const joiners = new Map<Preset, LineJoiner>();
+
+/** Joins the lines of a stack trace, and joins them to the line that was logged with it. */
+export function stackTraceJoiner(preset: Preset): LineJoiner {
+  let joiner = joiners.get(preset);
+  if (joiner === undefined) {
+    joiner = compileGrammar(GRAMMARS[preset]);
+    joiners.set(preset, joiner);
+  }
+  return joiner;
+}

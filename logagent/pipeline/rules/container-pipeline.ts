@@ -1,0 +1,95 @@
+import type { Entry } from "../../../conf/collect-config.ts";
+import { type ContainerFormat, containerFormat, mayMatchContainers } from "../../../conf/container-field.ts";
+import type { RowFormat } from "../container/find-rows.ts";
+import { type LogRules, readLog } from "../container/read-log.ts";
+import type { FramingRules } from "../framing/line-framing.ts";
+import { LINE_START, type LineSpans } from "../framing/types.ts";
+import { CONTAINER_LINE_TIMEOUT_MS } from "./flush-due.ts";
+import { keyOfAll, type RecordKeys } from "./record-key.ts";
+import { movedParts, type RecordRules } from "./record-rules.ts";
+import type { PipelineInput, PipelineOutput } from "./types.ts";
+
+/** Runtimes write no longer rows but for what has hardly any line ends; of a longer one the beginning is read, then the rest. */
+const ROW_BYTES_MAX = 512 * 1024;
+
+interface PipelineParts {
+  readonly framing: FramingRules;
+  readonly rules: RecordRules | undefined;
+  readonly recordKeys: RecordKeys;
+}
+
+/** From the bytes of a container's log to records, by the rules of an entry. It keeps nothing of a file, as {@link LinePipeline} does not. */
+export class ContainerPipeline {
+  readonly chunkBytesMin: number;
+  readonly roomMin: number;
+  readonly #field: Entry["container"];
+  readonly #log: LogRules;
+  readonly #rules: RecordRules | undefined;
+  readonly #recordKeys: RecordKeys;
+
+  private constructor(entry: Entry, parts: PipelineParts) {
+    this.#field = entry.container;
+    const { maxLineBytes, multiline, partialLineTimeoutMs } = entry;
+    const spreadBytesMax = 2 * Math.max(maxLineBytes, multiline?.maxBytes ?? 0);
+    const { coding, lineBytesMax } = parts.framing;
+    const linesOfRowMax = 2 + Math.ceil((ROW_BYTES_MAX * coding.utf8BytesMax) / (lineBytesMax - 3));
+    this.#log = {
+      framing: parts.framing,
+      waits: { groupMs: multiline?.timeoutMs, lineMs: partialLineTimeoutMs ?? CONTAINER_LINE_TIMEOUT_MS },
+      rowBytesMax: ROW_BYTES_MAX,
+      spreadBytesMax,
+      linesOfRowMax,
+    };
+    this.#rules = parts.rules;
+    this.#recordKeys = parts.recordKeys;
+    this.chunkBytesMin = spreadBytesMax + ROW_BYTES_MAX + 1;
+    this.roomMin = linesOfRowMax;
+  }
+
+  /** Undefined: none of the entry's files is one. A runtime cannot keep text in units of two bytes. */
+  static for(entry: Entry, parts: PipelineParts): ContainerPipeline | undefined {
+    const isOne = mayMatchContainers(entry.container, entry.path) && parts.framing.coding.unitBytes === 1;
+    return isOne ? new ContainerPipeline(entry, parts) : undefined;
+  }
+
+  formatOf(path: string): ContainerFormat {
+    return containerFormat(this.#field, path);
+  }
+
+  /** `from` is behind a byte order mark of so many bytes. */
+  run(input: PipelineInput, format: RowFormat, markBytes: number): PipelineOutput {
+    const { base, from, origin } = input;
+    const { rows, records } = readLog({ ...input, format, position: input.position?.log ?? {} }, this.#log);
+    const { bytes, starts, ends, positions, stamps } = records;
+    const found = { bytes, base, count: records.count, starts, ends, positions, stamps };
+    const ruled = this.#rules?.apply(found, {
+      truncated: new Set(records.truncated.keys()),
+      parts: records.parts,
+      origin,
+      markBytes: 0,
+      isEnd: (record) => records.inWholeRows(record) === record,
+    });
+    const taken = ruled?.taken ?? found.count;
+    const { to, position } = records.endBehind(taken);
+    const marks = records.parts.filter(({ record }) => record < taken);
+    const parts = movedParts(marks, ruled?.became);
+    const truncated = [...records.truncated].filter(([record]) => record < taken);
+    const spans: LineSpans = {
+      ...(ruled === undefined
+        ? { ...found, ...keyOfAll(this.#recordKeys, origin) }
+        : { ...ruled.values, base, starts, ends }),
+      from: base + from - markBytes,
+      to: base + to,
+      ...(parts.length > 0 ? { parts } : {}),
+    };
+    return {
+      spans,
+      position: Object.keys(position).length === 0 ? LINE_START : { ...LINE_START, log: position },
+      cuts: marks.filter(({ record, isLast }) => !isLast && !records.unfinished.has(record)).length,
+      truncatedLines: truncated.length,
+      truncatedBytes: truncated.reduce((sum, [, left]) => sum + left, records.skippedBytes),
+      droppedRecords: taken - spans.count,
+      foreignLines: rows.foreign,
+    };
+  }
+}

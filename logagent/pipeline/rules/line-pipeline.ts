@@ -1,0 +1,221 @@
+import type { Entry } from "../../../conf/collect-config.ts";
+import { UTF_8 } from "../../../conf/encodings.ts";
+import { isJson } from "../../../conf/record-fields.ts";
+import { type FoundLines, NEWLINE_BYTES_MAX } from "../framing/find-lines.ts";
+import { lineCoding } from "../framing/line-coding.ts";
+import { type FramingRules, linesIn, recordsOf } from "../framing/line-framing.ts";
+import { lineJoiner } from "../framing/line-joiner.ts";
+import { LINE_START, type LineSpans } from "../framing/types.ts";
+import { ContainerPipeline } from "./container-pipeline.ts";
+import { keyOfAll, type RecordKeys, recordKeys } from "./record-key.ts";
+import { movedParts, RecordRules, TRUNCATION_MARK } from "./record-rules.ts";
+import type { PipelineInput, PipelineOutput } from "./types.ts";
+import { multilineCost, UNLIMITED, type WorkBudget } from "./work-budget.ts";
+
+/** Framing can't stop in the middle of a run, so a run gets few lines if rules look at them or a container runtime wrote them. */
+const LINES_PER_RUN = { rules: 512, container: 1024 };
+
+/** A run of a pipeline, for another thread. */
+export interface LineJob {
+  readonly kind: "lines";
+  readonly entry: Entry;
+  readonly input: PipelineInput;
+}
+
+/**
+ * From bytes to records, by the rules of an entry. It keeps nothing of a file: what it answers depends on the bytes from a record's start
+ * on, and on nothing that was read before, but for the numbers of parts and the rest of a truncated line, which `position` says.
+ */
+export class LinePipeline {
+  /** A chunk with this many bytes from a record's start on is never full of what can be neither shipped nor left waiting. */
+  readonly chunkBytesMin: number;
+  /** Are lines looked at? Then what is asked of the pipeline at one time should be little. */
+  readonly isCostly: boolean;
+  /** With room for fewer lines, some that belong together could never be told from those that do not. */
+  readonly roomMin: number;
+  readonly #entry: Entry;
+  readonly #framing: FramingRules;
+  readonly #rules: RecordRules | undefined;
+  readonly #recordKeys: RecordKeys;
+  readonly #containers: ContainerPipeline | undefined;
+
+  /** Throws PatternError. */
+  constructor(entry: Entry, budget: WorkBudget = UNLIMITED) {
+    this.#entry = entry;
+    this.#recordKeys = recordKeys(entry);
+    const hasRules = hasRecordRules(entry) || this.#recordKeys.kind === "of each";
+    const rules = hasRules ? new RecordRules(entry, this.#recordKeys, budget) : undefined;
+    this.#rules = rules;
+    this.#framing = framingRules(entry, rules, budget);
+    const { coding, lineBytesMax, multiline } = this.#framing;
+    this.#containers = ContainerPipeline.for(entry, {
+      framing: this.#framing,
+      rules,
+      recordKeys: this.#recordKeys,
+    });
+    this.isCostly = rules !== undefined || multiline !== undefined;
+    const linesMax = multiline === undefined ? 1 : multiline.linesMax + 1;
+    this.roomMin = Math.max(linesMax, this.#containers?.roomMin ?? 0);
+    // A group is known to be complete when the line behind it is there.
+    const groupBytesMax = multiline === undefined ? 0 : Math.max(multiline.bytesMax, lineBytesMax);
+    const rawBytes = (groupBytesMax + lineBytesMax) * coding.bytesPerUtf8Max;
+    const ownBytesMin = coding.byteOrderMark.length + rawBytes + 2 * NEWLINE_BYTES_MAX;
+    this.chunkBytesMin = Math.max(ownBytesMin, this.#containers?.chunkBytesMin ?? 0);
+  }
+
+  run(input: PipelineInput): PipelineOutput {
+    const markBytes = this.#markBytes(input);
+    const format = this.#containers?.formatOf(input.origin.path) ?? "none";
+    if (this.#containers !== undefined && format !== "none") {
+      return this.#containers.run(markBytes > 0 ? { ...input, from: markBytes } : input, format, markBytes);
+    }
+    const found = recordsOf(input, this.#framing, this.#find(input, markBytes));
+    // What a file holds but for its mark is not there yet.
+    if (markBytes > 0 && found.to === markBytes && !input.flush.final) return nothing(input);
+    return this.#rules === undefined
+      ? this.#asTheyAre(input, found, markBytes)
+      : this.#ruled(input, this.#rules, found, markBytes);
+  }
+
+  /** The most lines of this file that one run should have room for. */
+  linesPerRun(path: string): number {
+    if (this.isCostly) return LINES_PER_RUN.rules;
+    const isContainer = (this.#containers?.formatOf(path) ?? "none") !== "none";
+    return isContainer ? LINES_PER_RUN.container : Number.POSITIVE_INFINITY;
+  }
+
+  /** The same as `run(input)`, as data. */
+  job(input: PipelineInput): LineJob {
+    return {
+      kind: "lines",
+      entry: this.#entry,
+      input: { ...input, bytes: input.bytes.subarray(0, input.end) },
+    };
+  }
+
+  /** Of the byte order mark at the start of the file, which is no part of the first line, though that counts from there. */
+  #markBytes({ bytes, base, from, end }: PipelineInput): number {
+    if (base + from > 0) return 0;
+    const { byteOrderMark } = this.#framing.coding;
+    const isThere = end >= byteOrderMark.length && byteOrderMark.every((byte, i) => bytes[i] === byte);
+    return isThere ? byteOrderMark.length : 0;
+  }
+
+  #find(input: PipelineInput, markBytes: number): FoundLines {
+    const { base, from, end } = input;
+    // Who looked for a newline by its byte alone has found the first half of one of two bytes.
+    const offUnit = (base + from) % this.#framing.coding.unitBytes;
+    return linesIn({ ...input, from: Math.min(from + offUnit + markBytes, end) }, this.#framing);
+  }
+
+  /** Lines that nobody asks anything of: they stay where they were read. */
+  #asTheyAre(input: PipelineInput, found: FoundLines, markBytes: number): PipelineOutput {
+    const { bytes, base, from, starts, ends, origin } = input;
+    const { count, to, position, parts, cuts } = found;
+    const spans: LineSpans = {
+      bytes,
+      base,
+      count,
+      starts,
+      ends,
+      from: base + from,
+      to: base + to,
+      ...(parts.length > 0 ? { parts } : {}),
+      ...(markBytes > 0 ? { positions: withFirstAt0(starts, count) } : {}),
+      ...keyOfAll(this.#recordKeys, origin),
+    };
+    return { spans, position, cuts, truncatedLines: 0, truncatedBytes: 0, droppedRecords: 0 };
+  }
+
+  #ruled(input: PipelineInput, rules: RecordRules, found: FoundLines, markBytes: number): PipelineOutput {
+    const { bytes, base, from, starts, ends, origin } = input;
+    const skips = skippedIn(input, found);
+    const truncated = new Set(found.truncated);
+    if (markBytes > 0) starts[0] = 0;
+    const records = { bytes, base, count: found.count, starts, ends };
+    const ruled = rules.apply(records, { truncated, parts: found.parts, origin, markBytes });
+    const taken = ruled.taken === found.count ? found : upTo(found, ruled.taken, starts[ruled.taken]!);
+    const parts = movedParts(taken.parts, ruled.became);
+    return {
+      spans: {
+        ...ruled.values,
+        base,
+        starts,
+        ends,
+        from: base + from,
+        to: base + taken.to,
+        ...(parts.length > 0 ? { parts } : {}),
+      },
+      position: taken.position,
+      cuts: taken.cuts,
+      truncatedLines: taken.truncated.length,
+      truncatedBytes: skips
+        .filter(({ record }) => record < ruled.taken)
+        .reduce((sum, skip) => sum + skip.bytes, 0),
+      droppedRecords: ruled.taken - ruled.values.count,
+    };
+  }
+}
+
+/** There have to be more bytes. */
+function nothing({ bytes, base, from, starts, ends, position = LINE_START }: PipelineInput): PipelineOutput {
+  const spans = { bytes, base, count: 0, starts, ends, from: base + from, to: base + from };
+  return { spans, position, cuts: 0, truncatedLines: 0, truncatedBytes: 0, droppedRecords: 0 };
+}
+
+/** The places of lines of which the first is behind a byte order mark. */
+function withFirstAt0(starts: Uint32Array, count: number): Uint32Array {
+  const positions = starts.slice(0, count);
+  positions[0] = 0;
+  return positions;
+}
+
+function framingRules(entry: Entry, rules: RecordRules | undefined, budget: WorkBudget): FramingRules {
+  const cost = multilineCost(entry);
+  const { encoding, maxLineBytes, longLines, multiline } = entry;
+  return {
+    coding: lineCoding(encoding),
+    lineBytesMax: maxLineBytes,
+    truncatedBytes: longLines === "truncate" ? maxLineBytes - TRUNCATION_MARK.length : undefined,
+    multiline:
+      multiline === undefined
+        ? undefined
+        : { joiner: lineJoiner(multiline), linesMax: multiline.maxLines, bytesMax: multiline.maxBytes },
+    text: (bytes, start, end) => {
+      budget.spend(cost(end - start));
+      return rules?.text(bytes, start, end) ?? bytes.subarray(start, end);
+    },
+  };
+}
+
+function hasRecordRules(entry: Entry): boolean {
+  const { encoding, include, exclude, redact, invalidUtf8, longLines } = entry;
+  if (encoding !== UTF_8 || invalidUtf8 === "replace" || isJson(entry) || longLines !== "cut") return true;
+  return include.length + exclude.length + redact.length > 0;
+}
+
+/** What is skipped behind each record; record -1: before the first one. */
+function skippedIn(
+  { starts, ends, from, position }: PipelineInput,
+  { count, to, truncated }: FoundLines,
+): readonly { readonly record: number; readonly bytes: number }[] {
+  const nextStart = (record: number) => (record < count ? starts[record]! : to);
+  const skips = truncated.map((record) => ({ record, bytes: nextStart(record + 1) - ends[record]! }));
+  if (position?.within === "skipped") skips.unshift({ record: -1, bytes: nextStart(0) - from });
+  return skips;
+}
+
+/** The first `count` records, behind which `to` is. */
+function upTo(found: FoundLines, count: number, to: number): FoundLines {
+  const mark = found.parts.find(({ record }) => record === count);
+  const parts = found.parts.filter(({ record }) => record < count);
+  return {
+    count,
+    to,
+    position: mark === undefined ? LINE_START : { part: mark.part, within: mark.of },
+    parts,
+    // A part that only waits for the rest of its line is the last record there is.
+    cuts: parts.filter(({ isLast }) => !isLast).length,
+    truncated: found.truncated.filter((record) => record < count),
+  };
+}

@@ -1,0 +1,76 @@
+import { asBuffer } from "../../../base/as-buffer.ts";
+import { compileGroups } from "../../../base/named-groups.ts";
+import type { Entry } from "../../../conf/collect-config.ts";
+import { fillIn, TEXT_KEY, type Variables } from "../../../conf/variables-in-text.ts";
+import { partsOfPath } from "./file-texts.ts";
+import { valueAt } from "./json-line.ts";
+import { quoteNumbers } from "./json-scan.ts";
+import type { RecordOrigin } from "./schemas/schema.ts";
+
+const FIELD_PREFIX = "field:";
+const NO_PARTS: Variables = new Map();
+const OPENING_BRACE = 0x7b;
+
+/** Where the keys of records come from: there are none, one is of all records of a file, or each record has its own. */
+export type RecordKeys =
+  | { readonly kind: "none" }
+  | { readonly kind: "of all"; readonly keyOf: (origin: Pick<RecordOrigin, "path" | "fields">) => Buffer }
+  | {
+      readonly kind: "of each";
+      readonly name: string;
+      readonly keyOf: (record: Uint8Array) => Buffer | undefined;
+    };
+
+/**
+ * For an entry's field `key`. `field:<name>` is the static field of that name, or the value of that name in a record that is a JSON
+ * object: a string as it is, a number or a boolean as the line spells it. `user.id` is also the `id` within `user`. A record without it has no
+ * key.
+ */
+export function recordKeys(
+  entry: Pick<Entry, "key" | "fields"> & Partial<Pick<Entry, "pathPattern">>,
+): RecordKeys {
+  if (entry.key === "none") return { kind: "none" };
+  if (entry.key === "path") return { kind: "of all", keyOf: ({ path }) => Buffer.from(path) };
+  if (entry.key.startsWith(TEXT_KEY)) return textKey(entry.key.slice(TEXT_KEY.length), entry.pathPattern);
+  const name = entry.key.slice(FIELD_PREFIX.length);
+  const fixed = Object.hasOwn(entry.fields, name) ? entry.fields[name] : undefined;
+  if (fixed === undefined) return { kind: "of each", name, keyOf: (record) => keyInJson(record, name) };
+  // With parts of its path, where the entry has such.
+  return { kind: "of all", keyOf: ({ fields }) => Buffer.from(fields[name] ?? fixed) };
+}
+
+function textKey(text: string, pathPattern: string | undefined): RecordKeys {
+  if (pathPattern === undefined) {
+    const key = Buffer.from(text);
+    return { kind: "of all", keyOf: () => key };
+  }
+  const pattern = compileGroups(pathPattern);
+  return {
+    kind: "of all",
+    keyOf: ({ path }) => Buffer.from(fillIn(text, partsOfPath(pattern, path) ?? NO_PARTS)),
+  };
+}
+
+/** The part of spans that holds the key of all records of a file, if there is one. */
+export function keyOfAll(
+  recordKeys: RecordKeys,
+  origin: Pick<RecordOrigin, "path" | "fields">,
+): { readonly keys?: Buffer } {
+  return recordKeys.kind === "of all" ? { keys: recordKeys.keyOf(origin) } : {};
+}
+
+function keyInJson(record: Uint8Array, name: string): Buffer | undefined {
+  if (!record.subarray(0, 16).includes(OPENING_BRACE)) return undefined;
+  const text = asBuffer(record).toString();
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined;
+    throw error;
+  }
+  const key = valueAt(value, name);
+  // A parsed number is rounded, so two ids could share a key.
+  if (typeof key === "number") return Buffer.from(String(valueAt(JSON.parse(quoteNumbers(text)), name)));
+  return typeof key === "string" || typeof key === "boolean" ? Buffer.from(String(key)) : undefined;
+}

@@ -1,0 +1,43 @@
+import { PRIORITIES } from "../../../../conf/journal-field.ts";
+import { type Attributes, integerOf, senderOf } from "./attributes.ts";
+
+/** For the priorities 0 to 7: OpenTelemetry's Logs Data Model, Appendix B. */
+const SEVERITY_NUMBERS = [21, 19, 18, 17, 13, 10, 9, 5];
+
+type Values = Readonly<Record<string, unknown>>;
+
+/** What wrote a message, by the semantic conventions. */
+export function resourceOf(attributes: Attributes): Values {
+  const { app, pid, executable, uid, unit } = attributes;
+  return defined({
+    "host.name": senderOf(attributes),
+    "service.name": app,
+    "process.pid": integerOf(pid),
+    "process.executable.path": executable,
+    "process.user.id": integerOf(uid),
+    "systemd.unit.name": unit,
+  });
+}
+
+/** The names with `syslog` are those of the Logs Data Model, Appendix A. The conventions have none for those with `journald`. */
+export function recordAttributesOf(attributes: Attributes): Values {
+  return defined({
+    "syslog.facility": attributes.facility,
+    "syslog.procid": attributes.pid,
+    "syslog.msgid": attributes.messageId,
+    "syslog.structured_data": attributes.structuredData,
+    "network.peer.address": attributes.peer,
+    "journald.boot_id": attributes.bootId,
+    "journald.fields": attributes.journal,
+  });
+}
+
+/** To stand behind other members of a log record. */
+export function severityMembers({ priority }: Attributes): string {
+  if (priority === undefined) return "";
+  return `,"severityNumber":${SEVERITY_NUMBERS[priority]},"severityText":"${PRIORITIES[priority]}"`;
+}
+
+function defined(values: Values): Values {
+  return Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined));
+}

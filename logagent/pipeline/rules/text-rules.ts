@@ -1,0 +1,65 @@
+import { compilePattern, type LinearPattern } from "../../../base/linear-pattern.ts";
+import type { Entry } from "../../../conf/collect-config.ts";
+import { UTF_8 } from "../../../conf/encodings.ts";
+import { Redactor } from "./redact.ts";
+import type { WorkBudget } from "./work-budget.ts";
+
+type Decoder = InstanceType<typeof TextDecoder>;
+
+/** The rules of an entry that need nothing but the text of a record: encoding, include, exclude, redact. */
+export class TextRules {
+  readonly #decoder: Decoder | undefined;
+  readonly #include: readonly LinearPattern[];
+  readonly #exclude: readonly LinearPattern[];
+  readonly #redactor: Redactor | undefined;
+  readonly #budget: WorkBudget;
+
+  /** Throws PatternError. */
+  constructor(entry: Entry, budget: WorkBudget) {
+    this.#budget = budget;
+    this.#decoder = lineDecoder(entry);
+    this.#include = entry.include.map(compilePattern);
+    this.#exclude = entry.exclude.map(compilePattern);
+    this.#redactor = entry.redact.length > 0 ? new Redactor(entry.redact, budget) : undefined;
+  }
+
+  /** May a text become other bytes than those that were read? */
+  get changes(): boolean {
+    return this.#decoder !== undefined || this.#redactor !== undefined;
+  }
+
+  /** May a record be left out? */
+  get filters(): boolean {
+    return this.#include.length + this.#exclude.length > 0;
+  }
+
+  /** In UTF-8. */
+  decoded(raw: Uint8Array): Uint8Array {
+    return this.#decoder === undefined ? raw : Buffer.from(this.#decoder.decode(raw));
+  }
+
+  isShipped(record: Uint8Array): boolean {
+    if (this.#matchesAny(this.#exclude, record)) return false;
+    return this.#include.length === 0 || this.#matchesAny(this.#include, record);
+  }
+
+  /** Returns `record` itself when nothing matches. */
+  redacted(record: Uint8Array): Uint8Array {
+    return this.#redactor?.redact(record) ?? record;
+  }
+
+  #matchesAny(patterns: readonly LinearPattern[], record: Uint8Array): boolean {
+    for (const pattern of patterns) {
+      this.#budget.spend(record.length * pattern.steps);
+      if (pattern.test(record)) return true;
+    }
+    return false;
+  }
+}
+
+/** Of encodings that are decoded; UTF-8 is shipped as it is, unless its invalid bytes are to be replaced. */
+function lineDecoder({ encoding, invalidUtf8 }: Entry): Decoder | undefined {
+  return encoding === UTF_8 && invalidUtf8 !== "replace"
+    ? undefined
+    : new TextDecoder(encoding, { ignoreBOM: true });
+}

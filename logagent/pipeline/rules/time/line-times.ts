@@ -1,0 +1,180 @@
+import type { GroupPattern } from "../../../../base/named-groups.ts";
+import { compileGroups } from "../../../../base/named-groups.ts";
+import type { Entry } from "../../../../conf/collect-config.ts";
+import type { JsonLine } from "../json-line.ts";
+import { fieldsOfCutJson } from "../json-line.ts";
+import type { Instant } from "./instant.ts";
+import { fromEpoch, instantOf } from "./instant.ts";
+import type { TimeParts } from "./spellings.ts";
+import { findTime } from "./spellings.ts";
+import { isDatabaseName, offsetMsOf, Zone } from "./zones.ts";
+
+/** A time further back in a line is more likely what the line is about. */
+const SEARCHED_CHARACTERS = 160;
+/** A pattern looks at no more of a line: finding groups is slow. */
+const MATCHED_CHARACTERS = 4_096;
+/** A line may be this far ahead of the agent's clock. A later time is from the year before, or is what the line is about. */
+const AHEAD_MAX_MS = 7 * 86_400_000;
+/** A line may be this far ahead of the last write to its file: its zone may be UTC+14 and the entry's UTC-12. */
+const ZONE_SPAN_MS = 26 * 3_600_000;
+/** An earlier modification time was set by a build tool or an unset clock. */
+const MODIFIED_MS_MIN = Date.UTC(2000, 0);
+/** Far enough to reach a 29 February. */
+const YEARS_BACK_MAX = 4;
+/** Lines of one entry may name so many zones such as Europe/Berlin. */
+const ZONES_MAX = 64;
+const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
+/** Where common loggers put the time. The first one that holds a time counts. */
+const USUAL_FIELDS = [
+  "@timestamp",
+  "timestamp",
+  "time",
+  "ts",
+  "@t",
+  "t",
+  "t.$date",
+  "datetime",
+  "date",
+  "asctime",
+  "timeMillis",
+  "__REALTIME_TIMESTAMP",
+  "TimeStamp",
+  "time_iso8601",
+  "time_local",
+  "Timestamp",
+  "Time",
+];
+
+/** Seconds and nanoseconds in two fields, as log4j2 and Google's libraries write them. */
+const USUAL_PAIRS = [
+  ["instant.epochSecond", "instant.nanoOfSecond"],
+  ["timestamp.seconds", "timestamp.nanos"],
+] as const;
+
+/** When a line was written at the latest, and the latest time that it can show then. */
+interface Bound {
+  readonly writtenByMs: number;
+  readonly lastMs: number;
+}
+
+/** Finds the time that a line says of itself. */
+export class LineTimes {
+  readonly #field: string | undefined;
+  readonly #pattern: GroupPattern | undefined;
+  readonly #zone: Zone;
+  readonly #namedZones = new Map<string, Zone | undefined>();
+  /** The lines of a busy log share their second. */
+  #last: { readonly parts: TimeParts; readonly lastMs: number; readonly seconds: number } | undefined;
+
+  constructor({ timeField, timePattern, timeZone }: Pick<Entry, "timeField" | "timePattern" | "timeZone">) {
+    this.#field = timeField;
+    this.#pattern = timePattern === undefined ? undefined : compileGroups(timePattern);
+    this.#zone = new Zone(timeZone);
+  }
+
+  /** `json` is the line, if it is a JSON object. `modifiedAtMs` is the last write to its file, or else `readAtMs` supplies a missing year. */
+  of(text: string, json: JsonLine | undefined, readAtMs: number, modifiedAtMs?: number): Instant | undefined {
+    const bound = boundOf(readAtMs, modifiedAtMs);
+    const fields = json ?? fieldsOfCutJson(text.slice(0, MATCHED_CHARACTERS));
+    if (this.#field !== undefined) return this.#inValue(fields?.textAt(this.#field), bound);
+    if (this.#pattern !== undefined) return this.#inValue(text, bound);
+    const found = fields === undefined ? this.#inText(text, bound) : this.#inUsualFields(fields, bound);
+    return found !== undefined && found.seconds * 1000 <= readAtMs + AHEAD_MAX_MS ? found : undefined;
+  }
+
+  #inUsualFields(fields: Pick<JsonLine, "textAt">, bound: Bound): Instant | undefined {
+    for (const name of USUAL_FIELDS) {
+      const instant = this.#inValue(fields.textAt(name), bound);
+      if (instant !== undefined) return instant;
+    }
+    const [seconds, nanos = ""] =
+      USUAL_PAIRS.map((pair) => pair.map((name) => fields.textAt(name))).find(([first]) => first) ?? [];
+    return fromEpoch(`${seconds}.${nanos.padStart(9, "0")}`);
+  }
+
+  #inValue(value: string | undefined, bound: Bound): Instant | undefined {
+    if (value === undefined) return undefined;
+    const groups =
+      this.#pattern === undefined
+        ? { time: value }
+        : Object.fromEntries(this.#pattern.groupsIn(value.slice(0, MATCHED_CHARACTERS)) ?? []);
+    return groups.time
+      ? (fromEpoch(groups.time) ?? this.#inText(groups.time, bound))
+      : this.#resolve(groups as TimeParts, bound);
+  }
+
+  #inText(text: string, bound: Bound): Instant | undefined {
+    const parts = findTime(text, SEARCHED_CHARACTERS);
+    return parts && this.#resolve(parts, bound);
+  }
+
+  #resolve(parts: TimeParts, bound: Bound): Instant | undefined {
+    if (this.#last?.lastMs !== bound.lastMs || !isSameSecond(this.#last.parts, parts))
+      this.#last = { parts, lastMs: bound.lastMs, seconds: this.#withYear(parts, bound) / 1000 };
+    return /\D/.test(parts.fraction ?? "") ? undefined : instantOf(this.#last.seconds, parts.fraction);
+  }
+
+  #withYear(parts: TimeParts, bound: Bound): number {
+    const { year } = parts;
+    if (year)
+      return this.#utcMs(parts, Number(year.length === 2 ? (year < "70" ? "20" : "19") + year : year), bound);
+    const { lastMs } = bound;
+    for (let back = 0; back <= YEARS_BACK_MAX; back++) {
+      const utcMs = this.#utcMs(parts, new Date(lastMs).getUTCFullYear() - back, bound);
+      if (utcMs <= lastMs) return utcMs;
+    }
+    return Number.NaN;
+  }
+
+  /** NaN: there is no such time. */
+  #utcMs(parts: TimeParts, year: number, bound: Bound): number {
+    const localMs = localMsOf(parts, year);
+    const offsetMs = parts.zone ? offsetMsOf(parts.zone) : undefined;
+    if (offsetMs !== undefined || Number.isNaN(localMs)) return localMs - (offsetMs ?? 0);
+    return this.#zoneOf(parts.zone?.trim() ?? "")?.toUtcMs(localMs, bound) ?? Number.NaN;
+  }
+
+  /** Undefined: the line names a place that is not known. */
+  #zoneOf(name: string): Zone | undefined {
+    if (!isDatabaseName(name)) return this.#zone;
+    if (!this.#namedZones.has(name) && this.#namedZones.size < ZONES_MAX)
+      this.#namedZones.set(name, Zone.named(name));
+    return this.#namedZones.get(name);
+  }
+}
+
+function boundOf(readAtMs: number, modifiedAtMs = 0): Bound {
+  if (modifiedAtMs < MODIFIED_MS_MIN) return { writtenByMs: readAtMs, lastMs: readAtMs + AHEAD_MAX_MS };
+  const writtenByMs = Math.min(readAtMs, modifiedAtMs);
+  return { writtenByMs, lastMs: writtenByMs + ZONE_SPAN_MS };
+}
+
+function isSameSecond(a: TimeParts, b: TimeParts): boolean {
+  const isSameClock =
+    a.second === b.second && a.minute === b.minute && a.hour === b.hour && a.ampm === b.ampm;
+  return isSameClock && a.day === b.day && a.month === b.month && a.year === b.year && a.zone === b.zone;
+}
+
+/** The parts read as UTC. NaN: there is no such time. A leap second counts as the second before it. */
+function localMsOf(parts: TimeParts, year: number): number {
+  const month = (Number(parts.month) || MONTHS.indexOf(parts.month?.slice(0, 3).toLowerCase() ?? "") + 1) - 1;
+  const [day, shownHour, minute, second] = [
+    Number(parts.day),
+    Number(parts.hour),
+    Number(parts.minute),
+    Number(parts.second ?? 0),
+  ];
+  const hour =
+    parts.ampm && shownHour <= 12 ? (shownHour % 12) + (/^[p下]/i.test(parts.ampm) ? 12 : 0) : shownHour;
+  const localMs = Date.UTC(year, month, day, hour, minute, Math.min(second, 59));
+  const isDate =
+    year >= 1970 &&
+    year <= 9999 &&
+    month >= 0 &&
+    month < 12 &&
+    day >= 1 &&
+    localMs < Date.UTC(year, month + 1);
+  return isDate && hour < 24 && minute < 60 && second <= 60 && Math.min(hour, minute, second) >= 0
+    ? localMs
+    : Number.NaN;
+}

@@ -1,0 +1,71 @@
+import { type BackoffLimits, doubledMs } from "../../base/backoff.ts";
+import { sleepUnlessAborted } from "../../base/clock.ts";
+import { errorMessage } from "../../base/errors.ts";
+import type { Entry } from "../../conf/collect-config.ts";
+import { problem } from "../../conf/problems.ts";
+import { newTotals } from "../inputs/file/context/totals.ts";
+import type { StartTask, TailDeps, TailTask, TaskStatus } from "./types.ts";
+
+const RETRY: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
+
+/** A task whose code has yet to be loaded. It is "starting" until then, and a start that fails is tried again. If it is stopped before, it never starts. */
+export function startLoadedTask<Kind extends Entry, Deps extends Pick<TailDeps, "logger" | "clock">>(
+  entry: Kind,
+  deps: Deps,
+  load: (options: { readonly signal: AbortSignal }) => Promise<StartTask<Kind, Deps>>,
+): TailTask {
+  let task: TailTask | undefined;
+  let status = idleStatus(entry);
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  async function keepStarting(): Promise<void> {
+    for (let failures = 0; !signal.aborted; failures++) {
+      try {
+        const start = await load({ signal });
+        if (!signal.aborted) task = start(entry, deps);
+        return;
+      } catch (error) {
+        if (signal.aborted) return;
+        const reason = errorMessage(error);
+        const failure = problem("task-start-failed", { reason });
+        if (status.problems[0]?.message !== failure.message)
+          deps.logger.error({ path: entry.path, reason }, "task not started");
+        status = { ...status, problems: [failure] };
+        await sleepUnlessAborted(deps.clock, doubledMs(failures, RETRY), { signal });
+      }
+    }
+  }
+  const loaded = keepStarting();
+  return {
+    entry,
+    get status() {
+      return task?.status ?? status;
+    },
+    files: () => task?.files?.() ?? [],
+    rotatedFiles: () => task?.rotatedFiles?.() ?? [],
+    stop(options) {
+      status = { ...status, state: "stopped" };
+      stopping.abort("stopped");
+      return task?.stop(options) ?? loaded;
+    },
+  };
+}
+
+/** Of a task that has done nothing yet. */
+export function idleStatus({ path, topic }: Entry): TaskStatus {
+  return {
+    path,
+    topic,
+    topics: [topic],
+    state: "starting",
+    problems: [],
+    files: 0,
+    openFiles: 0,
+    closedFiles: 0,
+    waitingFiles: 0,
+    ...newTotals(),
+    bytesBehind: 0,
+    oldestUnackedAgeMs: 0,
+    heldDeletedBytes: 0,
+  };
+}

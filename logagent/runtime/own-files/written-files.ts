@@ -1,0 +1,148 @@
+import { fstatSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { clearPathsBefore } from "../../../base/generation-name.ts";
+import type { AgentConfig } from "../../../conf/agent-config.ts";
+import { type Entry, isFileEntry } from "../../../conf/collect-config.ts";
+import { presentPath } from "../../inputs/file/disk/open-file.ts";
+import type { OwnFiles } from "../../inputs/file/disk/own-files.ts";
+import { statOf } from "../../inputs/file/disk/stat-of.ts";
+import { outputFileName } from "../../outputs/topic-file-name.ts";
+import type { FileIdentity } from "../../state/checkpoints/record.ts";
+import { keyOf } from "../../state/checkpoints/record.ts";
+import { DATA_FILES } from "./data-files.ts";
+import type { OutputNote } from "./output-note.ts";
+import { NOTES_FOLDER, notePath, notesIn, readNote, readsAny, writeNote } from "./output-note.ts";
+
+/** Only these count in the data folder, because logs may lie beside them. */
+const DATA_NAMES: readonly string[] = Object.values(DATA_FILES);
+/** A note with more files is written once for all topics that come within GATHER_MS. */
+const NOTED_AT_ONCE_MAX = 100;
+const GATHER_MS = 1_000;
+/** So many files of the sink are remembered. With more, the oldest are forgotten. */
+const OUTPUT_FILES_MAX = 20_000;
+const STDOUT = 1;
+const STDERR = 2;
+
+type Config = Pick<AgentConfig, "dataDir"> & { readonly sink: Pick<AgentConfig["sink"], "type" | "path"> };
+
+/** A standard stream that leads into a file. */
+interface Stream {
+  readonly what: string;
+  readonly key: string;
+  readonly path: string | undefined;
+}
+
+/** What is my own? The rule: **an agent reads no file that it writes, and none that is made of its output.** */
+export class WrittenFiles implements OwnFiles {
+  readonly #dataDir: string;
+  readonly #sinkFolder: string | undefined;
+  readonly #streams: readonly Stream[];
+  readonly #outputs: Set<string>;
+  #reads: OutputNote["reads"] = [];
+  #gathering: NodeJS.Timeout | undefined;
+  #isNoted = false;
+  #version = 0;
+
+  private constructor({ dataDir, sink }: Config, streams: readonly Stream[], outputs: readonly string[]) {
+    this.#dataDir = dataDir;
+    this.#sinkFolder = sink.type === "file" ? sink.path : undefined;
+    this.#streams = streams;
+    this.#outputs = new Set(outputs);
+  }
+
+  /** `isAgent`: this process is the agent, and not a command that looks at it. */
+  static open(config: Config, { isAgent }: { readonly isAgent: boolean }): WrittenFiles {
+    const { type, path } = config.sink;
+    const streams = [
+      ...fileBehind(STDERR, "this agent's own log"),
+      ...(type === "stdout" ? fileBehind(STDOUT, "this agent's own output") : []),
+    ];
+    return new WrittenFiles(
+      config,
+      isAgent ? streams : [],
+      (type === "file" && readNote(notePath({ sinkFolder: path, dataDir: config.dataDir }))?.files) || [],
+    );
+  }
+
+  get version(): number {
+    return this.#version;
+  }
+
+  whatIs(path: string, file: FileIdentity): string | undefined {
+    const isStream = (one: Stream) =>
+      one.key === keyOf(file) ||
+      (one.path !== undefined && path.startsWith(one.path) && withRotated(path).includes(one.path));
+    const stream = this.#streams.find(isStream);
+    if (stream !== undefined) return stream.what;
+    return this.#isData(path) ? "in this agent's data folder" : this.#whoseOutput(path);
+  }
+
+  /** Call this before the tasks of a config start. */
+  noteEntries(entries: readonly Entry[]): void {
+    this.#reads = entries
+      .filter(isFileEntry)
+      .map(({ path, excludePaths = [] }) => ({ path, excludePaths: [...excludePaths] }));
+    this.#isNoted = false;
+    this.noteTopics(entries.filter(({ pathPattern }) => pathPattern === undefined).map(({ topic }) => topic));
+  }
+
+  /** Call this before the sink writes a line of these topics. */
+  noteTopics(topics: readonly string[]): void {
+    if (this.#sinkFolder === undefined) return;
+    const added = topics.map(outputFileName).filter((name) => !this.#outputs.has(name));
+    if (added.length === 0 && this.#isNoted) return;
+    for (const name of added) this.#outputs.add(name);
+    for (const oldest of this.#outputs)
+      if (this.#outputs.size > OUTPUT_FILES_MAX) this.#outputs.delete(oldest);
+    this.#version += 1;
+    const path = notePath({ sinkFolder: this.#sinkFolder, dataDir: this.#dataDir });
+    const write = () => {
+      this.#gathering = undefined;
+      this.#isNoted = writeNote(path, { files: [...this.#outputs], reads: this.#reads });
+    };
+    if (this.#outputs.size <= NOTED_AT_ONCE_MAX) write();
+    else this.#gathering ??= setTimeout(write, GATHER_MS);
+  }
+
+  #isData(path: string): boolean {
+    if (!DATA_NAMES.some((name) => path.includes(name))) return false;
+    return [path, dirname(path)].some(
+      (one) => DATA_NAMES.includes(basename(one, ".tmp")) && isSameFolder(dirname(one), this.#dataDir),
+    );
+  }
+
+  #whoseOutput(path: string): string | undefined {
+    const sinkFolder = this.#sinkFolder;
+    if (sinkFolder === undefined) return undefined;
+    if (basename(dirname(path)) === NOTES_FOLDER) return "the note of a file sink";
+    const names = withRotated(path).map((one) => basename(one));
+    if (names.some((name) => this.#outputs.has(name)) && isSameFolder(dirname(path), sinkFolder))
+      return "this agent's own output";
+
+    // One agent may pass on the output of another. Only a way back makes a loop.
+    const writers = notesIn(dirname(path)).filter(({ files }) => names.some((name) => files.includes(name)));
+    const isReadBack = writers.some((note) =>
+      readsAny(
+        note,
+        [...this.#outputs].map((name) => join(sinkFolder, name)),
+      ),
+    );
+    return isReadBack ? "the output of another agent that reads this agent's output" : undefined;
+  }
+}
+
+function fileBehind(fd: number, what: string): readonly Stream[] {
+  const stats = fstatSync(fd, { bigint: true });
+  return stats.isFile() ? [{ what, key: keyOf(stats), path: presentPath(fd) }] : [];
+}
+
+/** Links and bind mounts give one folder several paths. */
+function isSameFolder(...paths: readonly [string, string]): boolean {
+  const [a, b] = paths.map((path) => statOf(path));
+  return a !== undefined && b !== undefined && keyOf(a) === keyOf(b);
+}
+
+/** A path, and what it was before logrotate added to its end. `app-2026-01-01.log` may be another program's log. */
+function withRotated(path: string): readonly string[] {
+  return [path, ...clearPathsBefore(path).filter((before) => path.startsWith(before))];
+}

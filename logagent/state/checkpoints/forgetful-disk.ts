@@ -1,0 +1,33 @@
+import { readFile } from "node:fs/promises";
+import type { Disk, DiskFile } from "../../../base/disk.ts";
+import { CodedError } from "../../../base/errors.ts";
+
+/** A disk that takes every write and keeps none: checkpoints of a run that must leave no trace. */
+export const forgetfulDisk: Disk = {
+  open: async (path, { create }) => {
+    if (!create) throw new CodedError("ENOENT", `Cannot open ${path}: nothing is kept here`);
+    return fileWith(Buffer.alloc(0));
+  },
+  list: async () => [],
+  makeFolder: async () => undefined,
+  rename: async () => undefined,
+  remove: async () => undefined,
+  syncFolder: async () => undefined,
+};
+
+/** The same, and it shows the real files: for a look into the data folder of an agent that may be running. */
+export const readOnlyDisk: Disk = {
+  ...forgetfulDisk,
+  open: async (path, { create }) => fileWith(create ? Buffer.alloc(0) : await readFile(path)),
+};
+
+function fileWith(bytes: Buffer): DiskFile {
+  return {
+    size: async () => bytes.byteLength,
+    read: async (target, position) => bytes.subarray(position).copy(target),
+    write: async () => undefined,
+    truncate: async () => undefined,
+    sync: async () => undefined,
+    close: async () => undefined,
+  };
+}

@@ -1,0 +1,15 @@
+import type { Clock } from "../../../base/clock.ts";
+import type { Disk } from "../../../base/disk.ts";
+import type { Logger } from "../../../base/log.ts";
+import type { Random } from "../../../base/random.ts";
+import type { Folders } from "./inodes-in.ts";
+
+export interface CheckpointStoreOptions {
+  readonly folder: string;
+  readonly disk: Disk;
+  /** Lists folders, to find files that were not held for a long time. */
+  readonly folders: Folders;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}

@@ -1,0 +1,87 @@
+import { statSync } from "node:fs";
+import { systemClock as clock, sleepUnlessAborted, untilGridMs } from "../../base/clock.ts";
+import { CodedError, errorMessage, ignoreDiskFull } from "../../base/errors.ts";
+import type { FolderLock } from "../../base/folder-lock.ts";
+import { lockFolder } from "../../base/folder-lock.ts";
+import { problem } from "../../conf/problems.ts";
+import type { Condition } from "../control/status/agent-view.ts";
+import { keyOf } from "./checkpoints/record.ts";
+
+/** How often it is checked that the locked folder is still the one at the path. */
+const CHECK_MS = 5_000;
+/** A weak lock is taken anew after so many checks: somebody may have installed `flock`. */
+const WEAK_CHECKS_MAX = 12;
+
+/** Keeps the lock on the agent's data folder. The folder may be made late, on a full disk, or anew after somebody has removed it. */
+export class DataFolder implements AsyncDisposable {
+  readonly #path: string;
+  #held: { readonly lock: FolderLock; readonly ino: string | undefined } | undefined;
+
+  private constructor(path: string) {
+    this.#path = path;
+  }
+
+  /** Throws CodedError "ELOCKED" or "EDATADIR". */
+  static async take(path: string): Promise<DataFolder> {
+    const folder = new DataFolder(path);
+    try {
+      await folder.#lock().catch(ignoreDiskFull);
+    } catch (error) {
+      if (error instanceof CodedError) throw error;
+      const reason = `${errorMessage(error)}, expected a folder that this user may write`;
+      throw new CodedError("EDATADIR", `Cannot use data folder ${path}: ${reason}`, { cause: error });
+    }
+    return folder;
+  }
+
+  /** Undefined: there is nothing to say. */
+  get warning(): string | undefined {
+    const owner = statSync(this.#path, { throwIfNoEntry: false })?.uid;
+    return rootInForeignFolder({ user: process.geteuid?.(), owner });
+  }
+
+  get conditions(): readonly Condition[] {
+    const reason = this.#held === undefined ? "it can't be made" : this.#held.lock.weakness;
+    return reason === undefined ? [] : [problem("folder-lock-weak", { folder: this.#path, reason })];
+  }
+
+  /** Resolves when the signal is aborted. Rejects with CodedError "ELOCKED" if another agent has taken a new folder first. */
+  async guard(signal: AbortSignal): Promise<void> {
+    for (let checks = 1; ; checks += 1) {
+      await sleepUnlessAborted(clock, untilGridMs(clock, CHECK_MS), { signal });
+      if (signal.aborted) return;
+      try {
+        const mayImprove = this.#held?.lock.weakness !== undefined && checks % WEAK_CHECKS_MAX === 0;
+        if (mayImprove || this.#held === undefined || this.#held.ino !== this.#inode()) await this.#lock();
+      } catch (error) {
+        // The checkpoints report a folder that can't be written.
+        if (error instanceof CodedError) throw error;
+      }
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const lock = this.#held?.lock;
+    this.#held = undefined;
+    await lock?.release();
+  }
+
+  async #lock(): Promise<void> {
+    await this[Symbol.asyncDispose]();
+    this.#held = { lock: await lockFolder(this.#path), ino: this.#inode() };
+  }
+
+  #inode(): string | undefined {
+    const stats = statSync(this.#path, { bigint: true, throwIfNoEntry: false });
+    return stats && keyOf(stats);
+  }
+}
+
+/** Root can use any folder, and leaves files in it that its owner's agent can't open. Undefined: that is not the case. */
+export function rootInForeignFolder({
+  user,
+  owner,
+}: Readonly<Record<"user" | "owner", number | undefined>>): string | undefined {
+  if (user !== 0 || owner === undefined || owner === 0) return undefined;
+  return `This agent runs as root, and its data folder belongs to user ${owner}. An agent of that user will not start on root's files. Before you start one, run logagent doctor`;
+}

@@ -1,0 +1,48 @@
+import { z } from "zod";
+import type { Disk } from "../../../base/disk.ts";
+import { type VersionedFile, versionedFile } from "../../../base/versioned-file.ts";
+
+const VERSION = 1;
+
+const count = z.int().min(0);
+const wide = z.codec(z.string().regex(/^-?\d+$/), z.bigint(), { decode: BigInt, encode: String });
+const bytesHash = z.object({ length: count, hash: z.string() });
+const notedSchema = z
+  .object({
+    path: z.string(),
+    /** With links resolved. */
+    folder: z.string(),
+    dev: wide,
+    ino: wide,
+    birthtimeNs: wide,
+    fingerprint: bytesHash,
+    offset: count,
+    tail: bytesHash,
+    seen: count,
+    seenAtMs: z.number(),
+    writtenAtMs: z.number(),
+  })
+  .refine(({ seen, offset }) => seen >= offset);
+const beginningSchema = z.object({
+  /** The path of the entry. */
+  entry: z.string(),
+  atMs: z.number(),
+  keys: z.array(z.string()),
+  files: z.array(notedSchema),
+});
+const contentSchema = z.object({ beginnings: z.array(beginningSchema) });
+
+/** A file as the first look saw it. The fields are those of its record. */
+export type NotedFile = z.output<typeof notedSchema>;
+export type StoredBeginning = z.output<typeof beginningSchema>;
+
+/** docs/file-formats.md describes it. */
+export function beginningsFile(disk: Disk, path: string): VersionedFile<z.output<typeof contentSchema>> {
+  return versionedFile({
+    disk,
+    path,
+    version: VERSION,
+    parse: (value) => contentSchema.parse(value),
+    asJson: (content) => contentSchema.encode(content),
+  });
+}

@@ -1,0 +1,159 @@
+import { dirname } from "node:path";
+import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import type { Disk } from "../../../base/disk.ts";
+import { errorCode, errorMessage } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log.ts";
+import type { Abortable } from "../../../base/until-aborted.ts";
+import type { FileEntry } from "../../../conf/collect-config.ts";
+import type { TailDeps } from "../../inputs/file/context/tail-deps.ts";
+import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
+import { Beginning } from "./beginning.ts";
+import { beginningsFile } from "./beginnings-file.ts";
+
+/** So often it looks whether the checkpoints have taken over, and tries a failed write again. */
+const LOOK_MS = 1_000;
+
+export interface BeginningsDeps {
+  readonly path: string;
+  readonly disk: Disk;
+  readonly checkpoints: Pick<CheckpointStore, "wasApplied" | "persisted" | "failure">;
+  /** Does the config have an exactly-once entry with this path? */
+  readonly isWanted: (entryPath: string) => boolean;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/**
+ * Keeps the beginnings of new entries over restarts. A beginning outlasts a change of its entry. It goes with its entry, or when
+ * checkpoints that know the entry are durable. A failed write stops nothing: it is logged, and tried again.
+ */
+export class Beginnings {
+  readonly #deps: BeginningsDeps;
+  readonly #file: ReturnType<typeof beginningsFile>;
+  /** By the path of the entry. */
+  readonly #kept = new Map<string, Beginning>();
+  readonly #closing = new AbortController();
+  /** The file differs from what is kept. */
+  #isChanged = false;
+  #hasFailed = false;
+  #running: Promise<void> = Promise.resolve();
+  #queued: Promise<void> | undefined;
+  #isLookDue = false;
+
+  private constructor(deps: BeginningsDeps) {
+    this.#deps = deps;
+    this.#file = beginningsFile(deps.disk, deps.path);
+  }
+
+  /** Throws CodedError "EVERSION" for the file of a newer agent. A file that cannot be read is logged, and replaced. */
+  static async open(deps: BeginningsDeps): Promise<Beginnings> {
+    const beginnings = new Beginnings(deps);
+    try {
+      for (const stored of (await beginnings.#file.read())?.beginnings ?? [])
+        beginnings.#kept.set(stored.entry, new Beginning(stored));
+    } catch (error) {
+      if (errorCode(error) === "EVERSION") throw error;
+      deps.logger.error(
+        { reason: errorMessage(error) },
+        "new exactly-once entries begin anew; files that were rotated since their first start are not shipped",
+      );
+      beginnings.#isChanged = true;
+    }
+    beginnings.follow();
+    return beginnings;
+  }
+
+  /** Call this when the config has changed. */
+  follow(): void {
+    for (const path of this.#kept.keys()) if (!this.#deps.isWanted(path)) this.#drop(path);
+    void this.#save();
+  }
+
+  /** Looks at the files of an entry that has no beginning yet. Resolves when that is on disk, or its write has failed. */
+  async note(entry: FileEntry, deps: TailDeps, options: Abortable): Promise<void> {
+    if (this.#kept.has(entry.path)) return;
+    const beginning = await Beginning.take(entry, deps, options);
+    if (!this.#deps.isWanted(entry.path)) return;
+    this.#kept.set(entry.path, beginning);
+    this.#isChanged = true;
+    await this.#save();
+  }
+
+  /** Call this after the merge. Undefined: the entry is not new. */
+  enter(entry: FileEntry, deps: TailDeps): Beginning | undefined {
+    if (deps.checkpoints.wasApplied(entry.path)) return undefined;
+    const beginning = this.#kept.get(entry.path);
+    beginning?.enter(entry, deps);
+    return beginning;
+  }
+
+  /** Call this while the checkpoints are still open. Idempotent. */
+  async close(): Promise<void> {
+    this.#closing.abort();
+    await this.#save();
+  }
+
+  #drop(entryPath: string): void {
+    if (this.#kept.delete(entryPath)) this.#isChanged = true;
+  }
+
+  /** One save runs at a time, and one waits. So entries that begin together share their writes. Never rejects. */
+  #save(): Promise<void> {
+    this.#queued ??= this.#running.then(() => {
+      this.#queued = undefined;
+      this.#running = this.#dropReplaced().then(() => this.#writeIfChanged());
+      return this.#running;
+    });
+    return this.#queued;
+  }
+
+  async #dropReplaced(): Promise<void> {
+    const { checkpoints } = this.#deps;
+    const applied = [...this.#kept.keys()].filter((path) => checkpoints.wasApplied(path));
+    if (applied.length === 0) return;
+    await checkpoints.persisted();
+    if (checkpoints.failure === undefined) for (const path of applied) this.#drop(path);
+  }
+
+  async #writeIfChanged(): Promise<void> {
+    const { path, logger } = this.#deps;
+    if (this.#isChanged) {
+      this.#isChanged = false;
+      try {
+        await this.#write();
+        if (this.#hasFailed)
+          logger.info({ path }, "the beginnings of exactly-once entries are written again");
+        this.#hasFailed = false;
+      } catch (error) {
+        if (!this.#hasFailed)
+          logger.error(
+            { path, reason: errorMessage(error) },
+            "the beginnings of exactly-once entries cannot be written; a restart may skip rotated files",
+          );
+        this.#hasFailed = true;
+        this.#isChanged = true;
+      }
+    }
+    if (this.#hasFailed || this.#kept.size > 0) void this.#lookSoon();
+  }
+
+  async #write(): Promise<void> {
+    const { disk, path } = this.#deps;
+    const beginnings = [...this.#kept.values()].map(({ stored }) => stored);
+    // The folder may be missing after a start on a full disk.
+    await disk.makeFolder(dirname(path));
+    if (beginnings.length > 0) return await this.#file.write({ beginnings });
+    await disk.remove(path).catch((error: unknown) => {
+      if (errorCode(error) !== "ENOENT") throw error;
+    });
+    await disk.syncFolder(dirname(path));
+  }
+
+  async #lookSoon(): Promise<void> {
+    if (this.#isLookDue) return;
+    this.#isLookDue = true;
+    await sleepUnlessAborted(this.#deps.clock, LOOK_MS, this.#closing);
+    this.#isLookDue = false;
+    if (!this.#closing.signal.aborted) await this.#save();
+  }
+}

@@ -1,0 +1,73 @@
+import type { FileEntry } from "../../../conf/collect-config.ts";
+import type { Condition } from "../../control/status/agent-view.ts";
+import type { TransactionalSink } from "../../outputs/transactional-port.ts";
+import type { Sender, TailDeps, TailTask } from "../../runtime/types.ts";
+import { Sessions, type SessionsDeps } from "./sessions.ts";
+
+export interface ExactlyOnceDeps extends Omit<SessionsDeps, "identity" | "sink"> {
+  /** Returns at once, and connects to nothing. */
+  readonly openSink: (identity: string) => TransactionalSink;
+}
+
+/** Starts a tail task for an entry on the given sink. */
+export type StartOn = (sink: TailDeps["sink"]) => TailTask;
+
+interface Shipper {
+  readonly sender: Sender;
+  readonly sink: TransactionalSink;
+  readonly sessions: Sessions;
+}
+
+/** Ships the exactly-once entries of an agent. An identity has its own producer and its own positions, so another one starts afresh. */
+export class ExactlyOnce {
+  readonly #deps: ExactlyOnceDeps;
+  #shipper: Shipper | undefined;
+  /** Resolves when the shippers of all earlier identities are closed. */
+  #retired: Promise<void> = Promise.resolve();
+
+  constructor(deps: ExactlyOnceDeps) {
+    this.#deps = deps;
+  }
+
+  /** Undefined: no exactly-once entry has started yet. */
+  get sink(): TransactionalSink | undefined {
+    return this.#shipper?.sink;
+  }
+
+  get conditions(): readonly Condition[] {
+    return this.#shipper?.sessions.conditions ?? [];
+  }
+
+  shipsTo(topic: string): boolean {
+    return this.#shipper?.sessions.shipsTo(topic) === true;
+  }
+
+  startTask(entry: FileEntry, sender: Sender, start: StartOn): TailTask {
+    if (this.#shipper?.sender !== sender) {
+      const before = this.#shipper;
+      this.#retired = this.#retired.then(async () => {
+        // Their commits count only if they reach the checkpoints, because the new identity reads other positions.
+        await before?.sessions.whenTasksStopped();
+        await closeShipper(before, { signal: AbortSignal.abort() });
+      });
+      const sink = this.#deps.openSink(sender.ip);
+      const sessions = new Sessions({ ...this.#deps, identity: sender.ip, sink }, this.#retired);
+      this.#shipper = { sender, sink, sessions };
+    }
+    return this.#shipper.sessions.startTask(entry, start);
+  }
+
+  /** Call this after all tasks have stopped. It commits the last changes of the checkpoints until the signal is aborted. */
+  async close(options: { readonly signal: AbortSignal }): Promise<void> {
+    await this.#retired;
+    await closeShipper(this.#shipper, options);
+  }
+}
+
+async function closeShipper(
+  shipper: Shipper | undefined,
+  options: { readonly signal: AbortSignal },
+): Promise<void> {
+  await shipper?.sessions.close(options);
+  await shipper?.sink.close();
+}

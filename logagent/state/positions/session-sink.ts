@@ -1,0 +1,98 @@
+import { invariant } from "../../../base/invariant.ts";
+import { rejectWhenAborted } from "../../../base/until-aborted.ts";
+import { ContentLedger } from "../../inputs/file/context/content-ledger.ts";
+import type { Delivery, Rejection, ShippedFile, Sink, TopicStatus } from "../../outputs/port.ts";
+import type { PositionedFile, PositionWrite, TransactionalSink } from "../../outputs/transactional-port.ts";
+import type { Attempt, Mirror } from "./mirror.ts";
+
+/** The sink as the tasks of one session see it. It gives each file its position, and takes nothing once the session has ended. */
+export class SessionSink implements Pick<Sink, "deliver" | "topic" | "letGo"> {
+  /** The topics of its deliveries. */
+  readonly topics = new Set<string>();
+  readonly #sink: TransactionalSink;
+  readonly #mirror: Mirror;
+  readonly #ended: AbortSignal;
+  readonly #files = new WeakMap<ShippedFile, PositionedFile>();
+
+  constructor(sink: TransactionalSink, mirror: Mirror, ended: AbortSignal) {
+    this.#sink = sink;
+    this.#mirror = mirror;
+    this.#ended = ended;
+  }
+
+  deliver(delivery: Delivery, options: { readonly signal: AbortSignal }): Promise<void> {
+    // The next session may have begun, and this task does not know its positions.
+    if (this.#ended.aborted) return rejectWhenAborted(options);
+    this.topics.add(delivery.topic);
+    return this.#sink.deliver({ ...delivery, file: this.#positioned(delivery.file) }, options);
+  }
+
+  topic(name: string): TopicStatus {
+    return this.#sink.topic(name);
+  }
+
+  letGo({
+    topics,
+    files,
+  }: {
+    readonly topics: readonly string[];
+    readonly files: readonly ShippedFile[];
+  }): void {
+    const known = this.#ended.aborted ? [] : files.flatMap((file) => this.#files.get(file) ?? []);
+    for (const topic of topics) this.topics.delete(topic);
+    this.#sink.letGo({ topics, files: known });
+  }
+
+  #positioned(file: ShippedFile): PositionedFile {
+    const known = this.#files.get(file);
+    if (known !== undefined) return known;
+    invariant(file instanceof ContentLedger, "only the lines of files are shipped exactly once");
+    const positioned = new PositionedLedger(file, this.#mirror);
+    this.#files.set(file, positioned);
+    return positioned;
+  }
+}
+
+class PositionedLedger implements PositionedFile {
+  readonly id: string;
+  readonly ip: string;
+  readonly partitionBy: string | undefined;
+  readonly path: string;
+  readonly #ledger: ContentLedger;
+  readonly #mirror: Mirror;
+  #attempt: { readonly to: number; readonly of: Attempt } | undefined;
+
+  constructor(ledger: ContentLedger, mirror: Mirror) {
+    this.id = ledger.id;
+    this.ip = ledger.ip;
+    this.partitionBy = ledger.partitionBy;
+    this.path = ledger.path;
+    this.#ledger = ledger;
+    this.#mirror = mirror;
+  }
+
+  get entry(): string {
+    return this.#ledger.entry;
+  }
+
+  positionAt(to: number): readonly PositionWrite[] {
+    this.#attempt = { to, of: this.#mirror.put(this.#ledger.record, this.#ledger.recordAt(to)) };
+    return this.#attempt.of.writes;
+  }
+
+  acked(from: number, to: number, lines: number): void {
+    this.#ledger.acked(from, to, lines);
+    this.#noteCommit();
+  }
+
+  rejected(from: number, to: number, lines: number, error: Rejection): void {
+    this.#ledger.rejected(from, to, lines, error);
+    this.#noteCommit();
+  }
+
+  #noteCommit(): void {
+    if (this.#attempt === undefined || this.#ledger.ackedTo < this.#attempt.to) return;
+    this.#attempt.of.committed();
+    this.#attempt = undefined;
+  }
+}

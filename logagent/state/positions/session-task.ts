@@ -1,0 +1,92 @@
+import type { FileEntry } from "../../../conf/collect-config.ts";
+import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-question.ts";
+import type { Problem } from "../../../conf/problems.ts";
+import { newTotals, type TailTotals } from "../../inputs/file/context/totals.ts";
+import { idleStatus } from "../../runtime/loaded-task.ts";
+import type { TailDeps, TailTask, TaskStatus } from "../../runtime/types.ts";
+
+/** A session as its tasks see it. */
+export interface TaskSession {
+  readonly sink: TailDeps["sink"];
+  /** Aborted when nothing more of the session will be acknowledged. */
+  readonly ended: AbortSignal;
+}
+
+export interface SessionTaskDeps {
+  readonly start: (sink: TailDeps["sink"]) => TailTask;
+  /** Why no session is open. Undefined: one is open, or is opening without trouble. */
+  readonly whyWaiting: () => Problem | undefined;
+  readonly onStopped: () => void;
+}
+
+const COUNTERS = Object.keys(newTotals()) as (keyof TailTotals)[];
+
+/** The task of an exactly-once entry. It runs a new tail task in each session, because only the topic knows where the last one ended. */
+export class SessionTask implements TailTask {
+  readonly entry: FileEntry;
+  readonly #deps: SessionTaskDeps;
+  /** Of the tail tasks that have ended. */
+  readonly #totals = newTotals();
+  #running: { readonly task: TailTask; readonly session: TaskSession } | undefined;
+  #stopped: Promise<void> | undefined;
+
+  constructor(entry: FileEntry, deps: SessionTaskDeps) {
+    this.entry = entry;
+    this.#deps = deps;
+  }
+
+  get status(): TaskStatus {
+    const status = { ...(this.#running?.task.status ?? idleStatus(this.entry)) };
+    for (const counter of COUNTERS) status[counter] += this.#totals[counter];
+    if (this.#stopped !== undefined) return { ...status, state: "stopped" };
+    const why = this.#deps.whyWaiting();
+    if (why === undefined) return status;
+    return {
+      ...status,
+      state: "waiting",
+      problems: [why, ...status.problems.filter(({ message }) => message !== why.message)],
+    };
+  }
+
+  /** Undefined: nobody has stopped it. */
+  get stopped(): Promise<void> | undefined {
+    return this.#stopped;
+  }
+
+  files(): readonly FileProgress[] {
+    return this.#running?.task.files?.() ?? [];
+  }
+
+  rotatedFiles(): readonly RotatedFile[] {
+    return this.#running?.task.rotatedFiles?.() ?? [];
+  }
+
+  /** Call this after the session's positions are in the checkpoints. */
+  join(session: TaskSession): void {
+    if (this.#stopped === undefined) this.#running ??= { task: this.#deps.start(session.sink), session };
+  }
+
+  /** Call this after the session has ended. Resolves when its tail task no longer touches the checkpoints. */
+  leave(): Promise<void> {
+    return this.#end({ drain: false, signal: AbortSignal.abort() });
+  }
+
+  stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
+    this.#stopped ??= this.#end(options).finally(this.#deps.onStopped);
+    return this.#stopped;
+  }
+
+  async #end({ drain, signal }: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
+    const running = this.#running;
+    if (running === undefined) return;
+    const { task, session } = running;
+    await task.stop({
+      drain: drain && !session.ended.aborted,
+      signal: AbortSignal.any([signal, session.ended]),
+    });
+    if (this.#running !== running) return;
+    const { status } = task;
+    for (const counter of COUNTERS) this.#totals[counter] += status[counter];
+    this.#running = undefined;
+  }
+}

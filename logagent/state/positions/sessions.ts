@@ -1,0 +1,225 @@
+import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { InvariantError } from "../../../base/invariant.ts";
+import type { Logger } from "../../../base/log.ts";
+import type { Random } from "../../../base/random.ts";
+import { untilAborted } from "../../../base/until-aborted.ts";
+import type { FileEntry } from "../../../conf/collect-config.ts";
+import { type Problem, problem } from "../../../conf/problems.ts";
+import type { Condition } from "../../control/status/agent-view.ts";
+import { isAtItsPath } from "../../inputs/file/disk/stat-of.ts";
+import type { FileClaims } from "../../inputs/file/shared/file-claims.ts";
+import { sinkProblem } from "../../outputs/sink-problem.ts";
+import {
+  keyPrefixOf,
+  type Position,
+  type SessionLoss,
+  type TransactionalSink,
+} from "../../outputs/transactional-port.ts";
+import type { TailDeps, TailTask } from "../../runtime/types.ts";
+import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
+import { decodePosition } from "./format.ts";
+import { mergePositions } from "./merge.ts";
+import { Mirror } from "./mirror.ts";
+import { SessionSink } from "./session-sink.ts";
+import { SessionTask, type TaskSession } from "./session-task.ts";
+
+/** A superseded agent starts anew when it has been alone for this long. A successor shows itself in the store within seconds. */
+export const ALONE_MS = 30_000;
+const ALONE_LOOK_MS = 1_000;
+/** The time between two tries to read positions that cannot be used. */
+const RETRY_MS = 30_000;
+
+export interface SessionsDeps {
+  readonly identity: string;
+  /** The caller closes it. */
+  readonly sink: TransactionalSink;
+  readonly checkpoints: CheckpointStore;
+  readonly claims: Pick<FileClaims, "heirOf">;
+  /** The mode of the entry with this path. Undefined: the config has no such entry. */
+  readonly isExactlyOnce: (entryPath: string) => boolean | undefined;
+  /** Resolves when no task of the agent is on its way out. Undefined: the agent has no other tasks. */
+  readonly whenNoTaskStops?: (() => Promise<void>) | undefined;
+  /** Does the agent hold the status key of its identity, with no rival in sight? */
+  readonly isAlone: () => boolean;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+/**
+ * Runs the exactly-once tasks of one identity, session after session. The sink's `open` fences, marks the topic with its run and reads
+ * the positions. Then the old tasks leave, the positions are merged, and the new tasks join. No task changes a record before that.
+ */
+export class Sessions {
+  readonly #deps: SessionsDeps;
+  readonly #before: Promise<void>;
+  readonly #tasks = new Set<SessionTask>();
+  readonly #closing = new AbortController();
+  #current: (TaskSession & { readonly sink: SessionSink; readonly mirror: Mirror }) | undefined;
+  #running: Promise<void> | undefined;
+  /** Why the next session is not opened yet. */
+  #hindrance: Problem | undefined;
+  #vanished = 0;
+
+  /** The first session waits for `before`. */
+  constructor(deps: SessionsDeps, before: Promise<void> = Promise.resolve()) {
+    this.#deps = deps;
+    this.#before = before;
+  }
+
+  get conditions(): readonly Condition[] {
+    if (this.#vanished === 0) return [];
+    return [problem("positions-vanished", { files: this.#vanished })];
+  }
+
+  shipsTo(topic: string): boolean {
+    return this.#current?.sink.topics.has(topic) === true;
+  }
+
+  /** `start` starts a tail task for the entry on the given sink. It is called once in each session. */
+  startTask(entry: FileEntry, start: (sink: TailDeps["sink"]) => TailTask): TailTask {
+    const task: SessionTask = new SessionTask(entry, {
+      start,
+      whyWaiting: () => this.#whyWaiting(),
+      onStopped: () => this.#tasks.delete(task),
+    });
+    this.#tasks.add(task);
+    if (this.#current !== undefined) {
+      this.#current.mirror.include(entry.path);
+      task.join(this.#current);
+    }
+    this.#running ??= this.#before.then(() => this.#run(this.#closing.signal));
+    return task;
+  }
+
+  /** Resolves when the tasks that are stopping now have stopped. */
+  async whenTasksStopped(): Promise<void> {
+    await Promise.allSettled(this.#tasks.values().map((task) => task.stopped));
+  }
+
+  /** Commits the last changes of the checkpoints until the signal is aborted. Then it ends the session and its tail tasks. Idempotent. */
+  async close(options: { readonly signal: AbortSignal }): Promise<void> {
+    const { sink } = this.#deps;
+    const ended = this.#current?.ended;
+    if (ended !== undefined && sink.state.kind === "open" && sink.state.trouble === undefined) {
+      const signal = AbortSignal.any([options.signal, ended]);
+      // These changes are no lines, and the checkpoints have them too.
+      await sink.flush({ signal }).catch(() => undefined);
+    }
+    this.#closing.abort(new Error("the sessions end"));
+    await this.#running;
+    await this.#leaveAll();
+  }
+
+  #whyWaiting(): Problem | undefined {
+    if (this.#current !== undefined) return undefined;
+    const { state } = this.#deps.sink;
+    return this.#hindrance ?? (state.kind === "closed" ? undefined : state.trouble?.problem);
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
+    const { clock, logger } = this.#deps;
+    while (!signal.aborted) {
+      try {
+        const { kind, reason } = await this.#runSession(signal);
+        if (kind === "superseded") await this.#standBack(reason, signal);
+        else logger.warn({ reason }, "exactly-once entries start anew from their committed positions");
+      } catch (error) {
+        if (signal.aborted) return;
+        if (error instanceof InvariantError) throw error;
+        const reason = errorMessage(error);
+        if (reason !== this.#hindrance?.message) logger.error({ reason }, "exactly-once entries wait");
+        this.#hindrance = sinkProblem(error);
+        // Each try fences, and the newer agent that wrote these positions may still run.
+        if (errorCode(error) === "EPOSITION_VERSION") await this.#untilAlone(signal);
+        else await sleepUnlessAborted(clock, RETRY_MS, { signal });
+      }
+    }
+  }
+
+  async #runSession(signal: AbortSignal): Promise<SessionLoss> {
+    const { sink } = this.#deps;
+    const { positions, lost } = await sink.open({ signal });
+    // The tasks of the last session have held their files until now, because these may be deleted while the brokers are away.
+    await this.#leaveAll();
+    // A task that drains still changes its records, and the config already gives them another mode.
+    await untilAborted(Promise.resolve(this.#deps.whenNoTaskStops?.()), { signal });
+    signal.throwIfAborted();
+    const mirror = this.#merge(positions);
+    const end = new AbortController();
+    const session = { sink: new SessionSink(sink, mirror, end.signal), ended: end.signal, mirror };
+    this.#current = session;
+    this.#hindrance = undefined;
+    try {
+      for (const task of this.#tasks) {
+        mirror.include(task.entry.path);
+        task.join(session);
+      }
+      return await untilAborted(lost, { signal });
+    } finally {
+      this.#current = undefined;
+      mirror.close();
+      end.abort(new Error("the session has ended"));
+    }
+  }
+
+  #merge(found: readonly Position[]): Mirror {
+    const { identity, sink, checkpoints, claims, isExactlyOnce, random, logger } = this.#deps;
+    const positions = found.map(decodePosition);
+    const unreadable = positions.filter(({ kind }) => kind === "unreadable");
+    if (unreadable.length > 0)
+      logger.error(
+        { positions: unreadable.length, first: unreadable[0]?.key },
+        "positions cannot be read; lines may come twice",
+      );
+    const merged = mergePositions(positions, {
+      identity,
+      checkpoints,
+      ownerOf: (record) => claims.heirOf(record) ?? record.entry,
+      isExactlyOnce,
+      isAtItsPath,
+    });
+    this.#vanished ||= merged.vanished;
+    if (merged.vanished > 0)
+      logger.error(
+        { files: merged.vanished },
+        "committed positions have vanished; the checkpoints count, and lines may come twice",
+      );
+    logger.info({ files: merged.files.size }, "committed positions are read");
+    const writer = `${keyPrefixOf(identity)}${random.uint64().toString(36)}`;
+    return new Mirror(
+      { identity, writer, checkpoints, isExactlyOnce, stage: (changes) => sink.stage(changes) },
+      positions,
+      merged,
+    );
+  }
+
+  /** To open again would fence the successor, and the two would take turns for ever. */
+  async #standBack(reason: string, signal: AbortSignal): Promise<void> {
+    const { identity, logger } = this.#deps;
+    logger.error({ reason }, "another agent has taken over; exactly-once entries stop");
+    this.#hindrance = problem("exactly-once-superseded", { ip: identity });
+    await this.#leaveAll();
+    await this.#untilAlone(signal);
+    signal.throwIfAborted();
+    this.#hindrance = undefined;
+    logger.info("the other agent is gone; exactly-once entries start anew");
+  }
+
+  /** Also resolves when the signal is aborted. */
+  async #untilAlone(signal: AbortSignal): Promise<void> {
+    const { clock, isAlone } = this.#deps;
+    for (
+      let aloneMs = 0;
+      aloneMs < ALONE_MS && !signal.aborted;
+      aloneMs = isAlone() ? aloneMs + ALONE_LOOK_MS : 0
+    )
+      await sleepUnlessAborted(clock, ALONE_LOOK_MS, { signal });
+  }
+
+  async #leaveAll(): Promise<void> {
+    await Promise.all(this.#tasks.values().map((task) => task.leave()));
+    this.#deps.checkpoints.onChange = undefined;
+  }
+}
