@@ -2,12 +2,12 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { builtPageFile, digestOf, isCurrent } from "../ctl/console/http/page-sources.js";
+import { builtPageFile, digestOf, isCurrent } from "../console/server/http/page-sources.js";
 
-/** @typedef {import("../ctl/console/http/built-page.ts").BuiltPage} BuiltPage */
+/** @typedef {import("../console/server/http/built-page.ts").BuiltPage} BuiltPage */
 
 const checkout = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
-const FOLDER = "ctl/console/page";
+const FOLDER = "console/web";
 /** These are served as they are. */
 const PLAIN_FILES = ["index.html", "icon.svg"];
 

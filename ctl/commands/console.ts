@@ -25,6 +25,6 @@ export function addConsole(program: Command, session: Session): void {
     .addOption(new Option("--of-store <log-level>").hideHelp());
   addOpposites(command);
   addPrefixOption(command).action(async (flags) =>
-    (await import("../console/command.ts")).runConsole(session, flags),
+    (await import("../../console/server/command.ts")).runConsole(session, flags),
   );
 }

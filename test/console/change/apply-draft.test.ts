@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { systemClock } from "../../../base/clock.ts";
-import { applyDraft } from "../../../ctl/console/change/apply-draft.ts";
-import { Breather } from "../../../ctl/console/change/breather.ts";
-import type { Visit } from "../../../ctl/console/http/part.ts";
+import { applyDraft } from "../../../console/server/change/apply-draft.ts";
+import { Breather } from "../../../console/server/change/breather.ts";
+import type { Visit } from "../../../console/server/http/part.ts";
 
 test("applyDraft() judges a draft in its turn at the breather", async (t) => {
   const empty = async () => ({ header: { revision: 1 }, kvs: [], responses: [] });

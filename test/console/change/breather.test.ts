@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Clock } from "../../../base/clock.ts";
-import { Breather, WAITING_MAX } from "../../../ctl/console/change/breather.ts";
+import { Breather, WAITING_MAX } from "../../../console/server/change/breather.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
 test("Breather.run() rests three times as long as it has worked, and drops work that nobody waits for", async () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DRAFT_BYTES_MAX, readDraft } from "../../../ctl/console/change/draft.ts";
+import { DRAFT_BYTES_MAX, readDraft } from "../../../console/server/change/draft.ts";
 
 const target = { kind: "group", name: "web" } as const;
 

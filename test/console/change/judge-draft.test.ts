@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LIST_FIELDS } from "../../../conf/parse-collect-config.ts";
-import { draftText } from "../../../ctl/console/change/draft.ts";
-import { entryFields } from "../../../ctl/console/change/entry-fields.ts";
-import { checkDraft, reviewDraft } from "../../../ctl/console/change/judge-draft.ts";
-import type { Target } from "../../../ctl/console/protocol/change.ts";
+import type { Target } from "../../../console/protocol/change.ts";
+import { draftText } from "../../../console/server/change/draft.ts";
+import { entryFields } from "../../../console/server/change/entry-fields.ts";
+import { checkDraft, reviewDraft } from "../../../console/server/change/judge-draft.ts";
 import { alive, entry, fleetOf, type Keys } from "../../ctl/plan/planned-fleet.ts";
 
 const WEB: Target = { kind: "group", name: "web" };

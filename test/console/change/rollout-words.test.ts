@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { noteOf, withPageTimes } from "../../../ctl/console/change/rollout-words.ts";
+import { noteOf, withPageTimes } from "../../../console/server/change/rollout-words.ts";
 import { DEFAULT_GATES } from "../../../ctl/rollout/gates/gates.ts";
 import { nextMove, type Subject } from "../../../ctl/rollout/gates/next-move.ts";
 

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { pino } from "pino";
-import { type Board, LOOK_EVERY_MS } from "../../../ctl/console/fleet/board.ts";
-import { headerTopic, WARN_AGAIN_MS } from "../../../ctl/console/fleet/header-topic.ts";
-import type { Visit } from "../../../ctl/console/http/part.ts";
-import { MEASURE_EVERY_MS } from "../../../ctl/console/http/store-room.ts";
+import { type Board, LOOK_EVERY_MS } from "../../../console/server/fleet/board.ts";
+import { headerTopic, WARN_AGAIN_MS } from "../../../console/server/fleet/header-topic.ts";
+import type { Visit } from "../../../console/server/http/part.ts";
+import { MEASURE_EVERY_MS } from "../../../console/server/http/store-room.ts";
 import { SettlingClock } from "../../support/settling-clock.ts";
 
 /** Two pages of one user, with a fleet of one host. */

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { selectHosts, withMessage } from "../../../ctl/console/page/fleet/fleet-state.ts";
-import { drawnRows, offsetsOf } from "../../../ctl/console/page/fleet/row-window.ts";
-import { bytesText, durationText, rateText, sentence } from "../../../ctl/console/page/parts/format.ts";
-import { FrameReader } from "../../../ctl/console/page/shell/frames.ts";
-import { countHealths, type HostRow } from "../../../ctl/console/protocol/fleet.ts";
+import { countHealths, type HostRow } from "../../../console/protocol/fleet.ts";
+import { selectHosts, withMessage } from "../../../console/web/fleet/fleet-state.ts";
+import { drawnRows, offsetsOf } from "../../../console/web/fleet/row-window.ts";
+import { bytesText, durationText, rateText, sentence } from "../../../console/web/parts/format.ts";
+import { FrameReader } from "../../../console/web/shell/frames.ts";
 
 const row = (id: string, more: Partial<HostRow> = {}): HostRow => ({
   ...{ key: id, id, health: "healthy", groups: [] },

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { figuresKey } from "../../../conf/fleet/keys.ts";
-import { WishKeeper } from "../../../ctl/console/fleet/wish-keeper.ts";
+import { WishKeeper } from "../../../console/server/fleet/wish-keeper.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
 import { keyValue } from "../../ctl/fleet-keys.ts";

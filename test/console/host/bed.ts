@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { pino } from "pino";
 import { systemClock } from "../../../base/clock.ts";
 import { systemRandom } from "../../../base/random.ts";
-import type { Topic, Visit } from "../../../ctl/console/http/part.ts";
+import type { Topic, Visit } from "../../../console/server/http/part.ts";
 import { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { eventually } from "../../support/process.ts";

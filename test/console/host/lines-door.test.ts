@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { TAIL_ROW_BYTES_MAX } from "../../../conf/fleet/tail-question.ts";
-import { LinesDoor } from "../../../ctl/console/host/lines-door.ts";
+import { LinesDoor } from "../../../console/server/host/lines-door.ts";
 import { serve } from "./bed.ts";
 
 async function scene() {

@@ -7,7 +7,7 @@ import {
   searchPattern,
   withGap,
   withItems,
-} from "../../../ctl/console/page/host/tail-rows.ts";
+} from "../../../console/web/host/tail-rows.ts";
 
 const line = (text: string) => ({ atMs: 0, source: "", text });
 

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import type { HostView } from "../../../console/protocol/host.ts";
+import type { TailMessage } from "../../../console/protocol/tail.ts";
+import { Boards } from "../../../console/server/fleet/board.ts";
+import { hostRow } from "../../../console/server/fleet/host-row.ts";
+import { hostPart } from "../../../console/server/host/host-part.ts";
 import { fleetReport } from "../../../ctl/agents/report.ts";
-import { Boards } from "../../../ctl/console/fleet/board.ts";
-import { hostRow } from "../../../ctl/console/fleet/host-row.ts";
-import { hostPart } from "../../../ctl/console/host/host-part.ts";
-import type { HostView } from "../../../ctl/console/protocol/host.ts";
-import type { TailMessage } from "../../../ctl/console/protocol/tail.ts";
 import { freePort } from "../../support/process.ts";
 import { openClient, startAgent, startLogstore } from "../../support/scene.ts";
 import { PREFIX, serve, Viewer } from "./bed.ts";

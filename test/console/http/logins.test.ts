@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
-import { SESSION_IDLE_MS } from "../../../ctl/console/http/sessions.ts";
-import { CHECK_EVERY_MS } from "../../../ctl/console/http/store-user.ts";
-import { FLEETS_MAX } from "../../../ctl/console/http/users.ts";
+import { SESSION_IDLE_MS } from "../../../console/server/http/sessions.ts";
+import { CHECK_EVERY_MS } from "../../../console/server/http/store-user.ts";
+import { FLEETS_MAX } from "../../../console/server/http/users.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { startLogstore } from "../../compat/logstore.ts";
 import { logctl } from "../../ctl/run-logctl.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { requesterOf } from "../../../ctl/console/http/requester.ts";
+import { requesterOf } from "../../../console/server/http/requester.ts";
 
 const NEAR = { remoteAddress: "::ffff:127.0.0.1" };
 const httpVersion = "1.1";

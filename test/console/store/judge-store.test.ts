@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { judgeStore, type MemberFacts, type StoreFacts } from "../../../ctl/console/store/judge-store.ts";
+import { judgeStore, type MemberFacts, type StoreFacts } from "../../../console/server/store/judge-store.ts";
 import type { StatusResult } from "../../../store/client/results.ts";
 
 const DAY_MS = 86_400_000;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Visit } from "../../../ctl/console/http/part.ts";
-import type { StoreMessage } from "../../../ctl/console/protocol/store.ts";
-import { storePart } from "../../../ctl/console/store/store-part.ts";
+import type { StoreMessage } from "../../../console/protocol/store.ts";
+import type { Visit } from "../../../console/server/http/part.ts";
+import { storePart } from "../../../console/server/store/store-part.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 
 const ENDPOINT = "http://127.0.0.1:2379";

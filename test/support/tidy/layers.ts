@@ -71,15 +71,15 @@ const ROLLOUT_STEPS: readonly (readonly string[])[] = [
   ["terminal"],
 ];
 
-/** The folders of ctl/console/, and the files above them. The page stands beside them all: see refusedInBrowser(). */
+/** The folders of console/server/, and the files above them. The page stands beside them all: see refusedInBrowser(). */
 const CONSOLE_STEPS: readonly (readonly string[])[] = [
   ["protocol"],
   ["http"],
   ["fleet", "host", "change", "store"],
   ["."],
 ];
-const PAGE = "ctl/console/page/";
-const PROTOCOL = "ctl/console/protocol/";
+const PAGE = "console/web/";
+const PROTOCOL = "console/protocol/";
 
 /** The store's folders that may know an option's schema; those below are given what they need. */
 const STORE_FOLDERS_WITH_OPTIONS = ["discovery", "server", "proxy", "."];
@@ -92,7 +92,7 @@ const PACKAGE_OWNERS: readonly { readonly packages: RegExp; readonly folders: re
   { packages: /^@grpc\/grpc-js(?:\/|$)/, folders: ["store/server", "store/client"] },
   { packages: /^(?:@peculiar\/x509|reflect-metadata)$/, folders: ["store/tls"] },
   { packages: /^lmdb(?:\/|$)/, folders: ["store/backend"] },
-  { packages: /^(?:preact|uplot)(?:\/|$)/, folders: ["ctl/console/page"] },
+  { packages: /^(?:preact|uplot)(?:\/|$)/, folders: ["console/web"] },
   { packages: /^tail(?:\/|$)/, folders: [] },
 ];
 
@@ -102,7 +102,7 @@ const PURE = [
   "base/generation-name.ts",
   "conf/fleet/",
   "conf/list-checks.ts",
-  "ctl/console/protocol/",
+  "console/protocol/",
   "ctl/rollout/gates/gates.ts",
   "ctl/rollout/gates/next-move.ts",
   "store/http2/connection.ts",

@@ -1,0 +1,66 @@
+import { keyOfSetting } from "../../../conf/fleet/keys.ts";
+import { type FleetKeys, readFleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
+import type { Change } from "../../../ctl/plan/changes.ts";
+import { applyChanges, type ChangeRequest, finishLeftovers } from "../../../ctl/rollout/engine/engine.ts";
+import { DEFAULT_GATES } from "../../../ctl/rollout/gates/gates.ts";
+import {
+  bakeWarning,
+  EXPECTED_DURATION,
+  EXPECTED_STEPS,
+  readDuration,
+  readSteps,
+} from "../../../ctl/rollout/gates/pace.ts";
+import { digestOrNull } from "../../../ctl/rollout/keys/edits.ts";
+import type { Pace } from "../../../ctl/rollout/keys/records.ts";
+import type { Applied, Apply } from "../../protocol/change.ts";
+import type { Visit } from "../http/part.ts";
+import { Refusal } from "../http/refusal.ts";
+import type { Breather } from "./breather.ts";
+import { checkDraft, reviewDraft } from "./judge-draft.ts";
+import { inBackground, toTheEnd } from "./steering.ts";
+import { settingOf } from "./target.ts";
+
+/** Throws Refusal, and what the client throws. */
+export async function applyDraft(visit: Visit, apply: Apply, breather: Breather): Promise<Applied> {
+  const pace = apply.pace && paceOf(apply.pace);
+  const request = await requestOf(visit, apply, breather);
+  if (pace !== null) {
+    await inBackground(visit, (ports) => applyChanges(ports, { ...request, pace }));
+    return { revision: null, warning: bakeWarning(pace.bakeMs) ?? null };
+  }
+  const { outcome, revision, why } = await toTheEnd(visit, (ports) => applyChanges(ports, request));
+  if (outcome === "taken back") throw new Refusal("conflict", `The change is taken back: ${why}.`);
+  return { revision, warning: why ?? null };
+}
+
+/** It rests on a read, because a watch may be behind without a sign. */
+async function requestOf(visit: Visit, apply: Apply, breather: Breather): Promise<ChangeRequest> {
+  // A store that is away fails this at once. The engine would wait for it, and apply when nobody expects that any more.
+  const before = await readFleetKeys(visit);
+  const fleet = (await toTheEnd(visit, finishLeftovers)) === undefined ? before : await readFleetKeys(visit);
+  const key = keyOfSetting(fleet.prefix, settingOf(apply.target));
+  if (digestOrNull(fleet.keys.get(key)?.value) !== apply.seen)
+    throw new Refusal(
+      "conflict",
+      "Somebody has changed this while you were editing. Look at their change first.",
+    );
+  const change = await breather.run(visit, () => soundChange(apply, fleet));
+  // The person has seen this very value, also if it was put by hand.
+  return { fleet, changes: [change], message: apply.reason, overwrite: true };
+}
+
+function soundChange(apply: Apply, fleet: FleetKeys): Change {
+  const { checked, sound } = checkDraft(apply, fleet);
+  const [mistake] = (sound === undefined ? checked : reviewDraft(sound, fleet)).mistakes;
+  if (mistake !== undefined) throw new Refusal("invalid", mistake.text);
+  if (sound === undefined) throw new Refusal("invalid", "The store says the same already.");
+  return sound.change;
+}
+
+function paceOf(written: NonNullable<Apply["pace"]>): Pace {
+  const steps = readSteps(written.steps);
+  if (steps === undefined) throw new Refusal("invalid", `Steps: ${EXPECTED_STEPS}.`);
+  const bakeMs = readDuration(written.bake.trim());
+  if (bakeMs === undefined) throw new Refusal("invalid", `Watch each step for: ${EXPECTED_DURATION}.`);
+  return { steps: [...steps], bakeMs, gates: DEFAULT_GATES };
+}

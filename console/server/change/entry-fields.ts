@@ -1,0 +1,39 @@
+/** What an entry may say, for who has no manual at hand. */
+import { entrySchema, journalEntrySchema, syslogEntrySchema } from "../../../conf/collect-config.ts";
+import { fieldTree, type TreeField } from "../../../conf/schema-fields.ts";
+import { MESSAGE_SOURCES } from "../../../conf/written-entry.ts";
+import { flowYaml } from "../../../ctl/plan/flow-yaml.ts";
+import type { Field } from "../../protocol/change.ts";
+
+const TAKES: Readonly<Record<TreeField["kind"], string>> = {
+  string: "text",
+  number: "number",
+  boolean: "true | false",
+  list: "[list]",
+  section: "{fields}",
+};
+
+/** No schema has it: an entry that is off is taken away when the lists are merged. */
+const OFF: Field = {
+  name: "off",
+  takes: TAKES.boolean,
+  description: "Turns off the entry with just this path in the lists that count after this one.",
+  usual: "false",
+  isRequired: false,
+  fields: [],
+};
+
+export function entryFields(): readonly Field[] {
+  const sources = [journalEntrySchema, syslogEntrySchema]
+    .flatMap(fieldTree)
+    .filter(({ name }) => MESSAGE_SOURCES.some((source) => source === name))
+    .map((source) => ({ ...source, isRequired: false }));
+  return [...[...fieldTree(entrySchema), ...sources].map(fieldOf), OFF];
+}
+
+function fieldOf({ name, kind, words, description, defaultValue, isRequired, fields }: TreeField): Field {
+  const usual =
+    defaultValue === undefined || typeof defaultValue === "object" ? null : flowYaml(defaultValue);
+  const takes = words?.join(" | ") ?? TAKES[kind];
+  return { name, takes, description, usual, isRequired, fields: fields.map(fieldOf) };
+}

@@ -1,0 +1,53 @@
+import { ALL, groupListKey, groupsFolder, settingOfKey } from "../../../conf/fleet/keys.ts";
+import { pathOf } from "../../../conf/written-entry.ts";
+import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
+import { validEntriesIn } from "../../../ctl/plan/stored-settings.ts";
+import { byName } from "../../../ctl/words.ts";
+import type { Group } from "../../protocol/change.ts";
+import type { Member } from "./members.ts";
+
+const PATHS_MAX = 3;
+
+type ListFacts = Pick<Group, "paths" | "entries" | "problem">;
+
+/** The overview asks again with each status that is written. */
+const factsByValue = new WeakMap<Uint8Array, ListFacts>();
+
+/** Those with a list or a member. Those in trouble come first. */
+export function groupsOf({ prefix, keys }: FleetKeys, members: readonly Member[]): readonly Group[] {
+  const counts = new Map<string, { hosts: number; refusing: number }>();
+  const countOf = (name: string) => {
+    const count = counts.get(name) ?? { hosts: 0, refusing: 0 };
+    counts.set(name, count);
+    return count;
+  };
+  countOf(ALL);
+  const folder = groupsFolder(prefix);
+  for (const key of keys.keys()) {
+    const setting = key.startsWith(folder) ? settingOfKey(prefix, key) : undefined;
+    if (setting?.kind === "group list") countOf(setting.group);
+  }
+  for (const { groups, standing } of members) {
+    for (const count of groups.map(countOf)) {
+      count.hosts += 1;
+      if (typeof standing === "object") count.refusing += 1;
+    }
+  }
+  return [...counts]
+    .map(([name, count]) => ({ name, ...count, ...factsOf(keys.get(groupListKey(prefix, name))?.value) }))
+    .sort((a, b) => Number(a.problem === null) - Number(b.problem === null) || byName(a.name, b.name));
+}
+
+function factsOf(value: Uint8Array | undefined): ListFacts {
+  if (value === undefined) return { paths: [], entries: 0, problem: null };
+  const facts = factsByValue.get(value) ?? readFacts(value);
+  factsByValue.set(value, facts);
+  return facts;
+}
+
+function readFacts(value: Uint8Array): ListFacts {
+  const read = validEntriesIn(value);
+  if ("problem" in read) return { paths: [], entries: 0, problem: read.problem };
+  const paths = read.value.slice(0, PATHS_MAX).flatMap((entry) => pathOf(entry) ?? []);
+  return { paths, entries: read.value.length, problem: null };
+}

@@ -1,0 +1,47 @@
+/** What the plan says of a draft. */
+import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
+import type { Change } from "../../../ctl/plan/changes.ts";
+import type { Findings as Sentences } from "../../../ctl/plan/check-changes.ts";
+import { chooseQuestions, DEFAULT_SAMPLE } from "../../../ctl/plan/choose-questions.ts";
+import { checkSetting, judgeSetting, type SettingWish } from "../../../ctl/plan/plan-setting.ts";
+import { diffLines } from "../../../ctl/plan/plan-text.ts";
+import type { Checked, Draft, Findings, Review } from "../../protocol/change.ts";
+import { someLines } from "./differences.ts";
+import { findingOf, readDraft } from "./draft.ts";
+import { someHosts } from "./target.ts";
+
+/** A draft without a mistake of its own, which changes its key. */
+export interface Sound {
+  readonly wish: SettingWish;
+  readonly change: Change;
+}
+
+/** Its cost does not grow with the fleet. */
+export function checkDraft(draft: Draft, fleet: FleetKeys): { checked: Checked; sound?: Sound } {
+  const wish = readDraft(draft);
+  if ("mistake" in wish) return { checked: { mistakes: [wish.mistake], warnings: [], difference: null } };
+  const { change, ...sentences } = checkSetting(wish, fleet);
+  const difference = change === undefined ? [] : someLines(diffLines(change));
+  const checked = { ...findingsOf(sentences, wish), difference };
+  return change === undefined || checked.mistakes.length > 0
+    ? { checked }
+    : { checked, sound: { wish, change } };
+}
+
+/** It looks at each host. */
+export function reviewDraft({ wish, change }: Sound, fleet: FleetKeys): Review {
+  const { total, affected, ...sentences } = judgeSetting(wish, change, fleet);
+  const { subjects } = chooseQuestions(affected, DEFAULT_SAMPLE);
+  return {
+    ...findingsOf(sentences, wish),
+    alive: someHosts(total.alive),
+    away: someHosts(total.away),
+    tooOld: someHosts(total.tooOld),
+    questions: subjects.flatMap(({ entry, asked }) => (asked.length === 0 ? [] : { entry, asked })),
+  };
+}
+
+function findingsOf({ refusals, warnings }: Sentences, wish: SettingWish): Findings {
+  const placed = (sentence: string) => findingOf(sentence, wish);
+  return { mistakes: refusals.map(placed), warnings: warnings.map(placed) };
+}

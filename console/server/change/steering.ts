@@ -1,0 +1,62 @@
+/** Joins the engine to a page. What is begun goes on when the page is closed. */
+import { hostname } from "node:os";
+import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { unlessDenied } from "../../../ctl/agents/read-fleet.ts";
+import { setKey } from "../../../ctl/rollout/keys/batches.ts";
+import { type Ports, type RolloutClient, withTxn } from "../../../ctl/rollout/keys/ports.ts";
+import { rolloutKeys } from "../../../ctl/rollout/keys/records.ts";
+import { isDenied } from "../../../store/client/client-error.ts";
+import { isReadOnly } from "../../../store/client/encode-operations.ts";
+import type { Rights } from "../../protocol/change.ts";
+import type { Visit } from "../http/part.ts";
+import { Refusal } from "../http/refusal.ts";
+
+const CONFLICTS = ["ECHANGED", "EBUSY", "ENOROLLOUT", "ETOOLATE"];
+
+export function portsOf({ client, prefix, user, clock, random, log, signal }: Visit): Ports {
+  const report = (line: string) => log.info({ line }, "a rollout has moved");
+  return { client, prefix, user: user ?? `console@${hostname()}`, clock, random, report, signal };
+}
+
+/** Runs a call of the engine to its end, also if the page goes meanwhile. Throws Refusal, and what the client throws. */
+export async function toTheEnd<Value>(visit: Visit, call: (ports: Ports) => Promise<Value>): Promise<Value> {
+  using kept = visit.keep();
+  try {
+    return await call(portsOf(kept));
+  } catch (error) {
+    if (CONFLICTS.includes(errorCode(error) ?? "")) throw new Refusal("conflict", errorMessage(error));
+    if (!isDenied(error)) throw error;
+    throw new Refusal("denied", rightsNeeded(visit));
+  }
+}
+
+/** Each change writes its record. The store checks the rights for both branches of a transaction, so this asks without a write. */
+export async function rightsOf(visit: Visit): Promise<Rights> {
+  const { client, prefix, user, signal } = visit;
+  if (user === undefined) return { lack: null };
+  const failure = [setKey(rolloutKeys(prefix).root, null)];
+  const answer = await unlessDenied(client.txn({ compare: [], success: [], failure }, { signal }));
+  return { lack: answer === undefined ? rightsNeeded(visit) : null };
+}
+
+function rightsNeeded({ prefix }: Visit): string {
+  return `This needs a login that may read and write ${prefix}/ and ${rolloutKeys(prefix).root}.`;
+}
+
+/** The same as `toTheEnd()`, but it resolves with the first write. From then on the store tells each page how the rollout fares. */
+export async function inBackground(visit: Visit, call: (ports: Ports) => Promise<unknown>): Promise<void> {
+  const written = Promise.withResolvers<void>();
+  const ended = toTheEnd(visit, (ports) =>
+    call({ ...ports, client: telling(ports.client, written.resolve) }),
+  );
+  await Promise.race([written.promise, ended]);
+  ended.catch((error) => visit.log.warn({ err: error }, "the console no longer steers a rollout"));
+}
+
+function telling(client: RolloutClient, onWrite: () => void): RolloutClient {
+  return withTxn(client, async (transaction, options) => {
+    const answer = await client.txn(transaction, options);
+    if (answer.succeeded && !isReadOnly(transaction)) onWrite();
+    return answer;
+  });
+}

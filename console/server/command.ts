@@ -1,0 +1,113 @@
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { rm, writeFile } from "node:fs/promises";
+import { errorMessage } from "../../base/errors.ts";
+import { createLogger, type LogLevel } from "../../base/log.ts";
+import { advertisedConsoleUrl, type ConsoleReady, consolePlaces } from "../../conf/console-urls.ts";
+import { listOf } from "../../conf/go-values.ts";
+import { UsageError as BadFlag } from "../../conf/store-command-line.ts";
+import { inputOf, readAll } from "../../ctl/io.ts";
+import type { Session } from "../../ctl/session.ts";
+import { tlsOptions } from "../../ctl/tls-options.ts";
+import { UsageError } from "../../ctl/usage-error.ts";
+import type { StoreClientOptions } from "../../store/client/client.ts";
+import { type ConsoleOptions, startConsole } from "./console.ts";
+import type { RunningConsole } from "./http/server.ts";
+
+export interface ConsoleFlags {
+  readonly listen: string;
+  readonly listenCert?: string;
+  readonly listenKey?: string;
+  readonly advertiseUrl?: string;
+  readonly loginsOnly: boolean;
+  readonly requireSecret: boolean;
+  readonly linkFile?: string;
+  readonly prefix: string;
+  /** `logstore` has started it, and logs at this level. */
+  readonly ofStore?: LogLevel;
+}
+
+/** `logctl console`. Resolves when it is told to stop. */
+export async function runConsole(session: Session, flags: ConsoleFlags): Promise<void> {
+  const { io, signal } = session;
+  session.endsWhenStopped = true;
+  await using running = await consoleOptions(session, flags)
+    .then((options) => startWithLinkFile(options, flags.linkFile))
+    .catch((error) => {
+      if (flags.ofStore === undefined) throw error instanceof BadFlag ? new UsageError(error.message) : error;
+      // The store puts this line into its log.
+      io.out(`${errorMessage(error)}\n`);
+      session.exitCode = 1;
+      return undefined;
+    });
+  if (running === undefined) return;
+  // A store of release 733b4158 that still runs after a package upgrade waits for these words.
+  io.out(`The console is at ${running.url}\n`);
+  if (flags.ofStore !== undefined)
+    io.out(`${JSON.stringify({ event: "ready", url: running.url } satisfies ConsoleReady)}\n`);
+  if (running.url.includes("#"))
+    io.err("Keep that address to yourself: whoever has it acts with the permissions of this console.\n");
+  // The kernel closes the store's end of the pipe, however the store ends.
+  if (flags.ofStore !== undefined) await readAll(inputOf(io));
+  else if (!signal.aborted) await once(signal, "abort");
+}
+
+/** Moves the secret from the returned URL into `file`. It must stay out of the store's log, which may be shipped. */
+async function startWithLinkFile(options: ConsoleOptions, file: string | undefined): Promise<RunningConsole> {
+  const running = await startConsole(options);
+  const [url = "", secret] = running.url.split("#");
+  if (file === undefined || secret === undefined) return running;
+  try {
+    // An existing file would keep its mode.
+    await rm(file, { force: true });
+    await writeFile(file, `${running.url}\n`, { mode: 0o600, flag: "wx" });
+    options.log.info({ file }, "wrote the console's secret link");
+  } catch (error) {
+    // A store with a full disk must still start, and its users can still log in.
+    options.log.error({ file, reason: errorMessage(error) }, "cannot write the console's secret link");
+  }
+  return { ...running, url };
+}
+
+async function consoleOptions(session: Session, flags: ConsoleFlags): Promise<ConsoleOptions> {
+  const {
+    listenCert: cert,
+    listenKey: key,
+    advertiseUrl,
+    loginsOnly,
+    requireSecret,
+    prefix,
+    ofStore,
+  } = flags;
+  const listen = consolePlaces(listOf(flags.listen), "listen");
+  if ((cert === undefined) !== (key === undefined))
+    throw new UsageError("--listen-cert and --listen-key go together");
+  const store = await session.clientOptions();
+  if (loginsOnly && store.credentials !== undefined)
+    throw new UsageError("--logins-only lets each person log in, expected no --user and no --auth-jwt-token");
+  const shown = typeof store.tls === "function" ? undefined : store.tls?.cert;
+  return {
+    ...{ listen, loginsOnly, requireSecret, prefix },
+    tls: cert === undefined || key === undefined ? undefined : { cert, key },
+    advertiseUrl: advertiseUrl && advertisedConsoleUrl(advertiseUrl, "advertise-url"),
+    store: { ...store, tls: storeTls(session, ofStore === undefined ? [] : store.endpoints) },
+    certificateName: shown && commonNameOf(shown),
+    log: createLogger({ name: "console", level: ofStore ?? "info" }),
+  };
+}
+
+/**
+ * The files are read for each connection, because a console runs for longer than a certificate holds. `ownEndpoints` are not
+ * verified: the store that has started the console holds those ports of this machine, and its certificate need not name them.
+ */
+function storeTls(session: Session, ownEndpoints: readonly string[]): NonNullable<StoreClientOptions["tls"]> {
+  return async ({ text }) => {
+    const tls = await tlsOptions(session.options, "--");
+    const files = typeof tls === "function" ? await tls() : tls;
+    return ownEndpoints.includes(text) ? { ...files, skipVerify: true } : files;
+  };
+}
+
+function commonNameOf(certificate: Buffer): string {
+  return /^CN=(.*)$/m.exec(new X509Certificate(certificate).subject ?? "")?.[1] ?? "";
+}

@@ -1,0 +1,86 @@
+import type { AgentReport } from "../../../ctl/agents/report.ts";
+import { JudgedAgents } from "../../../ctl/agents/watch-agents.ts";
+import type { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
+import {
+  countHealths,
+  type HealthCounts,
+  type HostRow,
+  SAMPLE_EVERY_MS,
+  SAMPLES_MAX,
+  type Sample,
+} from "../../protocol/fleet.ts";
+import type { Visit } from "../http/part.ts";
+import { Roster } from "./roster.ts";
+import { WishKeeper } from "./wish-keeper.ts";
+
+/** Changes that come faster are shown together. */
+export const LOOK_EVERY_MS = 500;
+/** Beyond it, the board of who has looked longest ago is dropped. */
+const BOARDS_MAX = 32;
+
+export interface FleetSight {
+  readonly rows: ReadonlyMap<string, HostRow>;
+  readonly counts: HealthCounts;
+  /** The oldest first. */
+  readonly samples: readonly Sample[];
+}
+
+/** One board for each user. It outlasts that user's followed fleet, so a host that has died while nobody looked is down at the next look. */
+export class Boards {
+  readonly #boards = new Map<string | undefined, Board>();
+
+  of({ user }: Pick<Visit, "user">): Board {
+    const board = this.#boards.get(user) ?? new Board();
+    this.#boards.delete(user);
+    if (this.#boards.size >= BOARDS_MAX) this.#boards.delete(this.#boards.keys().next().value);
+    this.#boards.set(user, board);
+    return board;
+  }
+}
+
+/** What the pages of one user show of the fleet. It has no loop: it works when a page looks, and once for all that look together. */
+export class Board {
+  readonly wish = new WishKeeper();
+  readonly #roster = new Roster();
+  /** Each ends with its keys. */
+  readonly #judges = new WeakMap<LiveKeys, JudgedAgents>();
+  readonly #taken = new WeakSet<readonly AgentReport[]>();
+  #sight: FleetSight = { rows: this.#roster.rows, counts: countHealths([]), samples: [] };
+  #lookAtMs = 0;
+  #sampleAtMs = 0;
+
+  /** Throws why the keys are no longer followed. */
+  look(live: LiveKeys, { clock, storeAway }: Pick<Visit, "clock" | "storeAway">): FleetSight {
+    const known = this.#judges.get(live);
+    const judge = known ?? new JudgedAgents(live, clock);
+    this.#judges.set(live, judge);
+    if (known !== undefined && clock.monotonicMs() < this.#lookAtMs) return this.#sight;
+    const { agents, nowMs } = judge.look(storeAway());
+    if (!this.#taken.has(agents)) this.#roster.take(agents);
+    this.#taken.add(agents);
+    const { rows } = this.#roster;
+    if (rows !== this.#sight.rows)
+      this.#sight = { ...this.#sight, rows, counts: countHealths(rows.values()) };
+    if (clock.monotonicMs() >= this.#sampleAtMs && storeAway() === undefined) {
+      const samples = [...this.#sight.samples, sampleOf(rows.values(), nowMs)].slice(-SAMPLES_MAX);
+      this.#sight = { ...this.#sight, samples };
+      this.#sampleAtMs = clock.monotonicMs() + SAMPLE_EVERY_MS - LOOK_EVERY_MS / 2;
+    }
+    this.#lookAtMs = clock.monotonicMs() + LOOK_EVERY_MS / 2;
+    return this.#sight;
+  }
+
+  forget(ids: readonly string[]): void {
+    this.#roster.forget(ids);
+  }
+}
+
+function sampleOf(rows: Iterable<HostRow>, atMs: number): Sample {
+  const sample = { atMs, linesPerSecond: null as number | null, bytesBehind: 0, waitMs: 0 };
+  for (const { linesPerSecond, bytesBehind = 0, waitMs = 0 } of rows) {
+    if (linesPerSecond !== undefined) sample.linesPerSecond = (sample.linesPerSecond ?? 0) + linesPerSecond;
+    sample.bytesBehind += bytesBehind;
+    sample.waitMs = Math.max(sample.waitMs, waitMs);
+  }
+  return sample;
+}

@@ -1,0 +1,56 @@
+/** How a host is, and why it is behind. Fleet and Host both judge by this, in these words. */
+
+import type { AgentStatus, StatusTask } from "../../../conf/agent-status.ts";
+import { problem } from "../../../conf/problems.ts";
+import { type Finding, finding } from "../../../ctl/agents/findings.ts";
+import type { AgentReport } from "../../../ctl/agents/report.ts";
+import { formatBytes, formatSeconds } from "../../../ctl/go-text.ts";
+import type { Health } from "../../protocol/fleet.ts";
+
+/** A host is behind when a line waits so long, or when it needs so long for what it has not shipped. */
+export const LAG_MS_MAX = 10_000;
+/** Less than this is never a backlog: a quiet host has it under way after one burst. */
+const BACKLOG_BYTES_MIN = 256 * 1024;
+/** A destination that takes longer is the cause of a backlog. */
+const KEEPS_UP_MS_MAX = 2_000;
+
+type LagTask = Pick<StatusTask, "path" | "topic" | "bytesBehind" | "oldestUnackedAgeMs" | "isHeldByRate">;
+type LagFigures = Pick<AgentStatus, "totals" | "linesPerSecond"> & { readonly worst: readonly LagTask[] };
+
+export function healthOf(
+  { state }: AgentReport,
+  { worst, lags }: { readonly worst: Pick<Finding, "severity"> | undefined; readonly lags: boolean },
+): Health {
+  if (state === "absent") return "down";
+  if (worst?.severity === "critical" || worst?.severity === "error") return "failing";
+  if (lags) return "behind";
+  return worst?.severity === "warning" ? "warning" : "healthy";
+}
+
+/** Undefined: it keeps up. */
+export function lagOf({ totals, worst, linesPerSecond = 0 }: LagFigures): Finding | undefined {
+  const [furthest] = worst.toSorted((a, b) => b.bytesBehind - a.bytesBehind);
+  const [longest] = worst.toSorted((a, b) => (b.oldestUnackedAgeMs ?? 0) - (a.oldestUnackedAgeMs ?? 0));
+  const waitMs = totals.oldestUnackedAgeMs;
+  if (waitMs > LAG_MS_MAX) return slowDestination(longest?.topic, waitMs);
+  const bytesPerMs = ((linesPerSecond / 1000) * totals.bytesAcked) / Math.max(1, totals.linesAcked);
+  if (totals.bytesBehind <= Math.max(BACKLOG_BYTES_MIN, bytesPerMs * LAG_MS_MAX)) return undefined;
+  if (furthest?.isHeldByRate) return heldByRate(furthest);
+  if (waitMs > KEEPS_UP_MS_MAX) return slowDestination(longest?.topic, waitMs);
+  const bytes = formatBytes(furthest?.bytesBehind ?? totals.bytesBehind);
+  return finding(problem("read-backlog", { path: furthest?.path, backlog: bytes }));
+}
+
+export function slowDestination(topic: string | undefined, waitMs: number): Finding {
+  return finding(problem("sink-slow", { topic, waited: formatSeconds(waitMs) }));
+}
+
+/** `limit`: "5 lines a second", where it is known. An older agent does not say whether the limit is the cause. */
+export function heldByRate(
+  { path, bytesBehind, isHeldByRate }: Pick<LagTask, "path" | "bytesBehind" | "isHeldByRate">,
+  limit?: string,
+): Finding {
+  const amount = bytesBehind > 0 ? formatBytes(bytesBehind) : "lines";
+  const params = { path, limit, backlog: amount, isCertain: isHeldByRate === true };
+  return { ...finding(problem("rate-limited", params)), paths: [path] };
+}

@@ -1,0 +1,112 @@
+import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { Wakeable } from "../../../base/wakeable.ts";
+import { groupsFolder } from "../../../conf/fleet/keys.ts";
+import { readIdentity, unlessDenied } from "../../../ctl/agents/read-fleet.ts";
+import { type AgentReport, identityReports, joinedReports } from "../../../ctl/agents/report.ts";
+import { explain } from "../../../ctl/explain/explanation.ts";
+import type { FleetKeys, KnownKeys } from "../../../ctl/fleet/fleet-keys.ts";
+import { fleetHost, fleetHosts } from "../../../ctl/fleet/hosts.ts";
+import { hostHint, namesOf } from "../../../ctl/fleet/known-names.ts";
+import { type LiveKeys, mayTouch } from "../../../ctl/fleet/live-keys.ts";
+import { readRunningLists } from "../../../ctl/fleet/running-lists.ts";
+import type { HostMessage } from "../../protocol/host.ts";
+import type { Boards } from "../fleet/board.ts";
+import type { ViewParams, Visit } from "../http/part.ts";
+import { Refusal } from "../http/refusal.ts";
+import { hostView } from "./host-view.ts";
+import { type Asked, keepAsking } from "./keep-asking.ts";
+
+/** Between two looks at the keys: at least, and at most. */
+const PAUSE_MS = { least: 200, most: 5_000 } as const;
+
+/** The topic `host/ID`. The agent is asked for as long as it runs, and a page that is not visible has no stream. */
+export async function* hostTopic(
+  boards: Boards,
+  visit: Visit,
+  params: ViewParams,
+): AsyncGenerator<HostMessage> {
+  const { clock, prefix, signal } = visit;
+  const id = hostIdOf(params);
+  const live = await fleetIfAny(visit);
+  const pause = new Wakeable(clock);
+  const folders = [`${prefix}/${id}/`, groupsFolder(prefix)];
+  using _listener = live?.listen((keys) => {
+    if (mayTouch(keys, (key) => folders.some((folder) => key.startsWith(folder)))) pause.wake();
+  });
+  const over = new AbortController();
+  let asked: Asked = { kind: "asking" };
+  let asking: Promise<void> | undefined;
+  let wasAlive = false;
+  const isDownInFleet = () =>
+    live !== undefined && boards.of(visit).look(live, visit).rows.get(id)?.isGone === true;
+  try {
+    for (let sent = ""; !signal.aborted; await pause.pause(PAUSE_MS.most, signal)) {
+      const read = await readHost(visit, { id, live, asked });
+      if (read.kind === "host") wasAlive = read.health !== "down";
+      const message: HostMessage =
+        read.kind === "unknown" && (wasAlive || isDownInFleet()) ? { kind: "gone" } : read;
+      if (message.kind === "host" && message.agent !== undefined)
+        asking ??= keepAsking({ ...visit, signal: AbortSignal.any([signal, over.signal]) }, id, (news) => {
+          asked = news;
+          pause.wake();
+        });
+      const text = JSON.stringify(message);
+      if (text !== sent) yield message;
+      sent = text;
+      await sleepUnlessAborted(clock, PAUSE_MS.least, { signal });
+    }
+  } finally {
+    over.abort(new Error("nobody looks at the host"));
+    await asking;
+  }
+}
+
+/** Undefined: the login may read only this host, or the console has no room for one more fleet. The host's keys are then read at each look. */
+async function fleetIfAny(visit: Visit): Promise<LiveKeys | undefined> {
+  try {
+    return await unlessDenied(visit.fleet());
+  } catch (error) {
+    if (error instanceof Refusal && error.code === "busy") return undefined;
+    throw error;
+  }
+}
+
+/** Throws Refusal for what would name another folder than a host's. */
+export function hostIdOf({ path: [id = "", ...rest] }: ViewParams): string {
+  if (id === "" || id.includes("/") || rest.length > 0)
+    throw new Refusal("invalid", "This address names no host.");
+  return id;
+}
+
+async function readHost(
+  visit: Visit,
+  { id, live, asked }: { readonly id: string; readonly live: LiveKeys | undefined; readonly asked: Asked },
+): Promise<HostMessage> {
+  const nowMs = visit.clock.wallMs();
+  const { fleet, reports } = live
+    ? identityIn(live.current, { id, nowMs })
+    : await readIdentity({ ...visit, nowMs }, id);
+  // Of agents that share the identity, the one that holds its status key.
+  const [report] = reports;
+  if (report === undefined)
+    return { kind: "unknown", hint: (live && hostHint(id, namesOf(live.current))) ?? "" };
+  const { status } = report;
+  const running = status && (await readRunningLists(visit, { host: { ip: id, status }, fleet }));
+  return hostView(report, explain(report, { fleet, running }), asked);
+}
+
+/** As `readIdentity()`, from keys that are known. */
+function identityIn(
+  fleet: FleetKeys,
+  { id, nowMs }: { readonly id: string; readonly nowMs: number },
+): { readonly fleet: KnownKeys; readonly reports: readonly AgentReport[] } {
+  // The machine with this address may go by another identity.
+  const others = fleetHost(fleet, id).status
+    ? []
+    : fleetHosts(fleet).filter(({ status }) => status?.address === id);
+  const ids = new Set([id, ...others.map(({ ip }) => ip)]);
+  return {
+    fleet,
+    reports: joinedReports(identityReports(fleet, { nowMs, ids })).filter((one) => one.id === id),
+  };
+}

@@ -1,0 +1,159 @@
+/** What the view Host shows. The findings are those of `logctl agents`, and the origins those of `logctl explain`. */
+
+import type { AgentStatus } from "../../../conf/agent-status.ts";
+import { problem } from "../../../conf/problems.ts";
+import { definitionFor, type Finding, finding, worstFirst } from "../../../ctl/agents/findings.ts";
+import type { AgentReport } from "../../../ctl/agents/report.ts";
+import type { Explanation } from "../../../ctl/explain/explanation.ts";
+import { machineNameOf } from "../../../ctl/fleet/hosts.ts";
+import type { HostAgent, HostFinding, HostView, ListName } from "../../protocol/host.ts";
+import { healthOf, lagOf } from "./health.ts";
+import { explainsLag, type KnownTask, knownTasks } from "./host-tasks.ts";
+import type { Asked } from "./keep-asking.ts";
+import { inPageWords } from "./page-words.ts";
+
+const TASKS_SHOWN_MAX = 200;
+const CAUSES_SHOWN_MAX = 10;
+
+export function hostView(report: AgentReport, explanation: Explanation, lastAsked: Asked): HostView {
+  const { id, status, configState } = report;
+  // What an agent said before it went is no longer true.
+  const asked: Asked = status === undefined ? { kind: "asking" } : lastAsked;
+  const list = explanation.running ?? explanation.next;
+  const known = list !== undefined && "entries" in list ? list : undefined;
+  const tasks = knownTasks(report, { entries: known?.entries, asked });
+  const unused = [
+    ...(known?.off ?? []).map(({ path, group }) => ({ path, list: { group }, by: undefined })),
+    ...(known?.hidden ?? []).map(({ path, group, by }) => ({
+      path,
+      list: { group },
+      by: { group: by.group },
+    })),
+  ];
+  const agent = status && agentOf({ status, ageMs: report.ageMs }, tasks, asked);
+  const lag = status && agent && lagNow(status, agent, asked);
+  const findings = findingsOf(report, explanation, { tasks, lag });
+  if (asked.kind === "answered" && asked.answer.followsUncleanStop)
+    findings.push({ ...inPageWords(finding(problem("unclean-stop", {}))), lists: [] });
+  return {
+    kind: "host",
+    id,
+    health: healthOf(report, { worst: findings[0], lags: lag !== undefined }),
+    agent,
+    groups: explanation.groups.map(({ name }) => name),
+    config: configState,
+    findings,
+    tasks: tasks.slice(0, TASKS_SHOWN_MAX).map(({ shown }) => shown),
+    moreTasks: Math.max(0, tasks.length - TASKS_SHOWN_MAX),
+    unused: unused.slice(0, TASKS_SHOWN_MAX),
+    losses: (status?.losses ?? []).map(({ path, from, to, reason, at }) => {
+      return { path, bytes: to === "unknown" ? undefined : to - from, reason, at };
+    }),
+    figures: asked.kind === "answered" ? "live" : "status",
+    notes: [
+      ...notesOn(asked),
+      ...(list !== undefined && "problem" in list ? [`its entries are not known: ${list.problem}`] : []),
+      ...explanation.notes,
+    ],
+  };
+}
+
+/** As Fleet finds it, but from the newest figures. */
+function lagNow(status: AgentStatus, agent: HostAgent, asked: Asked): Finding | undefined {
+  const { bytesBehind, oldestUnackedAgeMs, linesPerSecond } = agent;
+  const worst = asked.kind === "answered" ? asked.answer.tasks : status.worst;
+  return lagOf({ totals: { ...status.totals, bytesBehind, oldestUnackedAgeMs }, linesPerSecond, worst });
+}
+
+function agentOf(
+  { status, ageMs }: { readonly status: AgentStatus; readonly ageMs: number | undefined },
+  tasks: readonly KnownTask[],
+  asked: Asked,
+): HostAgent {
+  const { version, startedAt, totals } = status;
+  const { bytesBehind, oldestUnackedAgeMs, bytesLost, files } = totals;
+  const agent = {
+    hostname: machineNameOf(status),
+    version,
+    startedAt,
+    bytesBehind,
+    oldestUnackedAgeMs,
+    bytesLost,
+    files,
+    linesDelivered: totals.linesAcked,
+  };
+  if (asked.kind !== "answered" || asked.answer.leftOut > 0)
+    return { ...agent, ageMs, linesPerSecond: status.linesPerSecond };
+  const live = asked.answer.tasks;
+  const rates = tasks.flatMap(({ shown }) => shown.linesPerSecond ?? []);
+  return {
+    ...agent,
+    ageMs: undefined,
+    linesPerSecond: rates.length === 0 ? status.linesPerSecond : sum(rates),
+    bytesBehind: sum(live.map((task) => task.bytesBehind)),
+    oldestUnackedAgeMs: Math.max(0, ...live.map((task) => task.oldestUnackedAgeMs)),
+    files: sum(live.map((task) => task.fileCount)),
+  };
+}
+
+function sum(figures: readonly number[]): number {
+  return figures.reduce((total, figure) => total + figure, 0);
+}
+
+function findingsOf(
+  report: AgentReport,
+  explanation: Explanation,
+  { tasks, lag }: { readonly tasks: readonly KnownTask[]; readonly lag: Finding | undefined },
+): HostFinding[] {
+  const { findings, status } = report;
+  const toldMissing = new Set(
+    status?.worst.flatMap(({ path, state }) => (state === "waiting for file" ? path : [])),
+  );
+  const causes = tasks.flatMap(({ shown, cause }) => (toldMissing.has(shown.path) ? [] : (cause ?? [])));
+  const isLagExplained = tasks.some((task) => explainsLag(task) || task.shown.severity === "error");
+  if (lag !== undefined && !isLagExplained) causes.unshift(lag);
+  const listsOf = (found: Finding): readonly ListName[] => {
+    if (found.code === "config-refused") return changedLists(explanation);
+    if (!definitionFor(found).isFixedInConfig) return [];
+    const paths = found.paths ?? [found.params.path];
+    const concerned = tasks.filter(({ shown }) => paths.includes(shown.path));
+    return [
+      ...new Map(concerned.flatMap(({ shown: { list } }) => (list ? [[list.group, list]] : []))).values(),
+    ];
+  };
+  return worstFirst([...findings, ...causes.slice(0, CAUSES_SHOWN_MAX)]).map((one) => ({
+    ...inPageWords(one),
+    lists: listsOf(one),
+  }));
+}
+
+/** What the agent has refused lies in a list that is not the one that runs. */
+function changedLists({ running, next }: Explanation): ListName[] {
+  const isRunning = (key: string, revision: number) =>
+    running?.lists.some((list) => list.key === key && list.revision === revision);
+  return (next?.lists ?? []).flatMap(({ key, revision, group }) =>
+    isRunning(key, revision) ? [] : { group },
+  );
+}
+
+function notesOn(asked: Asked): string[] {
+  const instead = "The figures are those of its status, which names no files.";
+  switch (asked.kind) {
+    case "asking":
+      return [];
+    case "answered":
+      return asked.answer.leftOut === 0
+        ? []
+        : [
+            `The agent's answer has no room for ${asked.answer.leftOut} tasks. Its own HTTP has all, under /tasks.`,
+          ];
+    case "denied":
+      return [`This login may not write the host's keys, so it cannot ask the agent. ${instead}`];
+    case "silent":
+      return [`The agent does not answer. Most likely it is older than this console. ${instead}`];
+    case "failed":
+      return [`Cannot ask the agent: ${asked.reason}. ${instead}`];
+    default:
+      return asked satisfies never;
+  }
+}

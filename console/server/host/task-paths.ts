@@ -1,0 +1,54 @@
+/** An entry has its path as written, and the agent reports its task with the variables filled in. */
+
+import { isFileEntry } from "../../../conf/collect-config.ts";
+import { fillSource } from "../../../conf/fill-source.ts";
+import { pathValues } from "../../../conf/fleet/merge-lists.ts";
+import { parseEntry } from "../../../conf/parse-entry.ts";
+import { fillIn, type Variables, variablesIn } from "../../../conf/variables-in-text.ts";
+import { isDerivedPath } from "../../../conf/written-entry.ts";
+import type { ExplainedEntry } from "../../../ctl/explain/explanation.ts";
+
+/** No path has this character. */
+const HIDDEN = "\0";
+
+/**
+ * The path of each entry's task. A status hides long and secret variables, so an entry that uses one gets the first `reported` path
+ * that fits and belongs to no other entry.
+ */
+export function taskPaths(
+  entries: readonly ExplainedEntry[],
+  { variables, reported }: { readonly variables: Variables; readonly reported: readonly string[] },
+): readonly string[] {
+  const paths = entries.map((entry) => filledPath(entry, variables));
+  const unmatched = new Set(reported).difference(new Set(paths));
+  return entries.map(({ path: written }, index) => {
+    const path = paths[index] ?? written;
+    if (!path.includes(HIDDEN)) return path;
+    const parts = path.split(HIDDEN);
+    const match = unmatched.values().find((candidate) => hasParts(candidate, parts)) ?? written;
+    unmatched.delete(match);
+    return match;
+  });
+}
+
+function filledPath({ path, entry }: ExplainedEntry, variables: Variables): string {
+  if (!path.includes("${")) return path;
+  const hidden = variablesIn(path).map((name) => [name.toLowerCase(), HIDDEN] as const);
+  const values = new Map([...hidden, ...variables]);
+  if (!isDerivedPath(path)) return fillIn(path, pathValues(values));
+  // The agent derives the path again from the filled source, which may change more than the variable.
+  const parsed = parseEntry(entry);
+  const source = parsed.kind === "valid" && !isFileEntry(parsed.value) && fillSource(parsed.value, variables);
+  return source && "entry" in source ? source.entry.path : fillIn(path, values);
+}
+
+/** Whether `text` is `parts` with any text between them. */
+function hasParts(text: string, [first = "", ...rest]: readonly string[]): boolean {
+  let at = first.length;
+  for (const part of rest) {
+    const found = text.indexOf(part, at);
+    if (found === -1) return false;
+    at = found + part.length;
+  }
+  return text.startsWith(first) && text.endsWith(rest.at(-1) ?? "");
+}

@@ -1,0 +1,103 @@
+import { createServer, type RequestListener, type Server } from "node:http";
+import { createServer as createSecureServer, Server as SecureServer } from "node:https";
+import { hostname } from "node:os";
+import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { errorMessage } from "../../../base/errors.ts";
+import { type HostPort, hostPortText, isLoopback } from "../../../base/host-port.ts";
+import { listenOn, whyNotListening } from "../../../base/listen.ts";
+import type { Logger } from "../../../base/log.ts";
+import { readNamedTlsFiles, type TlsFiles } from "../../../base/tls-files.ts";
+import { CommandFailed, UsageError } from "../../../ctl/usage-error.ts";
+
+export const CONNECTIONS_MAX = 2_048;
+const CERTIFICATE_READ_EVERY_MS = 10_000;
+const TIMES = {
+  headersTimeout: 20_000,
+  handshakeTimeout: 10_000,
+  // An agent sends its lines in one request, for as long as somebody looks.
+  requestTimeout: 0,
+  // Longer than proxies keep a connection. Otherwise they send into one that is just being closed.
+  keepAliveTimeout: 120_000,
+};
+const ALL_ADDRESSES = ["0.0.0.0", "::"];
+
+export type Place = HostPort & { readonly isSecure: boolean };
+
+export interface ListenOptions {
+  /** Port 0: any that is free. */
+  readonly listen: readonly Place[];
+  /** Paths of PEM files, for the places with TLS. */
+  readonly tls?: { readonly cert: string; readonly key: string } | undefined;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+export interface Listeners extends Disposable {
+  /** For a person on this machine. */
+  readonly ownUrl: string;
+  /** For other machines, if they can reach any of the places. */
+  readonly outerUrl: string;
+}
+
+/** Throws UsageError and CommandFailed. */
+export async function listen(options: ListenOptions, serve: RequestListener): Promise<Listeners> {
+  const files = options.listen.some(({ isSecure }) => isSecure) ? await readCertificate(options) : undefined;
+  using open = new DisposableStack();
+  const closed = open.adopt(new AbortController(), (controller) => controller.abort());
+  const [servers, places]: [Server[], Place[]] = [[], []];
+  for (const place of options.listen) {
+    const server = place.isSecure
+      ? createSecureServer({ ...TIMES, ...files }, serve)
+      : createServer(TIMES, serve);
+    server.maxConnections = CONNECTIONS_MAX;
+    servers.push(open.adopt(server, () => server.close().closeAllConnections()));
+    const port = await listenOn(server, place).catch((error) => {
+      throw new CommandFailed(`cannot listen on ${urlOf(place)}: ${whyNotListening(error, place)}`);
+    });
+    places.push({ ...place, port });
+  }
+  if (files !== undefined) void renewCertificate(servers, { ...options, files, signal: closed.signal });
+  const [first] = places;
+  if (first === undefined)
+    throw new UsageError("--listen names no URL, expected one such as http://127.0.0.1:2382");
+  const outer = places.find(({ host }) => !isLoopback(host)) ?? first;
+  const own = places.find(({ host }) => isLoopback(host)) ?? first;
+  return Object.assign(open.move(), { ownUrl: urlOf(own, "127.0.0.1"), outerUrl: urlOf(outer, hostname()) });
+}
+
+/** `instead`: the host of a place on all addresses. */
+function urlOf({ isSecure, host, port }: Place, instead = host): string {
+  return `${isSecure ? "https" : "http"}://${hostPortText({ host: ALL_ADDRESSES.includes(host) ? instead : host, port })}`;
+}
+
+async function readCertificate({ tls }: ListenOptions): Promise<TlsFiles> {
+  if (tls === undefined) throw new UsageError("--listen with https:// needs --listen-cert and --listen-key");
+  return readNamedTlsFiles(
+    tls,
+    ({ path, cause }) => new UsageError(`cannot use ${path}: ${errorMessage(cause)}`),
+  );
+}
+
+/** A certificate that is renewed needs no restart. Files that do not fit together leave the earlier ones in use. */
+async function renewCertificate(
+  servers: readonly Server[],
+  options: ListenOptions & { readonly files: TlsFiles; readonly signal: AbortSignal },
+): Promise<void> {
+  const { clock, log, signal } = options;
+  let [inUse, told] = [String(options.files.cert), ""];
+  for (;;) {
+    await sleepUnlessAborted(clock, CERTIFICATE_READ_EVERY_MS, { signal });
+    if (signal.aborted) return;
+    try {
+      const files = await readCertificate(options);
+      if (String(files.cert) === inUse) continue;
+      for (const server of servers) if (server instanceof SecureServer) server.setSecureContext(files);
+      [inUse, told] = [String(files.cert), ""];
+      log.info("the console has a new certificate");
+    } catch (error) {
+      if (errorMessage(error) !== told)
+        log.error({ reason: errorMessage(error) }, "the console keeps its earlier certificate");
+      told = errorMessage(error);
+    }
+  }
+}

@@ -1,0 +1,80 @@
+import { once } from "node:events";
+import type { ServerResponse } from "node:http";
+import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { BEAT_EVERY_MS, type Frame } from "../../protocol/wire.ts";
+import type { Topic, ViewParams, Visit } from "./part.ts";
+import { isUnexpected, problemOf } from "./refusal.ts";
+
+/** A page that takes nothing for so long is cut off. It starts anew when it comes back. */
+const STALL_MS_MAX = 30_000;
+export const RESTART_AFTER_MS = 3_000;
+
+export interface Followed {
+  readonly topics: ReadonlyMap<string, Topic>;
+  readonly params: ViewParams;
+  /** The build of the page. */
+  readonly page: string;
+}
+
+/** Sends the topics until the visit ends. It holds at most one message of each topic for a page that is slow. */
+export async function serveStream(response: ServerResponse, visit: Visit, followed: Followed): Promise<void> {
+  response.writeHead(200, {
+    "content-type": "text/event-stream",
+    // A proxy that compresses or buffers would hold the messages back.
+    "cache-control": "no-store, no-transform",
+    "x-accel-buffering": "no",
+  });
+  const send = (frame: Frame) => sendFrame(response, visit, frame);
+  await send({ kind: "hello", page: followed.page });
+  const { topics, params } = followed;
+  await Promise.all([
+    beat(visit, send),
+    ...Array.from(topics, ([name, topic]) => follow({ name, topic, params }, visit, send)),
+  ]);
+  // What a slow page has not taken would keep the connection for ever.
+  if (response.writableLength > 0) response.destroy();
+  else response.end();
+}
+
+type Send = (frame: Frame) => Promise<void>;
+
+async function follow(
+  { name, topic, params }: { readonly name: string; readonly topic: Topic; readonly params: ViewParams },
+  visit: Visit,
+  send: Send,
+): Promise<void> {
+  const { clock, log, signal } = visit;
+  for (let told = ""; !signal.aborted; await sleepUnlessAborted(clock, RESTART_AFTER_MS, { signal })) {
+    try {
+      for await (const message of topic(visit, params)) {
+        await send({ kind: "message", topic: name, message });
+        if (signal.aborted) return;
+      }
+      return;
+    } catch (error) {
+      if (signal.aborted) return;
+      const problem = problemOf(error);
+      if (isUnexpected(error) && problem.message !== told)
+        log.error({ err: error, topic: name }, "a view has failed");
+      told = problem.message;
+      await send({ kind: "problem", topic: name, problem });
+    }
+  }
+}
+
+async function beat({ clock, signal }: Visit, send: Send): Promise<void> {
+  while (!signal.aborted) {
+    await sleepUnlessAborted(clock, BEAT_EVERY_MS, { signal });
+    await send({ kind: "beat" });
+  }
+}
+
+/** Resolves when the connection takes more, or the visit has ended. */
+async function sendFrame(response: ServerResponse, { clock, signal }: Visit, frame: Frame): Promise<void> {
+  if (signal.aborted || response.write(`data: ${JSON.stringify(frame)}\n\n`)) return;
+  const done = new AbortController();
+  const waiting = { signal: AbortSignal.any([signal, done.signal]) };
+  const stalled = clock.sleep(STALL_MS_MAX, waiting).then(() => once(response.destroy(), "close"));
+  await Promise.race([once(response, "drain", waiting), stalled]).catch(() => undefined);
+  done.abort();
+}

@@ -1,0 +1,109 @@
+import { hash } from "node:crypto";
+import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import type { Logger } from "../../../base/log.ts";
+import type { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
+import type { StoreClientOptions } from "../../../store/client/client.ts";
+import { isUnexpected, Refusal } from "./refusal.ts";
+import { Sessions } from "./sessions.ts";
+import { CHECK_EVERY_MS, LINGER_MS, StoreUser } from "./store-user.ts";
+
+/** Each one has a connection to the store. */
+const USERS_MAX = 256;
+/** Each one has all keys of the fleet in memory. */
+export const FLEETS_MAX = 16;
+
+export interface UsersOptions {
+  readonly store: StoreClientOptions;
+  readonly prefix: string;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** Who the console is to the store, for one person. */
+export interface Identity {
+  readonly name: string | undefined;
+  readonly credentials: StoreClientOptions["credentials"];
+}
+
+/** The users that the console serves, and their sessions. */
+export class Users implements Disposable {
+  readonly sessions: Sessions<StoreUser>;
+  readonly #options: UsersOptions;
+  /** By the hash of their identity. */
+  readonly #users = new Map<string, StoreUser>();
+
+  constructor(options: UsersOptions) {
+    this.#options = options;
+    this.sessions = new Sessions(options.clock);
+  }
+
+  get isAnyHeld(): boolean {
+    return this.#users.values().some((user) => user.isHeld);
+  }
+
+  /** The one that all with this identity share. The store has not been asked. Throws Refusal. */
+  of(identity: Identity): StoreUser {
+    const key = hash("sha256", JSON.stringify(identity));
+    const known = this.#users.get(key);
+    if (known !== undefined && !known.signal.aborted) return known;
+    this.#sweep();
+    if (this.#users.size >= USERS_MAX)
+      throw new Refusal("busy", `This console serves ${USERS_MAX} users, and has no room for another one.`);
+    const {
+      store: { credentials: _own, ...store },
+      prefix,
+      clock,
+    } = this.#options;
+    const { name, credentials } = identity;
+    const user = new StoreUser({
+      name,
+      prefix,
+      clock,
+      store: { ...store, ...(credentials && { credentials }) },
+    });
+    this.#users.set(key, user);
+    return user;
+  }
+
+  /** Throws Refusal and ClientError. */
+  async fleetOf(user: StoreUser): Promise<LiveKeys> {
+    // Who may read only some hosts needs no room for a fleet, and must not take that of another user.
+    if (!user.followsFleet) await user.checkFleetRight();
+    const isFull = () =>
+      !user.followsFleet && [...this.#users.values()].filter((one) => one.followsFleet).length >= FLEETS_MAX;
+    for (const other of this.#users.values()) if (isFull()) other.forgetIdleFleet(0);
+    if (isFull())
+      throw new Refusal(
+        "busy",
+        `${FLEETS_MAX} users look at this console. Wait for one to leave, or start another console.`,
+      );
+    return user.fleet();
+  }
+
+  /** Keeps asking the store about those who are served, and forgets those who have left. Resolves when the signal is aborted. */
+  async lookAfter(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#options;
+    const tell = (error: unknown) => {
+      if (isUnexpected(error)) log.error({ err: error }, "a login could not be checked");
+    };
+    while (!signal.aborted) {
+      this.#sweep();
+      for (const user of this.#users.values()) if (user.isHeld) user.check().catch(tell);
+      await sleepUnlessAborted(clock, CHECK_EVERY_MS, { signal });
+    }
+  }
+
+  [Symbol.dispose](): void {
+    for (const user of this.#users.values()) user[Symbol.dispose]();
+    this.#users.clear();
+  }
+
+  #sweep(): void {
+    this.sessions.sweep();
+    for (const [key, user] of this.#users) {
+      user.forgetIdleFleet(LINGER_MS);
+      if (!user.isHeld && !user.followsFleet && this.sessions.of(user).length === 0) user[Symbol.dispose]();
+      if (user.signal.aborted) this.#users.delete(key);
+    }
+  }
+}

@@ -1,0 +1,157 @@
+/** What the answers of the store's members mean. */
+import { counted } from "../../../base/counted.ts";
+import { isRenewalLate } from "../../../base/renewal.ts";
+import type { Alarm, MemberInfo, StatusResult } from "../../../store/client/results.ts";
+import {
+  type CertificateRow,
+  LAG_MAX,
+  type MemberRow,
+  QUOTA_SHARE_MAX,
+  type StoreMessage,
+  type StoreTrouble,
+} from "../../protocol/store.ts";
+
+export interface StoreFacts {
+  /** None: the store has not named them yet. */
+  readonly members: readonly MemberFacts[];
+  /** Where the console asks. */
+  readonly endpoints: readonly string[];
+  readonly alarms: readonly Alarm[];
+  readonly certificates: readonly CertificateFacts[];
+  readonly hasTls: boolean;
+  readonly nowMs: number;
+}
+
+export interface MemberFacts extends MemberInfo {
+  readonly status: StatusResult | "silent" | "hidden";
+}
+
+export interface CertificateFacts {
+  readonly name: string;
+  readonly urls: readonly string[];
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+const MAKE_ROOM =
+  "Run logctl compaction REVISION and logctl defrag --cluster, or raise --quota-backend-bytes.";
+
+export function judgeStore(facts: StoreFacts): StoreMessage {
+  const { nowMs, hasTls } = facts;
+  const leader = leaderOf(facts.members);
+  const members = facts.members
+    .map((member) => memberRow(member, leader))
+    .sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
+  const certificates = facts.certificates
+    .map((certificate) => certificateRow(certificate, nowMs))
+    .sort((a, b) => a.expiresAtMs - b.expiresAtMs);
+  const troubles = [
+    ...outageTroubles(facts),
+    ...leaderTroubles(facts.members),
+    ...alarmTroubles(facts.alarms, members),
+    ...members.flatMap(memberTroubles),
+    ...certificates.flatMap(certificateTroubles),
+  ].sort((a, b) => Number(b.isUrgent) - Number(a.isUrgent));
+  return { nowMs, troubles, members, certificates, hasTls };
+}
+
+/** A leader that is cut off takes itself for one a little longer. The newest term counts. */
+function leaderOf(members: readonly MemberFacts[]): StatusResult | undefined {
+  return statusesOf(members)
+    .filter(({ header, leader }) => header.memberId === leader)
+    .sort((a, b) => b.raftTerm - a.raftTerm)[0];
+}
+
+function statusesOf(members: readonly MemberFacts[]): StatusResult[] {
+  return members.flatMap(({ status }) => (typeof status === "string" ? [] : status));
+}
+
+function memberRow(member: MemberFacts, leader: StatusResult | undefined): MemberRow {
+  const { status } = member;
+  const id = member.id.toString(16);
+  const known = { id, name: member.name || id, url: member.clientUrls[0] ?? member.peerUrls[0] ?? "" };
+  if (typeof status === "string") return { ...known, role: member.name === "" ? "unstarted" : status };
+  const follower = member.isLearner ? "learner" : "follower";
+  return {
+    ...known,
+    role: status === leader ? "leader" : follower,
+    figures: {
+      version: status.version,
+      revision: status.header.revision,
+      lag: leader && Math.max(0, leader.raftIndex - status.raftAppliedIndex),
+      sizeBytes: status.dbSize,
+      usedBytes: status.dbSizeInUse,
+      quotaBytes: status.dbSizeQuota > 0 ? status.dbSizeQuota : undefined,
+    },
+  };
+}
+
+function certificateRow(certificate: CertificateFacts, nowMs: number): CertificateRow {
+  const { name, urls, toMs } = certificate;
+  const unexpired = isRenewalLate(certificate, nowMs) ? "due" : "valid";
+  return { name, urls, expiresAtMs: toMs, state: toMs < nowMs ? "expired" : unexpired };
+}
+
+function outageTroubles({ members, endpoints }: StoreFacts): StoreTrouble[] {
+  if (members.length > 0) return [];
+  const next = `See whether they run, and whether the console's machine reaches ${endpoints.join(", ")}.`;
+  return [{ isUrgent: true, problem: "No member of the store answers", next }];
+}
+
+/** A member that the console cannot reach may well lead, so the others are believed. */
+function leaderTroubles(members: readonly MemberFacts[]): StoreTrouble[] {
+  const statuses = statusesOf(members);
+  if (statuses.length === 0 || statuses.some(({ leader }) => leader !== 0n)) return [];
+  const voters = members.filter(({ isLearner }) => !isLearner).length;
+  const next = `It needs ${Math.floor(voters / 2) + 1} of its ${counted(voters, "voting member")}. Start those that are down.`;
+  return [{ isUrgent: true, problem: "The store has no leader, so nothing can be changed", next }];
+}
+
+function alarmTroubles(alarms: readonly Alarm[], members: readonly MemberRow[]): StoreTrouble[] {
+  return [...Map.groupBy(alarms, ({ type }) => type)].map(([type, raised]) => {
+    const ids = raised.map(({ memberId }) => memberId.toString(16));
+    const names = ids.map((id) => members.find((member) => member.id === id)?.name ?? id).join(", ");
+    const [what, next] =
+      type === "NOSPACE"
+        ? ["the store is full, and takes no writes", MAKE_ROOM]
+        : [
+            "members hold different data",
+            "Keep the data folder of the member that differs, and replace that member.",
+          ];
+    return {
+      isUrgent: true,
+      problem: `Alarm ${type} on ${names}: ${what}`,
+      next: `${next} Then run logctl alarm disarm.`,
+    };
+  });
+}
+
+function memberTroubles({ id, name, url, role, figures }: MemberRow): StoreTrouble[] {
+  if (role === "silent") {
+    const next = `See whether it runs, and whether the console's machine reaches ${url}.`;
+    return [{ isUrgent: true, problem: `Member ${name} does not answer`, next }];
+  }
+  if (role === "unstarted") {
+    const next = `Start it, or run logctl member remove ${id}.`;
+    return [{ isUrgent: false, problem: `Member ${name} was added, and has never started`, next }];
+  }
+  const { lag = 0, sizeBytes = 0, quotaBytes = Number.POSITIVE_INFINITY } = figures ?? {};
+  const share = sizeBytes / quotaBytes;
+  const troubles: StoreTrouble[] = [];
+  if (share >= QUOTA_SHARE_MAX) {
+    const problem = `The file of member ${name} has grown to ${Math.floor(share * 100)}% of its quota`;
+    troubles.push({ isUrgent: false, problem, next: MAKE_ROOM });
+  }
+  if (lag > LAG_MAX) {
+    const next = "If that does not shrink, look at its disk, and at its network to the leader.";
+    troubles.push({ isUrgent: false, problem: `Member ${name} is ${lag} changes behind the leader`, next });
+  }
+  return troubles;
+}
+
+function certificateTroubles({ name, urls, state }: CertificateRow): StoreTrouble[] {
+  if (state === "valid") return [];
+  const problem = `Certificate ${name} ${state === "due" ? "expires soon" : "has expired"}`;
+  const next = `Have its authority sign a new one for ${urls.join(", ")}.`;
+  return [{ isUrgent: state === "expired", problem, next }];
+}

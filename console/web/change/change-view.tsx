@@ -1,0 +1,39 @@
+import "./change.css";
+import "./editor.css";
+import { printable } from "../../../base/printable.ts";
+import { type ChangeMessage, TARGET_KINDS } from "../../protocol/change.ts";
+import { Title } from "../parts/parts.tsx";
+import { Pending, ProblemNotice } from "../parts/problem.tsx";
+import type { ViewProps } from "../shell/app.tsx";
+import { useHeader, useTopic } from "../shell/hooks.ts";
+import { addressOf } from "../shell/route.ts";
+import { Editor } from "./editor.tsx";
+import { titleOf } from "./links.tsx";
+import { Overview } from "./overview.tsx";
+
+export function ChangeView({ route }: ViewProps) {
+  const address = addressOf(["change", ...route.path]);
+  const { state, problem } = useTopic<ChangeMessage>(address, (before, parts) => ({ ...before, ...parts }));
+  const header = useHeader();
+  const kind = TARGET_KINDS.find((one) => one === route.path[0]);
+  const target = kind && { kind, name: route.path[1] ?? "" };
+  // A draft belongs to a person, so the editor waits until it is known who that is.
+  if (state === undefined || (header === undefined && target !== undefined))
+    return (
+      <>
+        <Title text={target === undefined ? "Change" : printable(titleOf(target))} />
+        <Pending what="the lists" problem={problem} />
+      </>
+    );
+  const user = header?.user ?? "";
+  return (
+    <>
+      {problem?.code !== "store-away" && <ProblemNotice problem={problem} />}
+      {target === undefined || state.stored === undefined ? (
+        <Overview {...state} />
+      ) : (
+        <Editor key={user} {...state} stored={state.stored} target={target} user={user} />
+      )}
+    </>
+  );
+}

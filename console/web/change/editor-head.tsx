@@ -1,0 +1,68 @@
+import { printable } from "../../../base/printable.ts";
+import type { ChangeMessage, Target, Uptake } from "../../protocol/change.ts";
+import { countedText, countText, sentence } from "../parts/format.ts";
+import { Badge, Notice, Title } from "../parts/parts.tsx";
+import { hrefOf } from "../shell/route.ts";
+import { editorHref, HostLinks, titleOf } from "./links.tsx";
+
+/** Whose list it is, and whether the hosts run what the store says. */
+export function EditorHead({
+  target,
+  uptake,
+  hostGroups = [],
+  rollout,
+}: ChangeMessage & { readonly target: Target }) {
+  const { kind, name } = target;
+  const other = { kind: kind === "host" ? "groups" : "host", name } as const;
+  const actions = kind !== "group" && (
+    <>
+      <a class="button" href={editorHref(other)}>
+        {kind === "host" ? "Edit its groups" : "Edit its own list"}
+      </a>
+      <a class="button" href={hrefOf(["host", name])}>
+        Show the host
+      </a>
+    </>
+  );
+  const shown = rollout?.isOfTarget ? undefined : uptake;
+  return (
+    <>
+      <Title text={printable(titleOf(target))} actions={actions}>
+        <div class="row" role="status">
+          {shown && <Badges {...shown} />}
+        </div>
+      </Title>
+      {kind !== "group" && (
+        <p class="row muted">
+          Its own list counts first, then those of its groups:
+          {hostGroups.map((group) => (
+            <a key={group} href={editorHref({ kind: "group", name: group })}>
+              {printable(group)}
+            </a>
+          ))}
+        </p>
+      )}
+      {shown?.reason && (
+        <Notice
+          tone="bad"
+          title={`${countedText(shown.refused.count, "host refuses its", "hosts refuse their")} lists, and the old ones go on`}
+        >
+          <p>{printable(sentence(shown.reason))}</p>
+          <HostLinks hosts={shown.refused} />
+        </Notice>
+      )}
+    </>
+  );
+}
+
+function Badges({ applied, waiting, refused, away }: Uptake) {
+  if (applied.count + waiting.count + refused.count + away.count === 0)
+    return <Badge tone="plain">no host</Badge>;
+  return (
+    <>
+      {applied.count > 0 && <Badge tone="good">{countedText(applied.count, "host")} up to date</Badge>}
+      {waiting.count > 0 && <Badge tone="busy">{countText(waiting.count)} catching up</Badge>}
+      {away.count > 0 && <Badge tone="plain">{countText(away.count)} away</Badge>}
+    </>
+  );
+}

@@ -1,0 +1,122 @@
+import { printable } from "../../../base/printable.ts";
+import { countedText } from "../parts/format.ts";
+import { Badge, Card, Notice } from "../parts/parts.tsx";
+import { ApplyForm } from "./apply-form.tsx";
+import { EditorHead } from "./editor-head.tsx";
+import { Effect } from "./effect.tsx";
+import { Fields } from "./fields.tsx";
+import { History } from "./history.tsx";
+import { titleOf } from "./links.tsx";
+import { Progress } from "./rollout.tsx";
+import { TextBox } from "./text-box.tsx";
+import { addEntry, addField } from "./typing.ts";
+import { type Edited, useEditing } from "./use-editing.ts";
+import type { Judgement } from "./use-judgement.ts";
+
+const LIST = {
+  title: "Entries",
+  placeholder: "- path: /var/log/nginx/*.log\n  topic: web",
+  rowsMin: 10,
+  hint: "YAML or JSON. The store keeps no comments.",
+};
+const GROUPS = {
+  title: "Groups",
+  placeholder: "web\neu",
+  rowsMin: 5,
+  hint: "One name in each line. An earlier group counts first.",
+};
+
+export function Editor(props: Edited) {
+  const { target, stored, history, fields = [] } = props;
+  const editing = useEditing(props);
+  const { draft, isKept, isSaved, isLocked, judgement, change, edit, drop } = editing;
+  const words = target.kind === "groups" ? GROUPS : LIST;
+  const buttons = !isLocked && (
+    <>
+      {isKept && (
+        <button type="button" class="quiet" onClick={drop}>
+          Discard
+        </button>
+      )}
+      {words === LIST && (
+        <button type="button" onClick={() => edit(addEntry)}>
+          Add an entry
+        </button>
+      )}
+    </>
+  );
+  return (
+    <>
+      <EditorHead {...props} />
+      <Progress {...props} />
+      {editing.showsOther && (
+        <Overtaken {...props} onKeep={() => change({ seen: stored.digest })} onDrop={drop} />
+      )}
+      <div class="editor">
+        <Card title={words.title} actions={buttons}>
+          <TextBox
+            {...words}
+            {...judgement}
+            area={editing.area}
+            label={titleOf(target)}
+            text={draft.text}
+            isLocked={isLocked}
+            onText={(text) => change({ text })}
+          />
+          <p class="hint muted small">
+            {words.hint} {isKept && isSaved && "This browser keeps your draft."}
+            {!isSaved && <Badge tone="warn">This browser cannot keep your draft</Badge>}
+          </p>
+        </Card>
+        <Card title="What would change" actions={<Verdict {...judgement} />}>
+          <div class="stack">
+            {!isLocked && <Effect {...judgement} />}
+            <ApplyForm
+              draft={{ target, ...draft }}
+              against={editing.against}
+              livingHosts={judgement.review?.alive.count ?? 0}
+              obstacle={editing.obstacle}
+              onReason={(reason) => change({ reason })}
+            />
+          </div>
+        </Card>
+        {words === LIST && <Fields fields={fields} onAdd={(name) => edit((box) => addField(box, name))} />}
+      </div>
+      <History history={history} onDraft={isLocked ? undefined : editing.takeOld} />
+    </>
+  );
+}
+
+function Verdict({ verdict, mistakes }: Judgement) {
+  if (verdict === "refused") return <Badge tone="bad">{countedText(mistakes.length, "mistake")}</Badge>;
+  return verdict === "sound" ? <Badge tone="good">checked</Badge> : null;
+}
+
+function Overtaken({
+  stored,
+  history,
+  onKeep,
+  onDrop,
+}: Edited & Readonly<Record<"onKeep" | "onDrop", () => void>>) {
+  const last = history?.moments.find(({ outcome }) => outcome !== "taken back");
+  return (
+    <Notice tone="warn" title="Somebody has changed this while you were editing" isAlert>
+      <div class="passage">
+        <p>
+          {last?.user &&
+            printable(`The last change is by ${last.user}${last.reason ? `: ${last.reason}` : ""}. `)}
+          Your draft would replace what the store says now. Copy into it what should stay.
+        </p>
+        <pre class="difference">{stored.text.split("\n").map(printable).join("\n") || "(nothing)"}</pre>
+        <div class="row">
+          <button type="button" onClick={onKeep}>
+            Go on with my draft
+          </button>
+          <button type="button" onClick={onDrop}>
+            Drop my draft
+          </button>
+        </div>
+      </div>
+    </Notice>
+  );
+}

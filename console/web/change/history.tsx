@@ -1,0 +1,73 @@
+import { printable } from "../../../base/printable.ts";
+import type { ChangeMessage, Moment } from "../../protocol/change.ts";
+import { countedText, dateText, sentence } from "../parts/format.ts";
+import { Badge, Card, Empty } from "../parts/parts.tsx";
+import { Difference } from "./difference.tsx";
+import { editorHref } from "./links.tsx";
+
+const TONES = { applied: "good", "taken back": "warn", "by hand": "plain" } as const;
+
+interface Props {
+  readonly history: ChangeMessage["history"];
+  /** Of an editor: takes an old value as its draft. */
+  readonly onDraft?: ((moment: Moment) => void) | undefined;
+}
+
+export function History({ history, onDraft }: Props) {
+  return (
+    <Card title="History" isFlush>
+      {!history && (
+        <Empty title="This login may not read the history">
+          It sees no rollout either, and can apply nothing.
+        </Empty>
+      )}
+      {history?.moments.length === 0 && (
+        <Empty title="No change yet">Each change shows here, with who made it, when and why.</Empty>
+      )}
+      {history?.moments.map((moment) => (
+        <Past key={`${moment.revision} ${moment.what}`} moment={moment} onDraft={onDraft} />
+      ))}
+      {history && history.older > 0 && (
+        <p class="older muted">
+          <code>logctl rollout history</code> has {countedText(history.older, "older change")}.
+        </p>
+      )}
+    </Card>
+  );
+}
+
+function Past({ moment, onDraft }: Pick<Props, "onDraft"> & { readonly moment: Moment }) {
+  const { revision, time, user, outcome, what, reason, why, target, draft } = moment;
+  return (
+    <details class="past">
+      <summary>
+        <Badge tone={TONES[outcome]}>{outcome}</Badge>
+        <span>
+          <strong>{printable(what)}</strong> {printable(reason ?? "")}
+          {why && <span class="why muted">{printable(sentence(why))}</span>}
+        </span>
+        <span class="muted">
+          {time === null
+            ? "The store keeps no name or time of a put"
+            : `${printable(user ?? "")}, ${dateText(Date.parse(time))}`}
+        </span>
+      </summary>
+      <div class="passage">
+        <Difference lines={moment.difference} />
+        <div class="row">
+          {onDraft && draft !== null && (
+            <button type="button" onClick={() => onDraft(moment)}>
+              {outcome === "taken back" ? "Edit what was tried" : "Go back to before this"}
+            </button>
+          )}
+          {!onDraft && target && (
+            <a class="button" href={editorHref(target)}>
+              Open in the editor
+            </a>
+          )}
+          {revision !== null && <span class="muted">Revision {revision}</span>}
+        </div>
+      </div>
+    </details>
+  );
+}

@@ -1,0 +1,35 @@
+import { Fragment } from "preact";
+import { printable } from "../../../base/printable.ts";
+import type { Hosts, Target } from "../../protocol/change.ts";
+import { countText } from "../parts/format.ts";
+import { hrefOf } from "../shell/route.ts";
+
+export function titleOf({ kind, name }: Target): string {
+  return `${{ group: "List of group", host: "Own list of", groups: "Groups of" }[kind]} ${name}`;
+}
+
+export function editorHref({ kind, name }: Target): string {
+  return hrefOf(["change", kind, name]);
+}
+
+/** `below`: the address to which a name is added. */
+export function HostLinks({
+  hosts,
+  below = ["host"],
+}: {
+  readonly hosts: Hosts;
+  readonly below?: readonly string[];
+}) {
+  const { count, names } = hosts;
+  return (
+    <span>
+      {names.map((name, index) => (
+        <Fragment key={name}>
+          {index > 0 && ", "}
+          <a href={hrefOf([...below, name])}>{printable(name)}</a>
+        </Fragment>
+      ))}
+      {count > names.length && ` and ${countText(count - names.length)} more`}
+    </span>
+  );
+}

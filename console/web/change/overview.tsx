@@ -1,0 +1,102 @@
+import { useState } from "preact/hooks";
+import { printable } from "../../../base/printable.ts";
+import type { ChangeMessage, Group, Target } from "../../protocol/change.ts";
+import { countText } from "../parts/format.ts";
+import { Badge, Card, Title } from "../parts/parts.tsx";
+import { go } from "../shell/route.ts";
+import { History } from "./history.tsx";
+import { editorHref, HostLinks } from "./links.tsx";
+import { Progress } from "./rollout.tsx";
+
+export function Overview(state: ChangeMessage) {
+  const { groups = [], ownLists, history } = state;
+  return (
+    <>
+      <Title text="Change">
+        <p class="muted">A list says which logs a host ships. Open one to edit it.</p>
+      </Title>
+      <Progress {...state} />
+      <div class="lists">
+        <Card title="Lists of groups" isFlush>
+          <table>
+            <thead>
+              <tr>
+                <th>Group</th>
+                <th class="number">Hosts</th>
+                <th>Ships</th>
+              </tr>
+            </thead>
+            <tbody>
+              {groups.map((group) => (
+                <GroupRow key={group.name} {...group} />
+              ))}
+            </tbody>
+          </table>
+        </Card>
+        <Card title="Other lists">
+          <div class="stack">
+            <Opener kind="host" label="One host's own list and groups" placeholder="Its address" />
+            {ownLists && ownLists.count > 0 && (
+              <p class="muted">
+                With an own list: <HostLinks hosts={ownLists} below={["change", "host"]} />
+              </p>
+            )}
+            <Opener kind="group" label="A new group" placeholder="Its name" />
+          </div>
+        </Card>
+      </div>
+      <History history={history} />
+    </>
+  );
+}
+
+function GroupRow({ name, hosts, refusing, paths, entries, problem }: Group) {
+  return (
+    <tr>
+      <th scope="row">
+        <a href={editorHref({ kind: "group", name })}>{printable(name)}</a>
+      </th>
+      <td class="number">{countText(hosts)}</td>
+      <td>
+        {problem !== null && (
+          <>
+            <Badge tone="bad">has a mistake</Badge> {printable(problem)}
+          </>
+        )}
+        {problem === null && entries === 0 && <span class="muted">Nothing yet</span>}
+        <code>{printable(paths.join(", "))}</code>
+        {entries > paths.length && <span class="muted"> and {countText(entries - paths.length)} more</span>}{" "}
+        {problem === null && refusing > 0 && (
+          <Badge tone="warn">refusing their lists: {countText(refusing)}</Badge>
+        )}
+      </td>
+    </tr>
+  );
+}
+
+function Opener({
+  kind,
+  label,
+  placeholder,
+}: Pick<Target, "kind"> & Readonly<Record<"label" | "placeholder", string>>) {
+  const [name, setName] = useState("");
+  const open = (event: Event) => {
+    event.preventDefault();
+    go(editorHref({ kind, name: name.trim() }));
+  };
+  return (
+    <form class="opener" onSubmit={open}>
+      <label class="field">
+        {label}
+        <input
+          required
+          value={name}
+          placeholder={placeholder}
+          autocapitalize="none"
+          onInput={(event) => setName(event.currentTarget.value)}
+        />
+      </label>
+      <button type="submit">Open</button>
+    </form>
+  );
+}

@@ -1,0 +1,181 @@
+import { useRef, useState } from "preact/hooks";
+import { printable } from "../../../base/printable.ts";
+import type { ChangeMessage, Rollout } from "../../protocol/change.ts";
+import { countText, dateText, durationText, sentence } from "../parts/format.ts";
+import { Icon, type Tone } from "../parts/icon.tsx";
+import { Badge, Card, Notice } from "../parts/parts.tsx";
+import { ProblemNotice } from "../parts/problem.tsx";
+import { useAction, useNow } from "../shell/hooks.ts";
+import { toTop } from "../shell/to-top.ts";
+import { Difference } from "./difference.tsx";
+import { HostLinks } from "./links.tsx";
+
+interface Share {
+  readonly state: keyof NonNullable<Rollout["hosts"]>;
+  readonly words: string;
+  readonly ofOne?: string;
+  readonly tone: Tone;
+}
+
+const STATES: readonly Share[] = [
+  { state: "failing", words: "fail a gate", ofOne: "fails a gate", tone: "bad" },
+  { state: "applied", words: "run it", ofOne: "runs it", tone: "good" },
+  { state: "refused", words: "refuse it", ofOne: "refuses it", tone: "bad" },
+  { state: "waiting", words: "reached, not yet running it", tone: "busy" },
+  { state: "notReached", words: "not reached", tone: "plain" },
+  { state: "atTheEnd", words: "too old for steps", tone: "plain" },
+];
+
+/** The rollout that runs, or else how a change has ended while the person was looking. */
+export function Progress({ rollout, history }: ChangeMessage) {
+  const newest = history?.moments[0];
+  const known = useRef(newest?.id);
+  if (rollout) return <RolloutCard key={rollout.id} {...rollout} />;
+  if (!newest?.id || newest.id === known.current) return null;
+  const isApplied = newest.outcome === "applied";
+  const title = isApplied
+    ? `The change of ${newest.what} is applied`
+    : `The change of ${newest.what} is taken back`;
+  return (
+    <Notice key={newest.id} tone={isApplied ? "good" : "bad"} title={printable(title)} isAlert>
+      {newest.why && <p>{printable(sentence(newest.why))}</p>}
+      <p class="muted">
+        Revision {newest.revision}, by {printable(newest.user ?? "")}.{" "}
+        {!isApplied && "The hosts go back to the lists from before."}
+      </p>
+    </Notice>
+  );
+}
+
+function RolloutCard(rollout: Rollout) {
+  const { what, user, at, reason, steps, begun, hosts, failures, isOpen } = rollout;
+  return (
+    <Card title={printable(`Rollout of ${what}`)}>
+      <div class="rollout">
+        <div class="stack">
+          <Standing {...rollout} />
+          {steps.length > 0 && (
+            <ol class="steps" aria-label="Steps">
+              {steps.map((percent, index) => (
+                <li
+                  key={percent}
+                  class={index + 1 < begun ? "good" : index + 1 === begun ? "busy" : "plain"}
+                  aria-current={index + 1 === begun ? "step" : undefined}
+                >
+                  {index < begun && <Icon name={index + 1 < begun ? "good" : "busy"} />}
+                  {percent}%
+                </li>
+              ))}
+            </ol>
+          )}
+          {hosts && <HostStates hosts={hosts} />}
+          {failures.length > 0 && (
+            <Notice tone="bad" title="The change fails a gate">
+              {failures.map((why) => (
+                <p key={why}>{printable(sentence(why))}</p>
+              ))}
+            </Notice>
+          )}
+        </div>
+        <div class="passage">
+          {/* They stand first, so that no line that comes or goes moves them under the pointer. */}
+          {isOpen && <Controls {...rollout} />}
+          {reason && <h3>{printable(reason)}</h3>}
+          <p class="muted">
+            {printable(user)}, {dateText(Date.parse(at))}
+          </p>
+          <Difference lines={rollout.difference} />
+        </div>
+      </div>
+    </Card>
+  );
+}
+
+function Standing({ pausedBy, steerer, note, stepAt }: Rollout) {
+  const nowMs = useNow();
+  const paused = `${pausedBy} has paused it. The hosts that it has reached keep the new list.`;
+  const [tone, word, text] =
+    steerer === null
+      ? ([
+          "bad",
+          "Nobody steers it",
+          "It stays where it is, even if a gate fails. Resume it, or take it back.",
+        ] as const)
+      : pausedBy === null
+        ? (["busy", "Running", note && sentence(note)] as const)
+        : (["warn", "Paused", paused] as const);
+  return (
+    <div class="row">
+      <p class="row" role="status">
+        <Badge tone={tone}>{word}</Badge> {printable(text)}
+      </p>
+      {stepAt !== null && (
+        <span class="muted">This step began {durationText(nowMs - Date.parse(stepAt))} ago.</span>
+      )}
+    </div>
+  );
+}
+
+function HostStates({ hosts }: { readonly hosts: NonNullable<Rollout["hosts"]> }) {
+  const shown = STATES.filter(({ state }) => hosts[state].count > 0);
+  return (
+    <div class="passage">
+      <div class="shares" aria-hidden="true">
+        {STATES.map(({ state, tone }) => (
+          <div key={state} class={tone} style={{ flexGrow: hosts[state].count }} />
+        ))}
+      </div>
+      {shown.map(({ state, words, ofOne = words, tone }) => (
+        <p key={state} class={`share ${tone}`}>
+          <Icon name={tone} />
+          <span>
+            <strong>{countText(hosts[state].count)}</strong> {hosts[state].count === 1 ? ofOne : words}
+            {state !== "notReached" && (
+              <span class="muted">
+                : <HostLinks hosts={hosts[state]} />
+              </span>
+            )}
+          </span>
+        </p>
+      ))}
+    </div>
+  );
+}
+
+/** Each names the rollout that the person sees. */
+function Controls({ id, pausedBy, steerer, steps }: Rollout) {
+  const stands = pausedBy !== null || steerer === null;
+  const toggle = useAction<{ id: string }, object>(stands ? "change/resume" : "change/pause");
+  const undo = useAction<{ id: string; reason: string }, object>("change/undo");
+  const [reason, setReason] = useState("");
+  const takeBack = () => {
+    toTop();
+    return undo.run({ id, reason });
+  };
+  return (
+    <>
+      <div class="controls">
+        {(stands || steps.length > 0) && (
+          <button
+            type="button"
+            class={stands ? "primary" : undefined}
+            onClick={() => toggle.isBusy || toggle.run({ id })}
+          >
+            {stands ? "Resume" : "Pause"}
+          </button>
+        )}
+        <input
+          aria-label="Why it is taken back"
+          placeholder="Why take it back?"
+          maxLength={500}
+          value={reason}
+          onInput={(event) => setReason(event.currentTarget.value)}
+        />
+        <button type="button" class="danger" disabled={undo.isBusy} onClick={takeBack}>
+          Take it back
+        </button>
+      </div>
+      <ProblemNotice problem={undo.problem ?? toggle.problem} />
+    </>
+  );
+}

@@ -1,0 +1,72 @@
+import { printable } from "../../../base/printable.ts";
+import type { HostRow } from "../../protocol/fleet.ts";
+import { bytesText, durationText, rateText, sentence } from "../parts/format.ts";
+import { Badge } from "../parts/parts.tsx";
+import { hrefOf } from "../shell/route.ts";
+import { HEALTH_LOOKS } from "./healths.ts";
+
+/** Lines are always under way for a moment. */
+const WAIT_MS_SHOWN_MIN = 1_000;
+const NONE = "–";
+
+interface Props {
+  readonly row: HostRow;
+  readonly nowMs: number;
+  /** The longest bar. */
+  readonly bytesMax: number;
+  /** The Tab key stops here. */
+  readonly isCurrent: boolean;
+}
+
+export function HostCells({ row, nowMs, bytesMax, isCurrent }: Props) {
+  const { id, name, health, linesPerSecond, bytesBehind, waitMs = 0, asOfMs, lags } = row;
+  const { word, tone } = HEALTH_LOOKS[health];
+  const groups = printable(row.groups.join(", "));
+  const lagLook = lags ? "muted lags" : "muted";
+  // The store can tell nothing more of a host that is gone. What is left to do is to forget it.
+  const href = row.isGone ? hrefOf(["fleet"], { state: "down", q: id }) : hrefOf(["host", id]);
+  return (
+    <>
+      <th scope="row" class="host">
+        <a href={href} tabIndex={isCurrent ? 0 : -1} title={row.next && printable(row.why ?? "")}>
+          {printable(id)}
+        </a>{" "}
+        {name !== undefined && name !== id && <span class="muted">{printable(name)}</span>}
+      </th>
+      <td class="state">
+        <Badge tone={tone}>{word}</Badge>
+      </td>
+      <Why {...row} />
+      <td class="groups muted">{groups}</td>
+      <td class="rate number" data-unit={linesPerSecond === undefined ? undefined : "lines/s"}>
+        {linesPerSecond === undefined ? NONE : rateText(linesPerSecond)}
+      </td>
+      <td class={`behind number ${lagLook}`} data-unit={bytesBehind ? "behind" : undefined}>
+        {bytesBehind === undefined ? NONE : bytesText(bytesBehind)}
+        {lags && <span class="bar" style={{ width: `${(100 * (bytesBehind ?? 0)) / bytesMax}%` }} />}
+      </td>
+      <td class={`wait number ${lagLook}`} data-unit={waitMs < WAIT_MS_SHOWN_MIN ? undefined : "wait"}>
+        {waitMs < WAIT_MS_SHOWN_MIN ? NONE : durationText(waitMs)}
+      </td>
+      <td class="age number muted" data-unit={asOfMs === undefined ? undefined : ""}>
+        {asOfMs === undefined ? NONE : `${durationText(nowMs - asOfMs)} ago`}
+      </td>
+    </>
+  );
+}
+
+function Why({ why, next, more }: HostRow) {
+  if (why === undefined) return <td class="why" />;
+  const problem = printable(sentence(why));
+  const advice = next && printable(sentence(next));
+  return (
+    <td class="why">
+      <div class={advice ? "problem" : "problem muted"}>{problem}</div>
+      {advice && (
+        <div class="next muted small">
+          {advice} {more && <span class="tag">+{more} more</span>}
+        </div>
+      )}
+    </td>
+  );
+}

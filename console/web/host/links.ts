@@ -1,0 +1,21 @@
+import { printable } from "../../../base/printable.ts";
+import type { ListName } from "../../protocol/host.ts";
+import { hrefOf } from "../shell/route.ts";
+
+/** The editor of one of the lists of the host `id`. */
+export function editorHref(id: string, { group }: ListName): string {
+  return hrefOf(group === undefined ? ["change", "host", id] : ["change", "group", group]);
+}
+
+export function groupsEditorHref(id: string): string {
+  return hrefOf(["change", "groups", id]);
+}
+
+export function tailHref(id: string, path: string, search?: string): string {
+  return hrefOf(["tail", id], { path, search });
+}
+
+/** "group web", "own list" */
+export function listText({ group }: ListName): string {
+  return group === undefined ? "own list" : `group ${printable(group)}`;
+}

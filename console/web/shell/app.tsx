@@ -1,0 +1,104 @@
+import type { ComponentType } from "preact";
+import { useErrorBoundary, useLayoutEffect, useRef } from "preact/hooks";
+import { printable } from "../../../base/printable.ts";
+import { timeText } from "../parts/format.ts";
+import { Empty, Notice, Title } from "../parts/parts.tsx";
+import { ProblemNotice } from "../parts/problem.tsx";
+import { useCell } from "./cell.ts";
+import { useHeader } from "./hooks.ts";
+import { LoginForm } from "./login.tsx";
+import { hrefOf, type Route, useRoute } from "./route.ts";
+import { isOutdated, type Link, link } from "./stream.ts";
+import { toTop } from "./to-top.ts";
+import { type Tab, Top } from "./top.tsx";
+
+export interface ViewProps {
+  readonly route: Route;
+}
+
+export interface View {
+  /** It begins with a `Title`. Its parts are stacked with a gap. It starts anew when the path changes, and not with the query. */
+  readonly component: ComponentType<ViewProps>;
+  /** Which tab is lit. */
+  readonly tab: Tab;
+}
+
+export function App({ views }: { readonly views: ReadonlyMap<string, View> }) {
+  const [route, header, state] = [useRoute(), useHeader(), useCell(link)];
+  const view = views.get(route.view);
+  const place = hrefOf([route.view, ...route.path]);
+  useFocusAtChange(place);
+  const code = state.kind === "refused" ? state.problem.code : undefined;
+  const isLockedOut = code === "login" || code === "secret" || code === "refused";
+  const isStale = state.kind !== "open" || header?.storeAway !== undefined;
+  return (
+    <>
+      <Top tab={view?.tab} header={isLockedOut ? undefined : header} />
+      <main class="stack" tabIndex={-1}>
+        {code === "login" ? <LoginForm /> : <Alerts state={state} storeAway={header?.storeAway} />}
+        {isLockedOut && code !== "login" && <h1 class="unseen">No access</h1>}
+        {/* It stays behind the login, so that a session that ends takes no draft with it. */}
+        <div class={`view stack ${isStale ? "stale" : ""}`} hidden={isLockedOut}>
+          <Guarded key={place} component={view?.component ?? NoView} route={route} />
+        </div>
+      </main>
+    </>
+  );
+}
+
+/** Says why what the page shows may be out of date. */
+function Alerts({ state, storeAway }: { readonly state: Link; readonly storeAway: string | undefined }) {
+  const needsReload = useCell(isOutdated);
+  if (state.kind === "refused") return <ProblemNotice problem={state.problem} />;
+  if (state.kind === "broken")
+    return (
+      <Notice tone="bad" title="The console does not answer" isAlert>
+        This page is as it was at {timeText(state.sinceMs)}, and goes on by itself. Agents need no console to
+        ship their lines.
+      </Notice>
+    );
+  if (storeAway !== undefined)
+    return (
+      <Notice tone="bad" title="The store does not answer" isAlert>
+        This page shows what the store told last, and goes on by itself. Agents keep shipping with the config
+        that they have. <p class="muted small">{printable(storeAway)}</p>
+      </Notice>
+    );
+  return needsReload ? (
+    <Notice tone="busy" title="The console has another version now" isAlert>
+      Reload this page to use it.
+    </Notice>
+  ) : null;
+}
+
+/** A view that throws leaves the rest of the page at work. */
+function Guarded({ component: Component, route }: Pick<View, "component"> & ViewProps) {
+  const [error] = useErrorBoundary(reportError);
+  if (!error) return <Component route={route} />;
+  return (
+    <Notice tone="bad" title="This view has failed" isAlert>
+      Reload the page. <p class="muted small">{String(error)}</p>
+    </Notice>
+  );
+}
+
+function NoView() {
+  return (
+    <>
+      <Title text="Not found" />
+      <Empty title="The console has no view at this address">
+        <a href={hrefOf(["fleet"])}>Show the fleet</a>
+      </Empty>
+    </>
+  );
+}
+
+/** The keyboard and a screen reader begin at the top of a new view, as they do on a new page. */
+function useFocusAtChange(place: string) {
+  const before = useRef(place);
+  useLayoutEffect(() => {
+    if (before.current === place) return;
+    before.current = place;
+    toTop();
+  }, [place]);
+}
