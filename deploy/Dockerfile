@@ -7,7 +7,7 @@ COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
 # The same programs as in the packages. The time of their files can't come from git, whose folder is not here.
-RUN SOURCE_DATE_EPOCH=$(date +%s) node deploy/package/main.ts --format tar --fast --arch "$(node -p process.arch)" --out tarballs
+RUN SOURCE_DATE_EPOCH=$(date +%s) node scripts/package/main.ts --format tar --fast --arch "$(node -p process.arch)" --out tarballs
 # Both have the same Node, and the image needs it once. Health checks call it by its name.
 RUN mkdir local \
  && for tarball in tarballs/*.tar.gz; do tar -xzf "$tarball" -C local --strip-components=1 --no-same-owner || exit; done \

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { PROBLEM_REFERENCE, problemReference } from "../deploy/problem-reference.ts";
 import { createMetrics } from "../logagent/control/status/metrics.ts";
+import { PROBLEM_REFERENCE, problemReference } from "../scripts/generate/problem-reference.ts";
 import { agentView, taskStatus } from "./logagent/status/task-status.ts";
 
 const root = path.resolve(import.meta.dirname, "..");

@@ -222,7 +222,7 @@ suite("the rules find what they forbid", () => {
       ["logagent/main.ts", "./agent.ts"],
       ["ctl/commands/put.ts", "../format.ts"],
       ["test/e2e/a.test.ts", "../../store/server/b.ts"],
-      ["deploy/tour/main.ts", "tail"],
+      ["scripts/demo/tour/main.ts", "tail"],
     ];
     for (const [file, name] of allowed) {
       assert.equal(found(importViolations, file, `import { x } from "${name}";`), 0, `${file} → ${name}`);

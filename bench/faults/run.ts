@@ -13,7 +13,10 @@ if (spawnSync("unshare", [...unshare, "true"]).status !== 0) {
   );
   process.exit(1);
 }
-if (spawnSync(process.execPath, [join(root, "deploy/prepare.js")], { stdio: ["ignore", 2, 2] }).status !== 0)
+if (
+  spawnSync(process.execPath, [join(root, "scripts/build/prepare.js")], { stdio: ["ignore", 2, 2] })
+    .status !== 0
+)
   process.exit(1);
 const main = [...node, join(__dirname, "rig/main.ts"), ...process.argv.slice(2)];
 process.exit(spawnSync("unshare", [...unshare, ...main], { stdio: "inherit" }).status ?? 1);

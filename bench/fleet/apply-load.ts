@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stringify } from "yaml";
 import { ALL, groupListKey, groupsFolder, settingOfKey } from "../../conf/fleet/keys.ts";
-import { hostsOf } from "../../deploy/fleet/hosts.ts";
+import { hostsOf } from "../../scripts/demo/fleet/hosts.ts";
 import { StoreClient } from "../../store/client/client.ts";
 import type { WatchEvent } from "../../store/client/types.ts";
 import { run } from "../../test/support/process.ts";

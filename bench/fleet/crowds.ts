@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { hostsOf, logOnEachHost } from "../../deploy/fleet/hosts.ts";
+import { hostsOf, logOnEachHost } from "../../scripts/demo/fleet/hosts.ts";
 import { eventually, type RunningProcess, startProcess } from "../../test/support/process.ts";
 import { usageOf } from "../runner/usage.ts";
 import type { Cluster } from "../store/cluster.ts";
@@ -12,7 +12,7 @@ export const PREFIX = "/logagent";
 const LOG_NAMES = ["access", "error", "app", "audit"] as const;
 const SCRIPTS = {
   light: join(import.meta.dirname, "light-crowd.ts"),
-  whole: join(import.meta.dirname, "../../deploy/fleet/crowd.ts"),
+  whole: join(import.meta.dirname, "../../scripts/demo/fleet/crowd.ts"),
 };
 /** Each agent has a socket, and a whole one has a dozen files open too. */
 const AGENTS_PER_PROCESS_MAX = 2_500;

@@ -6,7 +6,6 @@ import { nodeDisk as disk } from "../../base/node-disk.ts";
 import { systemRandom as random } from "../../base/random.ts";
 import { agentConfigSchema } from "../../conf/agent-config.ts";
 import type { Entry } from "../../conf/collect-config.ts";
-import { agentConfigOf, type Host, hostsOf } from "../../deploy/fleet/hosts.ts";
 import { listRules } from "../../logagent/control/config/entry-checks.ts";
 import { linuxMachine as machine } from "../../logagent/control/identity/linux-machine.ts";
 import type { MemberDeps } from "../../logagent/control/identity/member-deps.ts";
@@ -15,10 +14,11 @@ import { buildStatus } from "../../logagent/control/status/build-status.ts";
 import { openStoreClient } from "../../logagent/control/store-client.ts";
 import { Supervisor } from "../../logagent/runtime/supervisor.ts";
 import type { TailTask } from "../../logagent/runtime/types.ts";
+import { agentConfigOf, type Host, hostsOf } from "../../scripts/demo/fleet/hosts.ts";
 import { agentView, taskStatus } from "../../test/logagent/status/task-status.ts";
 
 /**
- * As deploy/fleet/crowd.ts, with agents that read no files: two cores can't look at the files of thousands. Each has the real client,
+ * As scripts/demo/fleet/crowd.ts, with agents that read no files: two cores can't look at the files of thousands. Each has the real client,
  * session, config, supervisor, status and log, and writes its lease and its last good config to disk. It has no sink, no checkpoints
  * and no lock on its folder, and does not look whether its machine has changed. Its tasks only count. The process runs until it is killed.
  *   node bench/fleet/light-crowd.ts FOLDER ENDPOINT FROM TO

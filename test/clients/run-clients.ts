@@ -9,7 +9,7 @@ import {
   ensureJavaProgram,
   ensureNodePackages,
   ensurePythonPackages,
-} from "../../deploy/writer-parts.js";
+} from "../support/deps/language-packages.js";
 import { run, temporaryFolder } from "../support/process.ts";
 import { type Login, type StoreName, startSecuredStore } from "./secured-store.ts";
 

@@ -3,8 +3,8 @@ import { appendFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { stripVTControlCharacters } from "node:util";
-import { LogFollower } from "../../deploy/cluster/log-follower.ts";
-import { readableLine } from "../../deploy/cluster/log-line.ts";
+import { LogFollower } from "../../scripts/demo/cluster/log-follower.ts";
+import { readableLine } from "../../scripts/demo/cluster/log-line.ts";
 import { temporaryFolder } from "../support/process.ts";
 
 const line = (time: string, msg: string) => `{"level":30,"time":"2024-05-06T${time}Z","msg":"${msg}"}`;

@@ -1,10 +1,10 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
-import { leash, unleash } from "../../deploy/leash.ts";
+import { leash, unleash } from "../../scripts/demo/reaper.ts";
 import { eventually } from "../support/process.ts";
 
-const MAIN = path.resolve(import.meta.dirname, "../../deploy/cluster/main.ts");
+const MAIN = path.resolve(import.meta.dirname, "../../scripts/demo/cluster/main.ts");
 const LINE_TIMEOUT_MS = 40_000;
 
 /** `npm run cluster`, without npm and without a terminal. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { LocalCluster } from "../../deploy/cluster/local-cluster.ts";
+import { LocalCluster } from "../../scripts/demo/cluster/local-cluster.ts";
 import { StoreClient } from "../../store/client/client.ts";
 import { eventually, temporaryFolder } from "../support/process.ts";
 import { ClusterTool, processesOf } from "./cluster-tool.ts";

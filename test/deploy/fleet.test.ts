@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { readFleetOptions } from "../../deploy/fleet/fleet-options.ts";
-import { hostsOf } from "../../deploy/fleet/hosts.ts";
-import { LogWriter } from "../../deploy/fleet/log-writer.ts";
+import { readFleetOptions } from "../../scripts/demo/fleet/fleet-options.ts";
+import { hostsOf } from "../../scripts/demo/fleet/hosts.ts";
+import { LogWriter } from "../../scripts/demo/fleet/log-writer.ts";
 import { run, startProcess, temporaryFolder } from "../support/process.ts";
 
-const MAIN = path.resolve(import.meta.dirname, "../../deploy/fleet/main.ts");
+const MAIN = path.resolve(import.meta.dirname, "../../scripts/demo/fleet/main.ts");
 
 /** The command lines that name the folder. */
 function processesIn(folder: string): readonly string[] {

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { test } from "node:test";
-import { librariesIn, unpackPackages } from "../../deploy/debian-packages.js";
-import { ensurePart } from "../../deploy/part-cache.js";
+import { ensurePart } from "../support/deps/cache.js";
+import { librariesIn, unpackPackages } from "../support/deps/debian-packages.js";
 import { run } from "../support/process.ts";
 import { root, units } from "./deployed-files.ts";
 
 /** Of 10. Less is better. */
 const EXPOSURE_MAX = 2.0;
 
-const recipe = path.join(root, "test/support/parts/systemd-analyze");
+const recipe = path.join(root, "test/support/deps/recipes/systemd-analyze");
 const part = await ensurePart("systemd-analyze", recipe, (target) =>
   unpackPackages("systemd-analyze", recipe, target),
 );

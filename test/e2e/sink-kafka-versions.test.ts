@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ensureKafka } from "../../deploy/parts.js";
 import { KafkaConnection } from "../../logagent/outputs/kafka/connection/connection.ts";
 import { CODES } from "../../logagent/outputs/kafka/outcomes.ts";
 import type { Api } from "../../logagent/outputs/kafka/protocol/api.ts";
@@ -10,6 +9,7 @@ import { openSink } from "../../logagent/outputs/open-sink.ts";
 import { RecordedFile, testDeps } from "../logagent/sink/recorded-file.ts";
 import { sinkOptions } from "../logagent/sink/sink-options.ts";
 import { consumeAll } from "../support/consume.ts";
+import { ensureKafka } from "../support/deps/programs.js";
 import { sharedKafka, uniqueTopic } from "../support/kafka.ts";
 
 const soon = () => ({ signal: AbortSignal.timeout(60_000) });

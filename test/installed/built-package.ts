@@ -1,9 +1,9 @@
 import { symlinkSync } from "node:fs";
 import path from "node:path";
 import { packageVersion } from "../../base/version.ts";
-import { bundleCommand } from "../../deploy/package/bundle.ts";
-import { type PackedFile, writeFiles } from "../../deploy/package/packed-file.ts";
-import { nativesOf, programFiles } from "../../deploy/package/program-files.ts";
+import { bundleCommand } from "../../scripts/package/bundle.ts";
+import { type PackedFile, writeFiles } from "../../scripts/package/packed-file.ts";
+import { nativesOf, programFiles } from "../../scripts/package/program-files.ts";
 import {
   ARCHES,
   type CommandName,
@@ -11,7 +11,7 @@ import {
   PROGRAMS,
   type ProgramName,
   SOURCES,
-} from "../../deploy/package/programs.ts";
+} from "../../scripts/package/programs.ts";
 import { temporaryFolder } from "../support/process.ts";
 
 const root = path.resolve(import.meta.dirname, "../..");

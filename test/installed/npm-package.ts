@@ -7,7 +7,10 @@ const root = path.resolve(import.meta.dirname, "../..");
 /** Makes a folder as an installation by npm does, and downloads nothing: the built files, beside the packages of this clone. */
 export async function npmPackage(): Promise<string> {
   const folder = temporaryFolder("package");
-  const { code, stderr } = await run(process.execPath, [path.join(root, "deploy/build-package.js"), folder]);
+  const { code, stderr } = await run(process.execPath, [
+    path.join(root, "scripts/build/build-package.js"),
+    folder,
+  ]);
   if (code !== 0) throw new Error(`The package is not built, exit code ${code}: ${stderr}`);
   const { files } = JSON.parse(readFileSync(path.join(root, "package.json"), "utf8")) as Manifest;
   for (const file of ["package.json", ...files.filter((file) => file !== "dist")]) {

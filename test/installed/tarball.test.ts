@@ -8,7 +8,7 @@ import { agentConfigSchema } from "../../conf/agent-config.ts";
 import { leafFields } from "../../conf/schema-fields.ts";
 import { run, temporaryFolder } from "../support/process.ts";
 
-const MAIN = path.resolve(import.meta.dirname, "../../deploy/package/main.ts");
+const MAIN = path.resolve(import.meta.dirname, "../../scripts/package/main.ts");
 const TIME_SECONDS = 1_700_000_000;
 const NAME = `logagent-1.2.3-rc.1-linux-${process.arch}`;
 

@@ -1,8 +1,8 @@
 import { readFile } from "node:fs/promises";
 import path from "node:path";
-import { unpackPackages } from "../../deploy/debian-packages.js";
-import { ensurePart } from "../../deploy/part-cache.js";
-import { runWithProgress } from "../../deploy/progress.js";
+import { runWithProgress } from "../../scripts/build/progress.js";
+import { ensurePart } from "../support/deps/cache.js";
+import { unpackPackages } from "../support/deps/debian-packages.js";
 
 const SUITE = "bookworm";
 const recipes = path.join(import.meta.dirname, "parts");

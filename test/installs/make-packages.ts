@@ -10,8 +10,8 @@ import {
   symlinkSync,
 } from "node:fs";
 import path from "node:path";
-import { root } from "../../deploy/part-cache.js";
-import { runWithProgress } from "../../deploy/progress.js";
+import { runWithProgress } from "../../scripts/build/progress.js";
+import { root } from "../support/deps/cache.js";
 import { temporaryFolder } from "../support/process.ts";
 import { checkOut } from "../support/release.ts";
 import { OLD } from "./packages.ts";
@@ -53,7 +53,7 @@ async function makeNpm(out: string): Promise<void> {
 }
 
 function packing(out: string): string[] {
-  return [path.join(root, "deploy/package/main.ts"), "--fast", "--arch", process.arch, "--out", out];
+  return [path.join(root, "scripts/package/main.ts"), "--fast", "--arch", process.arch, "--out", out];
 }
 
 /** With what is not committed yet. */

@@ -4,9 +4,9 @@
 import { spawnSync } from "node:child_process";
 import path from "node:path";
 import { parseArgs } from "node:util";
-import { PartError } from "../../deploy/part-cache.js";
-import { ensureKafka } from "../../deploy/parts.js";
-import { CommandError } from "../../deploy/progress.js";
+import { CommandError } from "../../scripts/build/progress.js";
+import { PartError } from "../support/deps/cache.js";
+import { ensureKafka } from "../support/deps/programs.js";
 import { temporaryFolder } from "../support/process.ts";
 import { ensureDebianRoot } from "./debian-root.ts";
 import { makePackages } from "./make-packages.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LocalCluster } from "../../deploy/cluster/local-cluster.ts";
+import { LocalCluster } from "../../scripts/demo/cluster/local-cluster.ts";
 import type { RangeResponse } from "../../store/proto/gen/rpc.ts";
 import { PEER_URL } from "../compat/both-stores.ts";
 import { startEtcd } from "../support/etcd.ts";

@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import path from "node:path";
-import { ensureGoProgram } from "../../deploy/writer-parts.js";
+import { ensureGoProgram } from "../support/deps/language-packages.js";
 import { type RunningProcess, startProcess, temporaryFolder } from "../support/process.ts";
 import { type Place, pointedAt, snippet } from "./page.ts";
 import { here } from "./programs.ts";

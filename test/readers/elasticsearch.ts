@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { cpSync, globSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { leash, unleash } from "../../deploy/leash.ts";
-import { ensureMavenArchives } from "../../deploy/writer-parts.js";
+import { leash, unleash } from "../../scripts/demo/reaper.ts";
+import { ensureMavenArchives } from "../support/deps/language-packages.js";
 import { run, startProcess, temporaryFolder } from "../support/process.ts";
 import { here } from "./programs.ts";
 

@@ -3,7 +3,7 @@ import { createRequire } from "node:module";
 import { isIP } from "node:net";
 import os from "node:os";
 import { test } from "node:test";
-import { ensureGoProgram, ensureNodePackages } from "../../deploy/writer-parts.js";
+import { ensureGoProgram, ensureNodePackages } from "../support/deps/language-packages.js";
 import { run } from "../support/process.ts";
 import { assertSameLines, asText, fileOf, joined, LINES } from "./lines.ts";
 import { here } from "./programs.ts";

@@ -1,11 +1,11 @@
 import { writeFileSync } from "node:fs";
 import path from "node:path";
-import { librariesIn, unpackPackages } from "../../deploy/debian-packages.js";
-import { ensurePart } from "../../deploy/part-cache.js";
+import { ensurePart } from "../support/deps/cache.js";
+import { librariesIn, unpackPackages } from "../support/deps/debian-packages.js";
 import { type RunningProcess, startProcess, temporaryFolder } from "../support/process.ts";
 
 const NAME = "syslog-daemons";
-const RECIPE = path.join(import.meta.dirname, "..", "support", "parts", NAME);
+const RECIPE = path.join(import.meta.dirname, "../support/deps/recipes", NAME);
 
 /** Debian's rsyslog. It reads the lines of `input`, and `rules` say what becomes of them. */
 export async function startRsyslog({

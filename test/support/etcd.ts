@@ -1,6 +1,6 @@
 import { mkdirSync, rmSync } from "node:fs";
 import path from "node:path";
-import { ensureEtcd } from "../../deploy/parts.js";
+import { ensureEtcd } from "./deps/programs.js";
 import {
   freePort,
   type RunningProcess,

@@ -1,10 +1,10 @@
 import path from "node:path";
-import { ensurePart, GO_BUILD, onPath, PartError } from "../../deploy/part-cache.js";
-import { runWithProgress } from "../../deploy/progress.js";
+import { runWithProgress } from "../../scripts/build/progress.js";
+import { ensurePart, GO_BUILD, onPath, PartError } from "./deps/cache.js";
 
 /** The path of h2spec, the conformance suite of HTTP/2. Go builds it once. */
 export async function ensureH2spec(): Promise<string> {
-  const recipe = path.join(import.meta.dirname, "parts", "h2spec");
+  const recipe = path.join(import.meta.dirname, "deps/recipes/h2spec");
   const folder = await ensurePart("h2spec", recipe, (target) => {
     if (!onPath("go"))
       throw new PartError("h2spec cannot be built: go is not on the PATH. Install Go 1.24 or newer.");

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { ensureJournalTools } from "../../deploy/journal-tools.js";
+import { ensureJournalTools } from "./deps/journal-tools.js";
 import { temporaryFolder } from "./process.ts";
 
 export const JOURNAL_TOOLS = await ensureJournalTools();

@@ -2,7 +2,7 @@ import { mkdirSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import path from "node:path";
 import kafkajs, { type Admin } from "kafkajs";
-import type { KafkaPart } from "../../deploy/parts.js";
+import type { KafkaPart } from "./deps/programs.js";
 import { CLUSTER_ID_DEFAULT, type Settings, startKafkaNode, writeProperties } from "./kafka-node.ts";
 import type { KafkaWires } from "./kafka-wires.ts";
 import { freePort, type RunningProcess, temporaryFolder } from "./process.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ensureKafka } from "../../deploy/parts.js";
+import { ensureKafka } from "./deps/programs.js";
 import { createTopic, type TopicOptions } from "./kafka.ts";
 import { ClusterBroker } from "./kafka-cluster-broker.ts";
 import { READY_TIMEOUT_MS, type Settings, startKafkaNode } from "./kafka-node.ts";

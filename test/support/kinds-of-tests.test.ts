@@ -13,10 +13,10 @@ const FILES: Readonly<Record<string, string>> = {
   "test/e2e/main-job.test.ts": 'import { startKafka } from "../support/kafka.ts";',
   "test/sim/sim.test.ts": 'import { runSeed } from "./run-seed.ts";',
   "test/store/apply.test.ts": 'import { openBackend } from "../../store/backend/lmdb-backend.ts";',
-  "test/store/etcd.test.ts": 'import { ensureEtcd } from "../../deploy/parts.js";',
+  "test/store/etcd.test.ts": 'import { ensureEtcd } from "./deps/programs.js";',
   "test/store/proto.test.ts": 'import { execFileSync } from "node:child_process";',
   "store/backend/lmdb-backend.ts": 'import { open } from "lmdb";',
-  "deploy/parts.js": "",
+  "test/support/deps/programs.js": "",
 };
 const tests = Object.keys(FILES).filter((file) => file.endsWith(".test.ts"));
 const read = (file: string): string => FILES[file] ?? "";

@@ -1,13 +1,13 @@
 // What etcd's users monitor it with: its alert rules and dashboard ("mixin"), and promtool, which evaluates them.
 import { copyFile, mkdir, readFile, rm } from "node:fs/promises";
 import path from "node:path";
-import { unpackPackages } from "../../deploy/debian-packages.js";
-import { ensurePart, GO_BUILD, onPath, PartError } from "../../deploy/part-cache.js";
-import { runWithProgress } from "../../deploy/progress.js";
+import { runWithProgress } from "../../scripts/build/progress.js";
+import { ensurePart, GO_BUILD, onPath, PartError } from "./deps/cache.js";
+import { unpackPackages } from "./deps/debian-packages.js";
 import { run } from "./process.ts";
 
 const MIXIN_MODULE = "go.etcd.io/etcd/v3@v3.7.3";
-const RECIPES = path.join(import.meta.dirname, "parts");
+const RECIPES = path.join(import.meta.dirname, "deps/recipes");
 
 export interface Mixin {
   /** The alert rules, as Prometheus loads them. */

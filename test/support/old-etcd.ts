@@ -1,7 +1,7 @@
 // etcd 3.4 out of Debian's packages. It judges what etcd 3.7 no longer has: the v2 API, and discovery by a URL.
 import path from "node:path";
-import { unpackPackages } from "../../deploy/debian-packages.js";
-import { ensurePart, onPath, PartError } from "../../deploy/part-cache.js";
+import { ensurePart, onPath, PartError } from "./deps/cache.js";
+import { unpackPackages } from "./deps/debian-packages.js";
 import {
   freePort,
   type RunningProcess,
@@ -66,7 +66,7 @@ export async function oldEtcdctl(endpoint: string, args: readonly string[]): Pro
  * @throws {PartError}
  */
 export async function oldEtcdProgram(name: "etcd" | "etcdctl"): Promise<string> {
-  const recipe = path.join(import.meta.dirname, "parts", "old-etcd");
+  const recipe = path.join(import.meta.dirname, "deps/recipes/old-etcd");
   const folder = await ensurePart("old-etcd", recipe, (target) => {
     if (!(onPath("apt-get") && onPath("dpkg")))
       throw new PartError(

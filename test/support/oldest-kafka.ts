@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import path from "node:path";
-import { ensureOldestKafka } from "../../deploy/parts.js";
+import { ensureOldestKafka } from "./deps/programs.js";
 import { createTopic, type KafkaServer, withAdmin } from "./kafka.ts";
 import { QUICK_JVM, READY_TIMEOUT_MS, type Settings, writeProperties } from "./kafka-node.ts";
 import { eventually, freePort, startProcess, temporaryFolder } from "./process.ts";

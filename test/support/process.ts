@@ -3,9 +3,9 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs"
 import os from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { leash, unleash } from "../../deploy/leash.ts";
+import { leash, unleash } from "../../scripts/demo/reaper.ts";
 
-export { freePort } from "../../deploy/free-port.ts";
+export { freePort } from "../../scripts/demo/free-port.ts";
 
 const root = path.resolve(import.meta.dirname, "../..");
 const BINS = { logagent: "logagent/bin.js", logstore: "store/bin.js", logctl: "ctl/bin.js" };

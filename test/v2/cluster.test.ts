@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { LocalCluster } from "../../deploy/cluster/local-cluster.ts";
+import { LocalCluster } from "../../scripts/demo/cluster/local-cluster.ts";
 import { initialCluster, placeOf, READY, startMember } from "../store/tls/tls-bed.ts";
 import { etcdctl } from "../support/etcd.ts";
 import { eventually, temporaryFolder } from "../support/process.ts";

@@ -1,6 +1,5 @@
 import path from "node:path";
-import { onPath, PartError } from "../../deploy/part-cache.js";
-import { ensureLogrotate } from "../../deploy/parts.js";
+import { onPath, PartError } from "../support/deps/cache.js";
 import {
   ensureDebianPrograms,
   ensureGoProgram,
@@ -8,7 +7,8 @@ import {
   ensureNodePackages,
   ensurePythonPackages,
   ensureRustProgram,
-} from "../../deploy/writer-parts.js";
+} from "../support/deps/language-packages.js";
+import { ensureLogrotate } from "../support/deps/programs.js";
 import type { Command } from "./writer-process.ts";
 import type { Writer } from "./writers.ts";
 

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { leash, unleash } from "../../deploy/leash.ts";
+import { leash, unleash } from "../../scripts/demo/reaper.ts";
 import { lineOf } from "./lines.ts";
 
 const LINES_PER_SECOND = 250;

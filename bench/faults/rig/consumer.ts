@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import { leash, unleash } from "../../../deploy/leash.ts";
+import { leash, unleash } from "../../../scripts/demo/reaper.ts";
 import { run } from "../../../test/support/process.ts";
 import { numberOf } from "./count.ts";
 

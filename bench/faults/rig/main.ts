@@ -1,9 +1,9 @@
 import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Command, Option } from "commander";
-import { PartError } from "../../../deploy/part-cache.js";
-import { ensureKafka, ensureLogrotate } from "../../../deploy/parts.js";
 import { builtPackage } from "../../../test/installed/built-package.ts";
+import { PartError } from "../../../test/support/deps/cache.js";
+import { ensureKafka, ensureLogrotate } from "../../../test/support/deps/programs.js";
 import { temporaryFolder } from "../../../test/support/process.ts";
 import { startLogstore } from "../../../test/support/scene.ts";
 import { cleanUpOnSignals } from "../../runner/clean-up.ts";

@@ -1,7 +1,7 @@
 import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ensureLogrotate } from "../../../deploy/parts.js";
+import { ensureLogrotate } from "../../../test/support/deps/programs.js";
 import { run } from "../../../test/support/process.ts";
 import type { Follower } from "./consumer.ts";
 import { lineOf } from "./count.ts";

@@ -3,7 +3,7 @@ import { errorCode } from "../../../base/errors.ts";
 import { CommandFailed } from "../../../ctl/usage-error.ts";
 import { builtPageFile, isCurrent } from "./page-sources.js";
 
-/** What deploy/build-page.js makes of page/. */
+/** What scripts/build/build-page.js makes of page/. */
 export interface BuiltPage {
   /** Of the files that it was made of. */
   readonly digest: string;

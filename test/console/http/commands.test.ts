@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, statSync } from "node:fs";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
-import { ensurePage } from "../../../deploy/build-page.js";
+import { ensurePage } from "../../../scripts/build/build-page.js";
 import { logctl } from "../../ctl/run-logctl.ts";
 import { Certificates } from "../../support/certificates.ts";
 import { eventually, freePort, runBin, spawnBin, temporaryFolder } from "../../support/process.ts";

@@ -4,7 +4,7 @@ import { createRequire } from "node:module";
 import path from "node:path";
 import type { AxeResults } from "axe-core";
 import { type BrowserContext, type Browser as Chromium, chromium, type Page } from "playwright-core";
-import { ensureChromium } from "../../../deploy/chromium.js";
+import { ensureChromium } from "../../support/deps/chromium.js";
 
 const SCREENSHOTS = path.resolve(import.meta.dirname, "../../../.cache/screenshots");
 /** For each wait of Playwright. A machine may be ten times too slow. */

@@ -1,5 +1,5 @@
 import path from "node:path";
-import { ensurePage } from "../../../deploy/build-page.js";
+import { ensurePage } from "../../../scripts/build/build-page.js";
 import type { StoreClient } from "../../../store/client/client.ts";
 import {
   eventually,

@@ -6,7 +6,7 @@ export const TOUR_LIMIT_MS = 240_000;
 
 /** What `npm start` runs, in a folder of its own. In a run of test/run.ts it has the programs of the packages, which cost less. */
 export function tourCommand(...more: readonly string[]) {
-  const main = path.resolve(import.meta.dirname, "../../../deploy/tour/main.ts");
+  const main = path.resolve(import.meta.dirname, "../../../scripts/demo/tour/main.ts");
   const installed = path.join(PROGRAMS, "usr", "bin");
   const isBuilt = process.env[PROGRAMS_VARIABLE] !== undefined && existsSync(installed);
   return {

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { readTourOptions } from "../../../deploy/tour/tour-options.ts";
+import { readTourOptions } from "../../../scripts/demo/tour/tour-options.ts";
 import { onTerminal } from "../../ctl/on-terminal.ts";
 import { run } from "../../support/process.ts";
 import { TOUR_LIMIT_MS, tourCommand } from "./tour-command.ts";
 
-const STAYING = path.resolve(import.meta.dirname, "../../../deploy/tour/staying.ts");
+const STAYING = path.resolve(import.meta.dirname, "../../../scripts/demo/tour/staying.ts");
 /** A story of one line, which goes on when something is typed, and leaves that unread. */
 const STAYER = `
   import { execFileSync } from "node:child_process";

@@ -1,6 +1,6 @@
 /** The suites share one file, because the image and Kafka cost more than all that runs on them. */
 import { after, before, suite } from "node:test";
-import { ensureKafka } from "../../../deploy/parts.js";
+import { ensureKafka } from "../../support/deps/programs.js";
 import { startKafka } from "../../support/kafka.ts";
 import { inNamespace } from "../../support/namespace.ts";
 import { BROKER, type Rig } from "./checks.ts";

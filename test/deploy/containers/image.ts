@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
-import { unpackPackages } from "../../../deploy/debian-packages.js";
-import { ensurePart } from "../../../deploy/part-cache.js";
+import { ensurePart } from "../../support/deps/cache.js";
+import { unpackPackages } from "../../support/deps/debian-packages.js";
 import { must } from "../../support/namespace.ts";
 import { run, temporaryFolder } from "../../support/process.ts";
 import { dockerfile, read, root } from "../deployed-files.ts";
@@ -60,7 +60,7 @@ export async function runBuildStage(): Promise<string> {
 
 /** The unpacked packages of the base. */
 export function ensureBase(): Promise<string> {
-  const recipe = path.join(root, "test/support/parts/debian-slim");
+  const recipe = path.join(root, "test/support/deps/recipes/debian-slim");
   return ensurePart("debian-slim", recipe, (target) => unpackPackages("Debian's base", recipe, target));
 }
 

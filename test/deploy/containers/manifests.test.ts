@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { ensurePythonPackages } from "../../../deploy/writer-parts.js";
+import { ensurePythonPackages } from "../../support/deps/language-packages.js";
 import { run, temporaryFolder } from "../../support/process.ts";
 import { read, root } from "../deployed-files.ts";
 import { KUBERNETES, render, renderSecrets, renderWith, resourcesIn } from "./manifests.ts";
@@ -11,7 +11,9 @@ import { KUBERNETES, render, renderSecrets, renderWith, resourcesIn } from "./ma
 const VERSIONS = ["1.25", "1.37"];
 
 async function validate(yaml: string) {
-  const PYTHONPATH = await ensurePythonPackages(path.join(root, "test/support/parts/kubernetes-validate"));
+  const PYTHONPATH = await ensurePythonPackages(
+    path.join(root, "test/support/deps/recipes/kubernetes-validate"),
+  );
   const versions = VERSIONS.flatMap((version) => ["--kubernetes-version", version]);
   const file = path.join(temporaryFolder("manifests"), "all.yaml");
   writeFileSync(file, yaml);

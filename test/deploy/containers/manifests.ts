@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { cpSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { parseAllDocuments } from "yaml";
-import { ensurePart, GO_BUILD, onPath, PartError } from "../../../deploy/part-cache.js";
-import { runWithProgress } from "../../../deploy/progress.js";
+import { runWithProgress } from "../../../scripts/build/progress.js";
+import { ensurePart, GO_BUILD, onPath, PartError } from "../../support/deps/cache.js";
 import { run, temporaryFolder } from "../../support/process.ts";
 import { read, root } from "../deployed-files.ts";
 
@@ -112,7 +112,7 @@ async function outputOf(program: string, args: readonly string[]): Promise<strin
 }
 
 export async function ensureKustomize(): Promise<string> {
-  const recipe = path.join(root, "test/support/parts/kustomize");
+  const recipe = path.join(root, "test/support/deps/recipes/kustomize");
   const folder = await ensurePart("kustomize", recipe, (target) => {
     if (!onPath("go"))
       throw new PartError("kustomize cannot be built: go is not on the PATH. Install Go 1.24 or newer.");

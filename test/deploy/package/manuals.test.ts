@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bashCompletion } from "../../../deploy/package/manuals/completion.ts";
-import { commandPage } from "../../../deploy/package/manuals/man-pages.ts";
-import { text } from "../../../deploy/package/manuals/roff.ts";
-import { allVerbs, describeCommand } from "../../../deploy/package/manuals/verbs.ts";
-import type { CommandName } from "../../../deploy/package/programs.ts";
+import { bashCompletion } from "../../../scripts/package/manuals/completion.ts";
+import { commandPage } from "../../../scripts/package/manuals/man-pages.ts";
+import { text } from "../../../scripts/package/manuals/roff.ts";
+import { allVerbs, describeCommand } from "../../../scripts/package/manuals/verbs.ts";
+import type { CommandName } from "../../../scripts/package/programs.ts";
 import { run, runBin } from "../../support/process.ts";
 
 const EDITION = { version: "1.2.3", timeSeconds: 1_700_000_000 };

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { debDepends, needsOf, rpmRequires } from "../../../deploy/package/needs.ts";
+import { debDepends, needsOf, rpmRequires } from "../../../scripts/package/needs.ts";
 
 const root = path.resolve(import.meta.dirname, "../../..");
 const json = (file: string) => JSON.parse(readFileSync(path.join(root, file), "utf8"));
@@ -27,7 +27,7 @@ test("debDepends() refuses a libstdc++ that it does not know", () => {
 
 test("the packages have the Node that the tests run on", () => {
   const { version } = json("package-lock.json").packages["node_modules/node"];
-  const pins: { version: string }[] = Object.values(json("deploy/package/node/pins.json"));
+  const pins: { version: string }[] = Object.values(json("scripts/package/node/pins.json"));
   assert.deepEqual(
     pins.map((pin) => pin.version),
     [version, version],

@@ -3,9 +3,9 @@
 import { spawnSync } from "node:child_process";
 import path from "node:path";
 import { parseArgs } from "node:util";
-import { ensureKafka } from "../../../deploy/parts.js";
 import { builtPackage } from "../../installed/built-package.ts";
 import { ensureDebianRoot } from "../../installs/debian-root.ts";
+import { ensureKafka } from "../../support/deps/programs.js";
 import { PROGRAMS_VARIABLE } from "../../support/process.ts";
 
 const { values } = parseArgs({ options: { match: { type: "string" } } });

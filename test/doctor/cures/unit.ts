@@ -7,7 +7,7 @@ import { PATIENCE, System } from "../../installs/system.ts";
 import { eventually, run } from "../../support/process.ts";
 import { Report } from "../practice.ts";
 
-const PACKING = path.resolve(import.meta.dirname, "../../../deploy/package/main.ts");
+const PACKING = path.resolve(import.meta.dirname, "../../../scripts/package/main.ts");
 const DROP_INS = "/etc/systemd/system/logagent.service.d";
 
 /** The installed package, on a system that systemd has booted. */

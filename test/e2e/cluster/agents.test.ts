@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { localAddresses } from "../../../deploy/cluster/local-addresses.ts";
-import { LocalCluster } from "../../../deploy/cluster/local-cluster.ts";
-import type { LocalMember } from "../../../deploy/cluster/local-member.ts";
+import { localAddresses } from "../../../scripts/demo/cluster/local-addresses.ts";
+import { LocalCluster } from "../../../scripts/demo/cluster/local-cluster.ts";
+import type { LocalMember } from "../../../scripts/demo/cluster/local-member.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { eventually, runBin, temporaryFolder } from "../../support/process.ts";
 import { AGENT_IP } from "../../support/scene.ts";

@@ -1,7 +1,7 @@
 import path from "node:path";
-import { localAddresses } from "../../../deploy/cluster/local-addresses.ts";
-import { LocalCluster } from "../../../deploy/cluster/local-cluster.ts";
-import type { LocalMember } from "../../../deploy/cluster/local-member.ts";
+import { localAddresses } from "../../../scripts/demo/cluster/local-addresses.ts";
+import { LocalCluster } from "../../../scripts/demo/cluster/local-cluster.ts";
+import type { LocalMember } from "../../../scripts/demo/cluster/local-member.ts";
 import { DiskFaults, diskFaultsEnv } from "../../support/disk-faults.ts";
 import { PeerWires } from "../../support/peer-wires.ts";
 import { temporaryFolder } from "../../support/process.ts";

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { LocalMember } from "../../../deploy/cluster/local-member.ts";
+import type { LocalMember } from "../../../scripts/demo/cluster/local-member.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import type { Wire } from "../../support/peer-wires.ts";

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorMessage } from "../../../base/errors.ts";
-import { leash, unleash } from "../../../deploy/leash.ts";
+import { leash, unleash } from "../../../scripts/demo/reaper.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";

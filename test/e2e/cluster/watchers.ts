@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, credentials, Metadata } from "@grpc/grpc-js";
-import { leash, unleash } from "../../../deploy/leash.ts";
+import { leash, unleash } from "../../../scripts/demo/reaper.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
 import { Event_EventType } from "../../../store/proto/gen/kv.ts";

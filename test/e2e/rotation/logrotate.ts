@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { ensureLogrotate } from "../../../deploy/parts.js";
+import { ensureLogrotate } from "../../support/deps/programs.js";
 import { run, temporaryFolder } from "../../support/process.ts";
 import type { Mode } from "./modes.ts";
 

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { compileSimd } from "../../../deploy/compile-simd.ts";
 import { encodeRecords } from "../../../logagent/pipeline/encode/encode-records.ts";
 import { scanLines } from "../../../logagent/pipeline/encode/scan-lines.ts";
 import { COMPILED } from "../../../logagent/pipeline/encode/simd/compiled.ts";
 import { simdModule } from "../../../logagent/pipeline/encode/simd/module.ts";
+import { compileSimd } from "../../../scripts/generate/simd.ts";
 import { run } from "../../support/process.ts";
 import { digestOfSeed, SEEDS } from "./random-batches.ts";
 

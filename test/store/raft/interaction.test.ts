@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { ensureRaftScripts } from "../../../deploy/parts.js";
+import { ensureRaftScripts } from "../../support/deps/programs.js";
 import { replay } from "./interaction/replay.ts";
 
 /** Scripts about what our core does not have, each with a line that says so. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { localAddresses } from "../../../deploy/cluster/local-addresses.ts";
-import { LocalCluster } from "../../../deploy/cluster/local-cluster.ts";
+import { localAddresses } from "../../../scripts/demo/cluster/local-addresses.ts";
+import { LocalCluster } from "../../../scripts/demo/cluster/local-cluster.ts";
 import {
   HashKVRequest,
   HashKVResponse,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { root } from "../../../deploy/part-cache.js";
+import { root } from "../../support/deps/cache.js";
 import { etcdctl } from "../../support/etcd.ts";
 import {
   freePort,

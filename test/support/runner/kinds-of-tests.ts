@@ -4,7 +4,7 @@ import path from "node:path";
 export type ReadFile = (file: string) => string;
 
 /** Fetches and builds the real Kafka, etcd and logrotate. */
-const PARTS = "deploy/parts.js";
+const PARTS = "test/support/deps/programs.js";
 const KAFKA = "test/support/kafka.ts";
 const PROCESS = "test/support/process.ts";
 /** What a test may take from PROCESS and still start no program. */

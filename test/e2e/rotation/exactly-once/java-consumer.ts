@@ -2,7 +2,7 @@ import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { once } from "node:events";
 import path from "node:path";
 import { createInterface } from "node:readline";
-import { ensureKafka } from "../../../../deploy/parts.js";
+import { ensureKafka } from "../../../support/deps/programs.js";
 import { QUICK_JVM } from "../../../support/kafka-node.ts";
 
 const PROGRAM = path.join(import.meta.dirname, "../../../support/java/ReadCommitted.java");

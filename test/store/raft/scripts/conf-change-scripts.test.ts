@@ -3,11 +3,11 @@ import { readdirSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { CodedError } from "../../../../base/errors.ts";
-import { ensureRaftScripts } from "../../../../deploy/parts.js";
 import type { SingleChange } from "../../../../store/raft/conf-change.ts";
 import { enterJoint, leaveJoint, simpleChange } from "../../../../store/raft/conf-changer.ts";
 import { emptyTrackerState, type TrackerState } from "../../../../store/raft/tracker.ts";
 import { argValues, type Directive, runScript } from "../../../support/data-driven.ts";
+import { ensureRaftScripts } from "../../../support/deps/programs.js";
 import { parseChanges } from "./changes.ts";
 import { describeConfig, describeProgressMap } from "./describe.ts";
 

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { ensureRaftScripts } from "../../../../deploy/parts.js";
 import { committedIndex, type JointVoters, voteResult } from "../../../../store/raft/quorum.ts";
 import { argValues, type Directive, runScript } from "../../../support/data-driven.ts";
+import { ensureRaftScripts } from "../../../support/deps/programs.js";
 import { describeAcked, describeIndex } from "./describe.ts";
 
 const RESULTS = { won: "VoteWon", lost: "VoteLost", pending: "VotePending" };

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { test } from "node:test";
-import { ensurePythonPackages } from "../../../../deploy/writer-parts.js";
 import { startLogstore } from "../../../compat/logstore.ts";
+import { ensurePythonPackages } from "../../../support/deps/language-packages.js";
 import { etcdctl } from "../../../support/etcd.ts";
 import { ensureH2spec } from "../../../support/h2spec.ts";
 import { run, temporaryFolder } from "../../../support/process.ts";
@@ -56,7 +56,7 @@ for (const transport of ["own", "grpc-js"]) {
 for (const { name, withAdapter } of ADAPTERS) {
   test(`${name} serves Python's client`, async () => {
     const PYTHONPATH = await ensurePythonPackages(
-      path.join(import.meta.dirname, "../../../support/parts/grpcio"),
+      path.join(import.meta.dirname, "../../../support/deps/recipes/grpcio"),
     );
     await withAdapter(HANDLERS, async ({ port }) => {
       const args = [path.join(import.meta.dirname, "client.py"), `127.0.0.1:${port}`];

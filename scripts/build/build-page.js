@@ -1,0 +1,113 @@
+// Builds the console's page. Plain JavaScript, because npm runs it on whatever Node the machine has.
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { fileURLToPath } from "node:url";
+import { builtPageFile, digestOf, isCurrent } from "../../console/server/http/page-sources.js";
+
+/** @typedef {import("../../console/server/http/built-page.ts").BuiltPage} BuiltPage */
+
+const checkout = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
+const FOLDER = "console/web";
+/** These are served as they are. */
+const PLAIN_FILES = ["index.html", "icon.svg"];
+
+/** Builds the page of this clone, unless it is as new as its source. */
+export async function ensurePage() {
+  const file = builtPageFile();
+  if (existsSync(file) && isCurrent(JSON.parse(readFileSync(file, "utf8")))) return;
+  const page = await buildPage(checkout);
+  mkdirSync(path.dirname(file), { recursive: true });
+  // Tests build side by side.
+  writeFileSync(`${file}.${process.pid}`, JSON.stringify(page));
+  renameSync(`${file}.${process.pid}`, file);
+}
+
+/**
+ * Puts the built page into a bundle, in place of the module that reads it in a clone.
+ *
+ * @param {string} root the checkout
+ * @param {string[]} sources gets the files that the page is made of
+ * @returns {import("rolldown").Plugin}
+ */
+export function pageInside(root, sources = []) {
+  return {
+    name: "page-inside",
+    load: {
+      filter: { id: /\/ctl\/console\/http\/built-page\.ts$/ },
+      async handler() {
+        const page = await buildPage(root);
+        sources.push(...page.sources.map((file) => path.resolve(root, file)));
+        return `export const builtPage = () => (${JSON.stringify({ ...page, sources: [] })});`;
+      },
+    },
+  };
+}
+
+/**
+ * main.tsx with all that it imports becomes page.js. The style sheets among that become page.css, in the order of their imports.
+ *
+ * @param {string} root the checkout
+ * @returns {Promise<BuiltPage>}
+ */
+export async function buildPage(root) {
+  const { build } = await import("rolldown");
+  const read = (/** @type {string} */ file) => readFileSync(path.resolve(root, file), "utf8");
+  /** @type {string[]} */
+  const modules = [];
+  const { output } = await build({
+    cwd: root,
+    input: path.join(root, FOLDER, "main.tsx"),
+    platform: "browser",
+    tsconfig: false,
+    transform: { jsx: { runtime: "automatic", importSource: "preact" } },
+    moduleTypes: { ".css": "empty" },
+    plugins: [listModules(modules)],
+    // Otherwise an import that is not found is only a warning.
+    onLog: (level, log, handle) => handle(log.code === "UNRESOLVED_IMPORT" ? "error" : level, log),
+    output: { format: "esm", minify: true, codeSplitting: false },
+    write: false,
+  });
+  const sheets = modules.filter((file) => file.endsWith(".css"));
+  const plain = PLAIN_FILES.map((name) => `${FOLDER}/${name}`);
+  const sources = [...plain, ...modules.map((file) => path.relative(root, file))];
+  const files = {
+    ...Object.fromEntries(plain.map((file) => [path.basename(file), read(file)])),
+    "page.js": output[0].code,
+    "page.css": sheets.map(read).join("\n"),
+    "licences.txt": librariesOf(modules)
+      .map((folder) => `${path.basename(folder)}\n\n${read(`${folder}/LICENSE`)}`)
+      .join("\n\n"),
+  };
+  return { digest: digestOf(sources, root), sources, files };
+}
+
+/**
+ * Adds the files of a build to `modules`, each one after those that it imports.
+ *
+ * @param {string[]} modules
+ * @returns {import("rolldown").Plugin}
+ */
+function listModules(modules) {
+  return {
+    name: "list-modules",
+    buildEnd() {
+      const seen = new Set();
+      const visit = (/** @type {string} */ id) => {
+        if (seen.has(id) || !path.isAbsolute(id)) return;
+        seen.add(id);
+        for (const imported of this.getModuleInfo(id)?.importedIds ?? []) visit(imported);
+        modules.push(id);
+      };
+      for (const id of this.getModuleIds()) if (this.getModuleInfo(id)?.isEntry) visit(id);
+    },
+  };
+}
+
+/**
+ * The folders of the npm packages that these files belong to.
+ *
+ * @param {readonly string[]} files
+ */
+export function librariesOf(files) {
+  return [...new Set(files.flatMap((file) => /^.*\/node_modules\/(@[^/]+\/)?[^/]+/.exec(file)?.[0] ?? []))];
+}

@@ -1,0 +1,42 @@
+import { parseArgs } from "node:util";
+import { errorMessage } from "../../../base/errors.ts";
+
+export interface FleetOptions {
+  readonly agents: number;
+  readonly keeps: boolean;
+  /** Absent: the default folder. */
+  readonly folder: string | undefined;
+}
+
+/** The story needs hosts that a first step does not reach. Each whole agent costs CPU time while it looks at its files. */
+const AGENTS = { min: 4, max: 2_000 } as const;
+
+export const USAGE = `Usage: npm run fleet [-- [--agents N] [--keep] [--folder DIR]]
+  --agents N     how many agents, ${AGENTS.min} to ${AGENTS.max} (200)
+  --keep         leaves all of it running after the story, with the console, until Ctrl-C
+  --folder DIR   a new or empty folder for all files; without it: .fleet, emptied at each start
+`;
+
+export function readFleetOptions(
+  argv: readonly string[],
+): FleetOptions | "help" | { readonly problem: string } {
+  try {
+    const { values } = parseArgs({
+      args: [...argv],
+      options: {
+        agents: { type: "string", default: "200" },
+        keep: { type: "boolean", default: false },
+        folder: { type: "string" },
+        help: { type: "boolean", short: "h", default: false },
+      },
+    });
+    if (values.help) return "help";
+    const agents = Number(values.agents);
+    if (!Number.isInteger(agents) || agents < AGENTS.min || agents > AGENTS.max)
+      return { problem: `--agents is "${values.agents}", expected ${AGENTS.min} to ${AGENTS.max}` };
+    if (values.folder === "") return { problem: "--folder is empty, expected a path" };
+    return { agents, keeps: values.keep, folder: values.folder };
+  } catch (error) {
+    return { problem: errorMessage(error) };
+  }
+}

@@ -1,0 +1,106 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { availableParallelism } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { freePort } from "../free-port.ts";
+import { leash, unleash } from "../reaper.ts";
+import { type Actor, type Cue, consoleCue, ownEnvironment, start } from "../tour/stage.ts";
+
+const LOGCTL = join(import.meta.dirname, "../../../ctl/bin.js");
+/** A process costs as much memory as a hundred agents in it. So there is one more only for a hundred more agents and a free core. */
+const AGENTS_PER_PROCESS_MIN = 100;
+
+/** The processes of the fleet. None outlives this one, however it ends. */
+export class LocalFleet implements AsyncDisposable {
+  readonly folder: string;
+  readonly endpoint: string;
+  /** Of the console. */
+  readonly url: string;
+  readonly #stores: Actor[] = [];
+  readonly #consoles: Actor[] = [];
+  readonly #crowds: Actor[] = [];
+  readonly #failed = new AbortController();
+
+  private constructor({ folder, endpoint, url }: Pick<LocalFleet, "folder" | "endpoint" | "url">) {
+    this.folder = folder;
+    this.endpoint = endpoint;
+    this.url = url;
+  }
+
+  /** It starts nothing yet. The store gets a port of its own, so that no agent or `logctl` on this machine takes it for theirs. */
+  static async open(folder: string): Promise<LocalFleet> {
+    const freeUrl = async () => `http://127.0.0.1:${await freePort()}`;
+    return new LocalFleet({ folder, endpoint: await freeUrl(), url: await freeUrl() });
+  }
+
+  /** Aborted when the store, the console or a process of agents has ended. */
+  get failed(): AbortSignal {
+    return this.#failed.signal;
+  }
+
+  async startStore(): Promise<void> {
+    const peer = `http://127.0.0.1:${await freePort()}`;
+    const args = [
+      `--data-dir=${join(this.folder, "store")}`,
+      `--listen-client-urls=${this.endpoint}`,
+      `--advertise-client-urls=${this.endpoint}`,
+      `--listen-peer-urls=${peer}`,
+      `--initial-advertise-peer-urls=${peer}`,
+      `--initial-cluster=default=${peer}`,
+    ];
+    const cue = { script: "store/bin.js", args, log: join(this.folder, "store.log") };
+    this.#stores.push(await this.#start({ ...cue, readyText: "ready to serve client requests" }));
+  }
+
+  async startConsole(): Promise<void> {
+    this.#consoles.push(await this.#start(consoleCue(this)));
+  }
+
+  /** Returns the number of processes. The agents are not ready yet. */
+  async startAgents(agents: number): Promise<number> {
+    const count = Math.min(availableParallelism(), Math.ceil(agents / AGENTS_PER_PROCESS_MIN));
+    const edge = (i: number) => String(Math.floor((agents * i) / count));
+    for (let i = 0; i < count; i += 1) {
+      const args = [this.folder, this.endpoint, edge(i), edge(i + 1)];
+      const log = join(this.folder, `agents-${i + 1}.log`);
+      this.#crowds.push(await this.#start({ script: "scripts/demo/fleet/crowd.ts", args, log }));
+    }
+    return count;
+  }
+
+  /** Runs it in the fleet's folder, and resolves with its exit code. */
+  async logctl(
+    args: readonly string[],
+    { onLine, signal }: { readonly onLine: (line: string) => void; readonly signal: AbortSignal },
+  ): Promise<number> {
+    signal.throwIfAborted();
+    const env = { ...ownEnvironment(), ETCDCTL_ENDPOINTS: this.endpoint };
+    const options = { cwd: this.folder, env, signal, killSignal: "SIGKILL" } as const;
+    const child = spawn(process.execPath, [LOGCTL, ...args], {
+      ...options,
+      stdio: ["ignore", "pipe", "pipe"],
+    });
+    const { pid } = child;
+    if (pid !== undefined) leash(pid);
+    for (const output of [child.stdout, child.stderr]) createInterface(output).on("line", onLine);
+    try {
+      const [code] = await once(child, "close");
+      return code ?? 1;
+    } finally {
+      if (pid !== undefined) unleash(pid);
+    }
+  }
+
+  /** The agents go first, because they take their statuses out of the store. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const actors of [this.#crowds, this.#consoles, this.#stores])
+      await Promise.all(actors.map((actor) => actor.end("SIGTERM")));
+  }
+
+  async #start(cue: Cue): Promise<Actor> {
+    const actor = await start(cue);
+    void actor.ended.then(() => this.#failed.abort(new Error(`${cue.script} has ended; see ${cue.log}`)));
+    return actor;
+  }
+}

@@ -1,0 +1,57 @@
+import { once } from "node:events";
+import { join } from "node:path";
+import { errorMessage } from "../../../base/errors.ts";
+import { answerUsage } from "../answer-usage.ts";
+import { stopRequest } from "../stop-request.ts";
+import { takeFolder } from "../tour/own-folder.ts";
+import { type FleetOptions, readFleetOptions, USAGE } from "./fleet-options.ts";
+import { hostsOf } from "./hosts.ts";
+import { LocalFleet } from "./local-fleet.ts";
+import { LogWriter } from "./log-writer.ts";
+import { invite, sayEnd, tellStory } from "./story.ts";
+
+/**
+ * `npm run fleet`: a store and hundreds of agents on this machine, and the story of three changes to all of them. It leaves no process
+ * behind. Exit code 0 only if the story held and no line was lost; 2 for wrong usage.
+ */
+const DEFAULT_FOLDER = join(import.meta.dirname, "../../../.fleet");
+
+process.exitCode = await main(process.argv.slice(2));
+
+async function main(argv: readonly string[]): Promise<number> {
+  const options = readFleetOptions(argv);
+  if (options === "help" || "problem" in options) return answerUsage(options, USAGE);
+  const stop = stopRequest().signal;
+  try {
+    await using lock = await takeFolder({ given: options.folder, usual: DEFAULT_FOLDER });
+    await run(options, { folder: lock.folder, stop });
+    return 0;
+  } catch (error) {
+    if (!stop.aborted) process.stderr.write(`\nThe fleet stopped: ${errorMessage(error)}\n`);
+    return 1;
+  }
+}
+
+async function run(
+  options: FleetOptions,
+  { folder, stop }: { readonly folder: string; readonly stop: AbortSignal },
+) {
+  await using fleet = await LocalFleet.open(folder);
+  const hosts = hostsOf(folder, options.agents);
+  using writer = new LogWriter(hosts);
+  const signal = AbortSignal.any([stop, fleet.failed]);
+  const stage = { fleet, hosts, writer, signal };
+  try {
+    await tellStory(stage);
+  } catch (error) {
+    signal.throwIfAborted();
+    throw new Error(`${errorMessage(error)}\nThe logs of the store and the agents are in ${folder}.`, {
+      cause: error,
+    });
+  }
+  if (!options.keeps) return sayEnd();
+  writer.start();
+  invite(stage);
+  if (!signal.aborted) await once(signal, "abort");
+  if (!stop.aborted) signal.throwIfAborted();
+}

@@ -1,0 +1,165 @@
+import { mkdir, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { stringify } from "yaml";
+import { fleetHosts, listsOf, outcomeOf } from "../../../ctl/fleet/hosts.ts";
+import { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
+import { StoreClient } from "../../../store/client/client.ts";
+import { heading, say, showAccounts, showCommand, showConsole, showOutput } from "../tour/narrator.ts";
+import { shown } from "../tour/own-folder.ts";
+import { type Host, logOnEachHost } from "./hosts.ts";
+import type { LocalFleet } from "./local-fleet.ts";
+import { LOGS, type LogName, type LogWriter } from "./log-writer.ts";
+
+export interface Stage {
+  readonly fleet: LocalFleet;
+  readonly hosts: readonly Host[];
+  readonly writer: LogWriter;
+  readonly signal: AbortSignal;
+}
+
+const FILE = "fleet.yaml";
+const STEPS = "1%,10%,50%,100%";
+/** Short, for the story's sake. A bad topic shows only when a line is there for it. */
+const BAKE = { good: "2s", bad: "6s" } as const;
+const TYPO = "acess";
+const GOOD = { access: "access", error: "error" } as const;
+const WAIT_LIMIT_MS = 300_000;
+const DELIVERY_LIMIT_MS = 60_000;
+const POLL_MS = 250;
+
+/** Throws when something goes otherwise than it is told. */
+export async function tellStory(stage: Stage): Promise<void> {
+  const { fleet, hosts, signal } = stage;
+  heading(`1. A store and ${hosts.length} agents start`);
+  await fleet.startStore();
+  await fleet.startConsole();
+  showConsole("Watch the story in the console:", fleet.url);
+  using client = StoreClient.create({ endpoints: [fleet.endpoint] });
+  await using live = await LiveKeys.open({ client, prefix: "/logagent", signal });
+  stage.writer.start();
+  const processes = await fleet.startAgents(hosts.length);
+  say(
+    `The store is at ${fleet.endpoint}. The agents share ${processes === 1 ? "one process" : `${processes} processes`}.`,
+  );
+  say(
+    `Each has its own connection, and a folder in ${shown(fleet.folder)}/hosts with two logs that grow. Its sink writes files there.`,
+  );
+  await until(stage, "All agents show themselves", () => fleetHosts(live.current).length === hosts.length);
+
+  await makeGroup(stage);
+  await changeInSteps(stage);
+  const good = await digestOfAll(stage, live);
+  await takeBack(stage);
+  if ((await digestOfAll(stage, live)) !== good)
+    throw new Error("The hosts do not run the list from before the typo.");
+  say("All hosts run the list from before the typo.");
+  await logctl(stage, ["rollout", "history", "web"]);
+  await account(stage);
+}
+
+/** What a person may try while the fleet stays up. */
+export function invite({ fleet, hosts }: Stage): void {
+  heading("All of it stays up until Ctrl-C. In another terminal:");
+  const file = join(shown(fleet.folder), FILE);
+  showCommand(["export", `ETCDCTL_ENDPOINTS=${fleet.endpoint}`]);
+  for (const words of [
+    ["agents", "--watch"],
+    ["explain", hosts[0]?.ip ?? ""],
+    ["rollout", "undo", "web", "--wait"],
+    ["plan", "-f", file],
+    ["apply", "-f", file, "--steps", STEPS, "--bake", BAKE.bad],
+  ])
+    showCommand(["npx", "logctl", ...words]);
+  showConsole("The console is at", fleet.url);
+}
+
+export function sayEnd(): void {
+  say("All of it ends now, the console too. To keep it up: npm run fleet -- --keep");
+}
+
+async function makeGroup(stage: Stage): Promise<void> {
+  heading("2. One file makes a group of them, and gives it a list");
+  await writeFleetFile(stage, { access: GOOD.access });
+  say(`${FILE} has the group web, with all hosts and one entry.`);
+  await logctl(stage, ["apply", "-f", FILE, "--wait", "--message", "ship the access logs"]);
+  await logctl(stage, ["explain", stage.hosts[0]?.ip ?? ""]);
+}
+
+async function changeInSteps(stage: Stage): Promise<void> {
+  heading("3. A change goes out in steps");
+  await writeFleetFile(stage, GOOD);
+  say(`${FILE} gets a second entry. The plan asks some agents what it matches.`);
+  await logctl(stage, ["plan", "-f", FILE]);
+  await logctl(stage, inSteps({ bake: BAKE.good, message: "ship the error logs too" }));
+}
+
+async function takeBack(stage: Stage): Promise<void> {
+  heading("4. A bad change takes itself back");
+  for (const { delivered } of stage.hosts) await mkdir(join(delivered, `${TYPO}.log`), { recursive: true });
+  await writeFleetFile(stage, { ...GOOD, access: TYPO });
+  say(
+    `A topic is now "${TYPO}". The list is valid, so no plan can see the typo. Kafka would not have that topic.`,
+  );
+  say("Here a folder stands where the sink would write its file.");
+  await logctl(stage, inSteps({ bake: BAKE.bad, message: "tidy up the topics" }), { code: 1 });
+  await writeFleetFile(stage, GOOD);
+}
+
+async function account({ writer, signal }: Stage): Promise<void> {
+  heading("5. The logs stop growing, and every line is looked for");
+  writer.stop();
+  const endMs = performance.now() + DELIVERY_LIMIT_MS;
+  for (;;) {
+    await sleep(POLL_MS, undefined, { signal });
+    const accounts = await Promise.all(LOGS.map((name) => writer.account(name)));
+    const lost = accounts.reduce((sum, one) => sum + one.lost, 0);
+    if (lost > 0 && performance.now() < endMs) continue;
+    showAccounts(accounts);
+    if (lost > 0) throw new Error(`${lost} lines did not arrive.`);
+    return say("Nothing was lost. The lines that met the bad topic waited in their files.");
+  }
+}
+
+function inSteps({ bake, message }: Readonly<Record<"bake" | "message", string>>): readonly string[] {
+  return ["apply", "-f", FILE, "--steps", STEPS, "--bake", bake, "--message", message];
+}
+
+/** `topics`: of the logs that are shipped. */
+async function writeFleetFile(
+  { fleet, hosts }: Stage,
+  topics: Partial<Record<LogName, string>>,
+): Promise<void> {
+  const collect = Object.entries(topics).map(([name, topic]) => ({
+    path: logOnEachHost(fleet.folder, `${name}.log`),
+    topic,
+  }));
+  const web = { collect, members: hosts.map(({ ip }) => ip) };
+  await writeFile(join(fleet.folder, FILE), stringify({ groups: { web } }));
+}
+
+async function logctl({ fleet, signal }: Stage, args: readonly string[], { code = 0 } = {}): Promise<void> {
+  showCommand(["logctl", ...args]);
+  const limited = AbortSignal.any([signal, AbortSignal.timeout(WAIT_LIMIT_MS)]);
+  const ended = await fleet.logctl(args, { onLine: showOutput, signal: limited });
+  if (ended !== code)
+    throw new Error(`logctl ${args[0]} has ended with exit code ${ended}, expected ${code}.`);
+}
+
+/** Of the lists that the hosts run, as soon as each runs what the keys say. */
+async function digestOfAll(stage: Stage, live: LiveKeys): Promise<string> {
+  const hosts = () => fleetHosts(live.current);
+  await until(stage, "All hosts run what the keys say", () =>
+    hosts().every((host) => outcomeOf(host, listsOf(host, live.current)) === "applied"),
+  );
+  return [...new Set(hosts().map(({ status }) => status?.config.digest))].join();
+}
+
+async function until({ signal }: Stage, what: string, holds: () => boolean): Promise<void> {
+  const endMs = performance.now() + WAIT_LIMIT_MS;
+  while (!holds()) {
+    if (performance.now() > endMs)
+      throw new Error(`This did not come true in ${WAIT_LIMIT_MS / 1000} s: ${what}.`);
+    await sleep(POLL_MS, undefined, { signal });
+  }
+}

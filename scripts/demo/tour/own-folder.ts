@@ -1,0 +1,28 @@
+import { mkdir, readdir, rm } from "node:fs/promises";
+import { relative, resolve } from "node:path";
+import { type FolderLock, lockFolder } from "../../../base/folder-lock.ts";
+
+/** An empty folder for one run. Only the `usual` one is ever emptied, and not while another run has it. */
+export async function takeFolder({
+  given,
+  usual,
+}: {
+  readonly given: string | undefined;
+  readonly usual: string;
+}): Promise<FolderLock> {
+  const folder = resolve(given ?? usual);
+  if (given === undefined) {
+    await using _unused = await lockFolder(folder);
+    await rm(folder, { recursive: true, force: true });
+  }
+  await mkdir(folder, { recursive: true });
+  if ((await readdir(folder)).length > 0)
+    throw new Error(`${folder} has files, expected a new or empty folder`);
+  return lockFolder(folder);
+}
+
+/** As a person would type it. */
+export function shown(path: string): string {
+  const near = relative(process.cwd(), path);
+  return near === "" || near.startsWith("..") ? path : near;
+}

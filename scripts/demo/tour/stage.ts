@@ -1,0 +1,139 @@
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { createWriteStream } from "node:fs";
+import { createServer } from "node:net";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { leash, unleash } from "../reaper.ts";
+
+const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
+const PROBE_INTERVAL_MS = 50;
+const READY_LIMIT_MS = 30_000;
+const STOP_LIMIT_MS = 20_000;
+
+/** A process of the tour. Its log goes to a file of its own; what it prints on stdout is kept. */
+export interface Actor {
+  readonly pid: number;
+  /** Resolves with its exit code when the process has ended, and all that it printed is read. Null: a signal ended it. */
+  readonly ended: Promise<number | null>;
+  readonly stdout: () => string;
+  /** Sends the signal and resolves when the process has ended; SIGKILL follows after a limit. */
+  end(signal: NodeJS.Signals): Promise<void>;
+  signal(signal: NodeJS.Signals): void;
+}
+
+export interface Cue {
+  /** Path of the script, from the root of the clone. */
+  readonly script: string;
+  /** A command of the PATH that is started in its place. */
+  readonly installed?: string | undefined;
+  readonly args: readonly string[];
+  /** File that takes its stderr. */
+  readonly log: string;
+  /** The process is ready when its log or its stdout holds this text; absent: at once. */
+  readonly readyText?: string;
+  /** The process is ready when this URL responds with 200. */
+  readonly readyUrl?: string;
+}
+
+/** Starts a program of this project, and waits until it is ready. Throws with the end of its log if it does not get there. */
+export async function start(cue: Cue): Promise<Actor> {
+  const args = cue.installed === undefined ? [join(root, cue.script), ...cue.args] : cue.args;
+  const child = spawn(cue.installed ?? process.execPath, args, {
+    env: ownEnvironment(),
+    stdio: ["ignore", "pipe", "pipe"],
+  });
+  const ended = once(child, "close").then(([code]) => code);
+  const { pid } = child;
+  if (pid !== undefined) {
+    leash(pid);
+    child.once("exit", () => unleash(pid));
+  }
+  let stdout = "";
+  let log = "";
+  const logFile = createWriteStream(cue.log, { flags: "a" });
+  child.stdout?.setEncoding("utf8").on("data", (text: string) => {
+    stdout += text;
+  });
+  child.stderr?.setEncoding("utf8").on("data", (text: string) => {
+    log = (log + text).slice(-8192);
+    logFile.write(text);
+  });
+  if ((cue.readyText ?? cue.readyUrl) !== undefined) await ready(child, cue, () => log + stdout);
+  return {
+    pid: child.pid ?? 0,
+    ended,
+    stdout: () => stdout,
+    signal: (signal) => void child.kill(signal),
+    end: async (signal) => {
+      child.kill(signal);
+      const timer = setTimeout(() => child.kill("SIGKILL"), STOP_LIMIT_MS);
+      await ended;
+      clearTimeout(timer);
+      logFile.end();
+    },
+  };
+}
+
+/** Without the caller's `ETCDCTL_*` and `LOGCTL_*`, which are for another store. */
+export function ownEnvironment(): NodeJS.ProcessEnv {
+  return Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => !/^(?:ETCDCTL|LOGCTL)_/.test(name)),
+  );
+}
+
+/** What starts `logctl console` at `url`, for the store at `endpoint`. */
+export function consoleCue({
+  endpoint,
+  url,
+  folder,
+}: Readonly<Record<"endpoint" | "url" | "folder", string>>): Cue {
+  const args = ["--endpoints", endpoint, "console", "--listen", url];
+  return { script: "ctl/bin.js", args, log: join(folder, "console.log"), readyText: url };
+}
+
+async function ready(child: ChildProcess, cue: Cue, log: () => string): Promise<void> {
+  const { readyText, readyUrl } = cue;
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
+  const fail = (what: string) =>
+    reject(new Error(`${cue.installed ?? cue.script} ${what}. The end of its log:\n${log()}`));
+  const timer = setTimeout(() => fail(`was not ready within ${READY_LIMIT_MS} ms`), READY_LIMIT_MS);
+  child.once("exit", (code, signal) => fail(`ended (${signal ?? `exit code ${code}`}) before it was ready`));
+  if (readyText !== undefined)
+    for (const output of [child.stdout, child.stderr])
+      output?.on("data", () => log().includes(readyText) && resolve());
+  const probe = (url: string) =>
+    fetch(url, { method: "HEAD" }).then(
+      ({ ok }) => ok && resolve(),
+      () => undefined,
+    );
+  const probing = readyUrl === undefined ? undefined : setInterval(probe, PROBE_INTERVAL_MS, readyUrl);
+  try {
+    await promise;
+  } catch (error) {
+    child.kill("SIGKILL");
+    throw error;
+  } finally {
+    clearInterval(probing);
+    clearTimeout(timer);
+  }
+}
+
+/** `preferred` when nobody listens on it, otherwise a free one. */
+export async function choosePort(preferred: number): Promise<number> {
+  return (await freePort(preferred)) ?? (await freePort(0)) ?? preferred;
+}
+
+async function freePort(port: number): Promise<number | undefined> {
+  const server = createServer();
+  try {
+    server.listen(port, "127.0.0.1");
+    await once(server, "listening");
+    const address = server.address();
+    return typeof address === "object" ? address?.port : undefined;
+  } catch {
+    return undefined;
+  } finally {
+    server.close();
+  }
+}

@@ -1,0 +1,81 @@
+import { globSync, readFileSync, statSync } from "node:fs";
+import path from "node:path";
+import { gzipSync } from "node:zlib";
+import { root } from "../../test/support/deps/cache.js";
+import { licencesOf } from "./licences.ts";
+import { bashCompletion } from "./manuals/completion.ts";
+import { commandPage, configPage } from "./manuals/man-pages.ts";
+import { describeCommand } from "./manuals/verbs.ts";
+import type { PackedFile } from "./packed-file.ts";
+import { PROGRAMS } from "./programs.ts";
+import type { Target } from "./target.ts";
+
+/** They keep their places, so that the links between them hold. */
+const MANUAL = [
+  "README.md",
+  "docs/**/*.{md,png}",
+  "conf/examples/*",
+  "deploy/certificates",
+  "deploy/{grafana,prometheus,systemd}/*",
+];
+/** A system may lack these. rpm removes only the folders that a package names, and only when no other names them. */
+const SHARED_FOLDERS = [
+  "/usr/share/bash-completion",
+  "/usr/share/bash-completion/completions",
+  "/usr/share/licenses",
+];
+/** In a gzip header: the system that made it. zlib writes the one that it runs on. */
+const GZIP_SYSTEM = { at: 9, unix: 3 };
+
+/** What people read: man pages, completion, the manual, and the licences of the npm packages in `libraries`. */
+export async function documentFiles(target: Target, libraries: readonly string[]): Promise<PackedFile[]> {
+  const files = [...manualFiles(target), ...licenceFiles(target, libraries)];
+  if (target.format === "rpm") files.push(...SHARED_FOLDERS.map((folder) => ({ path: folder, mode: 0o755 })));
+  for (const name of PROGRAMS[target.name].commands) {
+    const command = await describeCommand(name);
+    files.push(manPage(`man1/${name}.1`, commandPage(name, command, target)), {
+      path: `/usr/share/bash-completion/completions/${name}`,
+      content: bashCompletion(command),
+      mode: 0o644,
+    });
+  }
+  if (target.name === "logagent") files.push(manPage("man5/logagent.yaml.5", configPage(target)));
+  return files;
+}
+
+function manPage(place: string, roff: string): PackedFile {
+  const content = gzipSync(roff, { level: 9 });
+  content[GZIP_SYSTEM.at] = GZIP_SYSTEM.unix;
+  return { path: `/usr/share/man/${place}.gz`, content, mode: 0o644, kind: "doc" };
+}
+
+export function manualFiles({ name }: Pick<Target, "name">): PackedFile[] {
+  const top = `/usr/share/doc/${name}`;
+  const files = globSync(MANUAL, { cwd: root }).filter((file) => statSync(path.join(root, file)).isFile());
+  const folders = files.flatMap((file) =>
+    file.split("/").map((_, depth, names) => path.join(top, ...names.slice(0, depth))),
+  );
+  return [
+    ...[...new Set(folders)].sort().map((folder) => ({ path: folder, mode: 0o755 })),
+    ...files.sort().map((file): PackedFile => {
+      const content = readFileSync(path.join(root, file));
+      const isScript = content.toString("latin1", 0, 2) === "#!";
+      return { path: `${top}/${file}`, content, mode: isScript ? 0o755 : 0o644, kind: "doc" };
+    }),
+  ];
+}
+
+/** Where a small image leaves out the documents, these files stay. */
+function licenceFiles({ name, format }: Target, libraries: readonly string[]): PackedFile[] {
+  const others = licencesOf(libraries);
+  if (format === "deb") {
+    const own = `Copyright the logagent maintainers. The licence of ${name} is Apache-2.0: see\n/usr/share/common-licenses/Apache-2.0. The package also holds what follows.\n\n`;
+    return [{ path: `/usr/share/doc/${name}/copyright`, content: own + others, mode: 0o644 }];
+  }
+  const top = `/usr/share/licenses/${name}`;
+  return [
+    { path: top, mode: 0o755 },
+    { path: `${top}/LICENSE`, content: { file: path.join(root, "LICENSE") }, mode: 0o644, kind: "licence" },
+    { path: `${top}/THIRD-PARTY`, content: others, mode: 0o644, kind: "licence" },
+  ];
+}

@@ -1,0 +1,13 @@
+// npm run package -- --help
+import { PartError } from "../../test/support/deps/cache.js";
+import { CommandError } from "../build/progress.js";
+import { makePackages } from "./make-packages.ts";
+import { readOptions } from "./options.ts";
+
+try {
+  for (const file of await makePackages(readOptions(process.argv.slice(2)))) console.log(file);
+} catch (error) {
+  if (!(error instanceof CommandError || error instanceof PartError)) throw error;
+  console.error(`\n${error.message}\n${error.output}`);
+  process.exitCode = 1;
+}

@@ -1,0 +1,108 @@
+import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import os from "node:os";
+import path from "node:path";
+import PQueue from "p-queue";
+import { PartError, root } from "../../test/support/deps/cache.js";
+import { type Bundle, bundleCommand } from "./bundle.ts";
+import { documentFiles } from "./document-files.ts";
+import { ensureLocked, ensureNode, ensurePackers } from "./fetched.ts";
+import { hostFiles } from "./host-files.ts";
+import { type Needs, needsOf } from "./needs.ts";
+import { packWithNfpm } from "./nfpm.ts";
+import type { PackageOptions } from "./options.ts";
+import type { PackedFile } from "./packed-file.ts";
+import { type MachineCode, nativesOf, programFiles } from "./program-files.ts";
+import { PROGRAMS } from "./programs.ts";
+import { TarballWriter } from "./tarball.ts";
+import { fileNameOf, type Target } from "./target.ts";
+
+interface Job {
+  readonly target: Target;
+  readonly files: readonly PackedFile[];
+  readonly needs: Needs;
+}
+
+/** A packer holds some hundred MB. */
+const PACKERS_MAX = 8;
+
+/** Makes the packages and their SHA256SUMS in `options.out`. Resolves with the paths of the packages. */
+export async function makePackages(options: PackageOptions): Promise<string[]> {
+  const jobs = await planJobs(options);
+  if (!options.isFast || options.formats.some((format) => format !== "tar")) await ensurePackers();
+  mkdirSync(options.out, { recursive: true });
+  const tarballs = new TarballWriter();
+  const queue = new PQueue({ concurrency: Math.min(os.availableParallelism(), PACKERS_MAX) });
+  const made = await queue.addAll(jobs.map((job) => () => pack(job, options.out, tarballs)));
+  const sums = made.toSorted().map((file) => `${sha256Of(file)}  ${path.basename(file)}\n`);
+  writeFileSync(path.join(options.out, "SHA256SUMS"), sums.join(""));
+  return made;
+}
+
+async function planJobs({ names, arches, formats, version, source, isFast }: PackageOptions): Promise<Job[]> {
+  const timeSeconds = timeOfCommit();
+  const jobs: Job[] = [];
+  for (const name of names) {
+    const bundles: Bundle[] = [];
+    for (const command of PROGRAMS[name].commands)
+      bundles.push(await bundleCommand(command, { source, version }));
+    for (const arch of arches) {
+      const nodeFolder = await ensureNode(arch);
+      const libraries = [nodeFolder, ...bundles.flatMap((bundle) => bundle.libraries)];
+      const code: MachineCode = {
+        node: path.join(nodeFolder, "bin", "node"),
+        natives: await nativesOf(bundles, arch, (locked) => ensureLocked(locked, source)),
+      };
+      const needs = needsOf([code.node, ...code.natives.values()]);
+      for (const format of formats) {
+        const target = { name, arch, format, version, timeSeconds, isFast };
+        const files = [
+          ...programFiles(name, bundles, { ...code, isMovable: format === "tar" }),
+          ...hostFiles(name, { source }),
+          ...(await documentFiles(target, libraries)),
+        ];
+        jobs.push({ target, files, needs });
+      }
+    }
+  }
+  return jobs;
+}
+
+/** A package gets its name when it is whole. */
+async function pack({ target, files, needs }: Job, folder: string, tarballs: TarballWriter): Promise<string> {
+  const file = path.join(folder, fileNameOf(target));
+  const out = `${file}.part`;
+  const { format } = target;
+  try {
+    if (format === "tar") await tarballs.write(target, { files, out });
+    else await packWithNfpm({ ...target, format }, { files, needs, out });
+    renameSync(out, file);
+  } finally {
+    rmSync(out, { force: true });
+  }
+  return file;
+}
+
+/** https://reproducible-builds.org/specs/source-date-epoch/ */
+function timeOfCommit(): number {
+  const text = process.env.SOURCE_DATE_EPOCH || askGit();
+  if (!/^[1-9]\d*$/.test(text))
+    throw new PartError(`SOURCE_DATE_EPOCH is "${text}", expected the seconds since 1970.`);
+  return Number(text);
+}
+
+function askGit(): string {
+  try {
+    const args = ["log", "-1", "--no-show-signature", "--format=%ct"];
+    return execFileSync("git", args, { cwd: root, encoding: "utf8", stdio: "pipe" }).trim();
+  } catch {
+    throw new PartError(
+      "git does not tell the time of this commit. Set SOURCE_DATE_EPOCH to it, in seconds since 1970.",
+    );
+  }
+}
+
+function sha256Of(file: string): string {
+  return createHash("sha256").update(readFileSync(file)).digest("hex");
+}

@@ -1,0 +1,56 @@
+import { readFileSync } from "node:fs";
+import path from "node:path";
+import { Command, InvalidArgumentError, Option } from "commander";
+import { root } from "../../test/support/deps/cache.js";
+import { ARCHES, type Arch, FORMATS, type Format, PROGRAM_NAMES, type ProgramName } from "./programs.ts";
+
+export interface PackageOptions {
+  readonly arches: readonly Arch[];
+  readonly formats: readonly Format[];
+  readonly names: readonly ProgramName[];
+  readonly out: string;
+  readonly isFast: boolean;
+  readonly version: string;
+  readonly source: string;
+}
+
+/** What dpkg, rpm and npm all take as a version. */
+const VERSION = /^\d+\.\d+\.\d+(-[0-9A-Za-z]+(\.[0-9A-Za-z]+)*)?$/;
+
+/** Ends the process after `--help`, and with exit code 2 after wrong usage. */
+export function readOptions(argv: readonly string[]): PackageOptions {
+  // npm runs a script in the project's folder, and says where it was typed.
+  const folder = (name: string) => path.resolve(process.env.INIT_CWD ?? ".", name);
+  const flags = new Command("npm run package --")
+    .description("Makes the packages of the agent and the store, and prints their paths.")
+    .addOption(new Option("--arch <name...>", "only for this kind of machine").choices(ARCHES))
+    .addOption(new Option("--format <name...>", "only in this format").choices(FORMATS))
+    .addOption(new Option("--program <name...>", "only of this program").choices(PROGRAM_NAMES))
+    .option("--out <folder>", "where they go (default: dist/packages)", folder)
+    .option("--fast", "weak compression, for tests; the tarball is a .tar.gz then")
+    .option("--version <version>", "their version (default: that of package.json)", checkedVersion)
+    .option(
+      "--source <folder>",
+      "bundle the programs of another checkout, which has its node_modules; all else is of this one",
+      folder,
+    )
+    .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : 2))
+    .parse(argv, { from: "user" })
+    .opts();
+  const source: string = flags.source ?? root;
+  return {
+    arches: ARCHES.filter((arch) => flags.arch?.includes(arch) ?? true),
+    formats: FORMATS.filter((format) => flags.format?.includes(format) ?? true),
+    names: PROGRAM_NAMES.filter((name) => flags.program?.includes(name) ?? true),
+    out: flags.out ?? path.join(root, "dist", "packages"),
+    isFast: flags.fast === true,
+    version: flags.version ?? JSON.parse(readFileSync(path.join(source, "package.json"), "utf8")).version,
+    source,
+  };
+}
+
+function checkedVersion(version: string): string {
+  if (!VERSION.test(version))
+    throw new InvalidArgumentError("Expected a version such as 1.2.3 or 1.2.3-rc.1.");
+  return version;
+}

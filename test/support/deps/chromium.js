@@ -1,0 +1,61 @@
+// The browser in which the console is tested.
+import { existsSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import path from "node:path";
+import process from "node:process";
+import { ensurePart, findPart, onPath, PartError, root } from "./cache.js";
+import { librariesIn, unpackPackages } from "./debian-packages.js";
+
+const recipe = path.join(root, "test/support/deps/recipes/chromium");
+const OTHER_WAY = "To use a Chromium or Chrome of yours, set TEST_BROWSER to its path.";
+
+/** It sees only the fonts that were fetched with it. So a screenshot is the same on each machine. */
+const FONTS = `<?xml version="1.0"?>
+<fontconfig>
+  <dir prefix="relative">usr/share/fonts</dir>
+  <cachedir prefix="xdg">fontconfig</cachedir>
+  <alias binding="same"><family>system-ui</family><prefer><family>Inter</family></prefer></alias>
+  <alias binding="same"><family>sans</family><prefer><family>Inter</family></prefer></alias>
+  <alias binding="same"><family>sans-serif</family><prefer><family>Inter</family></prefer></alias>
+  <alias binding="same"><family>monospace</family><prefer><family>DejaVu Sans Mono</family></prefer></alias>
+</fontconfig>
+`;
+
+/**
+ * The Chromium that TEST_BROWSER names, or the one out of Debian's packages, with the libraries that this machine lacks.
+ *
+ * @returns {Promise<{ program: string, env: Record<string, string> }>} `env`: what it needs in its environment
+ * @throws {PartError}
+ */
+export async function ensureChromium() {
+  const named = process.env.TEST_BROWSER;
+  if (named) {
+    if (existsSync(named)) return { program: named, env: {} };
+    throw new PartError(`TEST_BROWSER is "${named}", expected the path of a Chromium or Chrome`);
+  }
+  const built = await findPart("chromium", recipe);
+  if (built === undefined && !(onPath("apt-get") && onPath("dpkg")))
+    throw new PartError(`Chromium cannot be fetched: apt-get and dpkg are not on the PATH. ${OTHER_WAY}`);
+  const folder = built ?? (await ensurePart("chromium", recipe, unpack).catch(withOtherWay));
+  const libraries = (await librariesIn(folder)).flatMap((one) => [one, path.join(one, "pulseaudio")]);
+  return {
+    program: path.join(folder, "usr", "lib", "chromium", "chromium-headless-shell"),
+    env: { LD_LIBRARY_PATH: libraries.join(":"), FONTCONFIG_FILE: path.join(folder, "fonts.conf") },
+  };
+}
+
+/** @param {string} target */
+async function unpack(target) {
+  await unpackPackages("Chromium", recipe, target, { withMissing: true });
+  await writeFile(path.join(target, "fonts.conf"), FONTS);
+}
+
+/**
+ * Ubuntu has no such package.
+ *
+ * @param {unknown} error
+ * @returns {never}
+ */
+function withOtherWay(error) {
+  throw error instanceof PartError ? new PartError(`${error.message} ${OTHER_WAY}`, error.output) : error;
+}

@@ -1,0 +1,167 @@
+// What the programs of `npm run writers` and `npm run readers` need: libraries by the package manager of their language, pinned by
+// a file beside the program, and kept in the cache of test parts. Each has a part of its own: nobody fetches what he does not run.
+import { existsSync } from "node:fs";
+import { cp, readdir, rm } from "node:fs/promises";
+import path from "node:path";
+import process from "node:process";
+import { runWithProgress } from "../../../scripts/build/progress.js";
+import { ensurePart, findPart, onPath, PartError } from "./cache.js";
+import { librariesIn, unpackPackages } from "./debian-packages.js";
+
+/**
+ * The packages of `package-lock.json`.
+ *
+ * @param {string} recipe the program's folder
+ * @returns {Promise<string>} the folder that holds node_modules
+ */
+export function ensureNodePackages(recipe) {
+  return ensureWith(["npm"], recipe, async (title, target) => {
+    for (const file of ["package.json", "package-lock.json"])
+      await cp(path.join(recipe, file), path.join(target, file));
+    await runWithProgress(title, "npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund"], {
+      cwd: target,
+    });
+  });
+}
+
+/**
+ * The packages of `requirements.txt`, which has their hashes.
+ *
+ * @param {string} recipe
+ * @returns {Promise<string>} a folder for PYTHONPATH
+ */
+export function ensurePythonPackages(recipe) {
+  return ensureWith(["python3"], recipe, (title, target) => {
+    const requirements = path.join(recipe, "requirements.txt");
+    const args = ["-m", "pip", "install", "--quiet", "--require-hashes", "--target", target];
+    return runWithProgress(title, "python3", [...args, "--requirement", requirements]);
+  });
+}
+
+/**
+ * The classes of the folder's Java files, and the jars of `pom.xml`. Either may be absent.
+ *
+ * @param {string} recipe
+ * @returns {Promise<string>} the class path
+ */
+export async function ensureJavaProgram(recipe) {
+  const needsJars = existsSync(path.join(recipe, "pom.xml"));
+  const folder = await ensureWith(needsJars ? ["javac", "mvn"] : ["javac"], recipe, async (title, target) => {
+    if (needsJars) await runMaven(title, { recipe, goal: "copy-dependencies", target });
+    const sources = (await readdir(recipe)).filter((file) => file.endsWith(".java"));
+    if (sources.length === 0) return;
+    await runWithProgress(title, "javac", [
+      "-proc:none",
+      "-cp",
+      path.join(target, "*"),
+      "-d",
+      target,
+      ...sources.map((file) => path.join(recipe, file)),
+    ]);
+  });
+  return [folder, path.join(folder, "*")].join(path.delimiter);
+}
+
+/**
+ * The archives of `pom.xml`, unpacked.
+ *
+ * @param {string} recipe
+ * @returns {Promise<string>} the folder that holds their files
+ */
+export function ensureMavenArchives(recipe) {
+  return ensureWith(["mvn"], recipe, (title, target) =>
+    runMaven(title, { recipe, goal: "unpack-dependencies", target }, [`-DmarkersDirectory=${target}`]),
+  );
+}
+
+/**
+ * The program `write`, built by Go from the modules of `go.sum`.
+ *
+ * @param {string} recipe
+ * @returns {Promise<string>} its path
+ */
+export async function ensureGoProgram(recipe) {
+  const folder = await ensureWith(["go"], recipe, (title, target) =>
+    runWithProgress(title, "go", ["build", "-trimpath", "-o", path.join(target, "write"), "."], {
+      cwd: recipe,
+      env: { ...process.env, CGO_ENABLED: "0", GOFLAGS: "-mod=readonly" },
+    }),
+  );
+  return path.join(folder, "write");
+}
+
+/**
+ * The program `write`, built by Cargo from the crates of `Cargo.lock`.
+ *
+ * @param {string} recipe
+ * @returns {Promise<string>} its path
+ */
+export async function ensureRustProgram(recipe) {
+  const folder = await ensureWith(["cargo"], recipe, async (title, target) => {
+    const built = path.join(target, "target");
+    await runWithProgress(title, "cargo", ["build", "--locked", "--quiet", "--target-dir", built], {
+      cwd: recipe,
+    });
+    await cp(path.join(built, "debug", "write"), path.join(target, "write"));
+    await rm(built, { recursive: true });
+  });
+  return path.join(folder, "write");
+}
+
+/**
+ * The programs of the Debian packages that `packages.txt` names.
+ *
+ * @param {string} recipe
+ * @returns {Promise<{ PATH: string, LD_LIBRARY_PATH: string }>} variables with which they run
+ */
+export async function ensureDebianPrograms(recipe) {
+  const folder = await ensureWith(["apt-get"], recipe, (_title, target) =>
+    unpackPackages(path.basename(recipe), recipe, target),
+  );
+  const programs = ["usr/sbin", "usr/bin", "sbin", "bin"].map((name) => path.join(folder, name));
+  return {
+    PATH: [...programs, process.env.PATH].join(path.delimiter),
+    LD_LIBRARY_PATH: (await librariesIn(folder)).join(path.delimiter),
+  };
+}
+
+/**
+ * The part of a writer or a reader, made by these programs unless it is there.
+ *
+ * @param {string[]} programs
+ * @param {string} recipe
+ * @param {(title: string, target: string) => Promise<void>} make
+ * @throws {PartError}
+ */
+async function ensureWith(programs, recipe, make) {
+  const owner = path.basename(recipe);
+  const name = `${path.basename(path.dirname(recipe)) === "writers" ? "writer" : "reader"}-${owner}`;
+  const made = await findPart(name, recipe);
+  if (made !== undefined) return made;
+  const missing = programs.filter((program) => !onPath(program));
+  if (missing.length > 0) throw new PartError(`${missing.join(" and ")} cannot be found on the PATH`);
+  return ensurePart(name, recipe, (target) =>
+    make(`${owner}: fetching what it needs with ${programs.join(" and ")}`, target),
+  );
+}
+
+/**
+ * Runs a goal of Maven's dependency plugin.
+ *
+ * @param {string} title
+ * @param {{ recipe: string, goal: string, target: string }} job
+ * @param {string[]} [flags]
+ */
+function runMaven(title, { recipe, goal, target }, flags = []) {
+  return runWithProgress(title, "mvn", [
+    "--batch-mode",
+    "--no-transfer-progress",
+    "--strict-checksums",
+    "--file",
+    path.join(recipe, "pom.xml"),
+    `org.apache.maven.plugins:maven-dependency-plugin:3.8.1:${goal}`,
+    "-DincludeScope=runtime",
+    `-DoutputDirectory=${target}`,
+    ...flags,
+  ]);
+}
