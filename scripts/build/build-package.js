@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { ensurePage, pageInside } from "./build-page.js";
 import { bundleOptions, WORKERS } from "./bundle-options.js";
 
-const root = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
+const root = path.resolve(fileURLToPath(new URL("../..", import.meta.url)));
 
 const PROGRAMS = ["logagent", "store", "ctl"];
 /** The first three have native code. gRPC loads the last only for a server that tells of its channels. */

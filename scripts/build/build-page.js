@@ -6,7 +6,7 @@ import { builtPageFile, digestOf, isCurrent } from "../../console/server/http/pa
 
 /** @typedef {import("../../console/server/http/built-page.ts").BuiltPage} BuiltPage */
 
-const checkout = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
+const checkout = path.resolve(fileURLToPath(new URL("../..", import.meta.url)));
 const FOLDER = "console/web";
 /** These are served as they are. */
 const PLAIN_FILES = ["index.html", "icon.svg"];
@@ -33,7 +33,7 @@ export function pageInside(root, sources = []) {
   return {
     name: "page-inside",
     load: {
-      filter: { id: /\/ctl\/console\/http\/built-page\.ts$/ },
+      filter: { id: /\/console\/server\/http\/built-page\.ts$/ },
       async handler() {
         const page = await buildPage(root);
         sources.push(...page.sources.map((file) => path.resolve(root, file)));

@@ -11,7 +11,7 @@ import { CommandError, runWithProgress } from "./progress.js";
 
 /** @typedef {{ version?: string, resolved?: string, integrity?: string, optional?: boolean, link?: boolean }} LockedPackage */
 
-const root = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
+const root = path.resolve(fileURLToPath(new URL("../..", import.meta.url)));
 
 try {
   await installPackages();

@@ -1,6 +1,5 @@
 import { dirname, join, relative, resolve } from "node:path";
 import { createInterface, type Interface } from "node:readline";
-import { fileURLToPath } from "node:url";
 import { CodedError, errorMessage } from "../../../base/errors.ts";
 import { untilAborted } from "../../../base/until-aborted.ts";
 import { answerUsage } from "../answer-usage.ts";
@@ -19,7 +18,7 @@ import { Screen } from "./screen.ts";
  * Runs until `quit`, SIGINT, SIGTERM, SIGHUP or the end of stdin, and leaves no process behind. Exit code 0; 1 when the
  * cluster does not start; 2 for wrong usage.
  */
-const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
+const root = join(import.meta.dirname, "../../..");
 const DEFAULT_FOLDER = ".cluster";
 
 process.exitCode = await main(process.argv.slice(2));

@@ -1,11 +1,10 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, fstatSync, mkdirSync, openSync, readSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { leash, unleash } from "../reaper.ts";
 
-const BIN = join(dirname(dirname(dirname(fileURLToPath(import.meta.url)))), "store", "bin.js");
+const BIN = join(import.meta.dirname, "../../../store/bin.js");
 const READY_TEXT = "ready to serve client requests";
 const READY_TIMEOUT_MS = 30_000;
 const STOP_TIMEOUT_MS = 15_000;

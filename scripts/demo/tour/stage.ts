@@ -2,11 +2,10 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createWriteStream } from "node:fs";
 import { createServer } from "node:net";
-import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { leash, unleash } from "../reaper.ts";
 
-const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
+const root = join(import.meta.dirname, "../../..");
 const PROBE_INTERVAL_MS = 50;
 const READY_LIMIT_MS = 30_000;
 const STOP_LIMIT_MS = 20_000;

@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { CommandError } from "../../../scripts/build/progress.js";
 
 /** The project's folder. */
-export const root = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
+export const root = path.resolve(fileURLToPath(new URL("../../..", import.meta.url)));
 
 /**
  * For each `go build` of a part. The flags are the same for all, so Go compiles its standard library once. No debug data and
