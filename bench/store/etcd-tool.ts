@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { ensurePart } from "../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../scripts/build/progress.js";
-import { ensurePart } from "../../test/support/deps/cache.js";
 import { run } from "../../test/support/process.ts";
 import { usageOf } from "../runner/usage.ts";
 import type { Cluster } from "./cluster.ts";

@@ -4,9 +4,9 @@
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { PartError } from "../../test/support/deps/cache.js";
 import { ensureTestParts } from "../../test/support/deps/programs.js";
 import { ensurePage } from "./build-page.js";
+import { PartError } from "./dependency-cache.js";
 import { CommandError, runWithProgress } from "./progress.js";
 
 /** @typedef {{ version?: string, resolved?: string, integrity?: string, optional?: boolean, link?: boolean }} LockedPackage */

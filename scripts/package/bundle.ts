@@ -1,9 +1,9 @@
 import { createRequire, isBuiltin } from "node:module";
 import path from "node:path";
 import { type BuildOptions, build, type OutputChunk, type Plugin } from "rolldown";
-import { root } from "../../test/support/deps/cache.js";
 import { librariesOf, pageInside } from "../build/build-page.js";
 import { bundleOptions, WORKERS } from "../build/bundle-options.js";
+import { root } from "../build/dependency-cache.js";
 import { NATIVES } from "./natives.ts";
 import { type CommandName, SOURCES } from "./programs.ts";
 

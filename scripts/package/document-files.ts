@@ -1,7 +1,7 @@
 import { globSync, readFileSync, statSync } from "node:fs";
 import path from "node:path";
 import { gzipSync } from "node:zlib";
-import { root } from "../../test/support/deps/cache.js";
+import { root } from "../build/dependency-cache.js";
 import { licencesOf } from "./licences.ts";
 import { bashCompletion } from "./manuals/completion.ts";
 import { commandPage, configPage } from "./manuals/man-pages.ts";

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { readdir, readFile, rm } from "node:fs/promises";
 import path from "node:path";
-import { ensurePart, GO_BUILD, onPath, PartError, root } from "../../test/support/deps/cache.js";
+import { ensurePart, GO_BUILD, onPath, PartError, root } from "../build/dependency-cache.js";
 import { runWithProgress } from "../build/progress.js";
 import type { Arch } from "./programs.ts";
 

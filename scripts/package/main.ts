@@ -1,5 +1,5 @@
 // npm run package -- --help
-import { PartError } from "../../test/support/deps/cache.js";
+import { PartError } from "../build/dependency-cache.js";
 import { CommandError } from "../build/progress.js";
 import { makePackages } from "./make-packages.ts";
 import { readOptions } from "./options.ts";

@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node
 import os from "node:os";
 import path from "node:path";
 import PQueue from "p-queue";
-import { PartError, root } from "../../test/support/deps/cache.js";
+import { PartError, root } from "../build/dependency-cache.js";
 import { type Bundle, bundleCommand } from "./bundle.ts";
 import { documentFiles } from "./document-files.ts";
 import { ensureLocked, ensureNode, ensurePackers } from "./fetched.ts";

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
-import { root } from "../../test/support/deps/cache.js";
+import { root } from "../build/dependency-cache.js";
 import { ARCHES, type Arch, FORMATS, type Format, PROGRAM_NAMES, type ProgramName } from "./programs.ts";
 
 export interface PackageOptions {

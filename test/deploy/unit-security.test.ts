@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { test } from "node:test";
-import { ensurePart } from "../support/deps/cache.js";
+import { ensurePart } from "../../scripts/build/dependency-cache.js";
 import { librariesIn, unpackPackages } from "../support/deps/debian-packages.js";
 import { run } from "../support/process.ts";
 import { root, units } from "./deployed-files.ts";

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { agentStatusSchema } from "../../conf/agent-status.ts";
+import { root } from "../../scripts/build/dependency-cache.js";
 import type { StoreClient } from "../../store/client/client.ts";
 import { Scrape } from "../compat/scrape.ts";
-import { root } from "../support/deps/cache.js";
 import {
   eventually,
   freePort,

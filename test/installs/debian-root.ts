@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import path from "node:path";
+import { ensurePart } from "../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../scripts/build/progress.js";
-import { ensurePart } from "../support/deps/cache.js";
 import { unpackPackages } from "../support/deps/debian-packages.js";
 
 const SUITE = "bookworm";

@@ -10,8 +10,8 @@ import {
   symlinkSync,
 } from "node:fs";
 import path from "node:path";
+import { root } from "../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../scripts/build/progress.js";
-import { root } from "../support/deps/cache.js";
 import { temporaryFolder } from "../support/process.ts";
 import { checkOut } from "../support/release.ts";
 import { OLD } from "./packages.ts";

@@ -4,8 +4,8 @@
 import { spawnSync } from "node:child_process";
 import path from "node:path";
 import { parseArgs } from "node:util";
+import { PartError } from "../../scripts/build/dependency-cache.js";
 import { CommandError } from "../../scripts/build/progress.js";
-import { PartError } from "../support/deps/cache.js";
 import { ensureKafka } from "../support/deps/programs.js";
 import { temporaryFolder } from "../support/process.ts";
 import { ensureDebianRoot } from "./debian-root.ts";

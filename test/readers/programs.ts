@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { root } from "../support/deps/cache.js";
+import { root } from "../../scripts/build/dependency-cache.js";
 import { ensureJavaProgram, ensurePythonPackages } from "../support/deps/language-packages.js";
 import { eventually, run, startProcess, temporaryFolder } from "../support/process.ts";
 import { type Place, pointedAt, snippet } from "./page.ts";

@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import path from "node:path";
-import { ensurePart } from "../support/deps/cache.js";
+import { ensurePart } from "../../scripts/build/dependency-cache.js";
 import { librariesIn, unpackPackages } from "../support/deps/debian-packages.js";
 import { type RunningProcess, startProcess, temporaryFolder } from "../support/process.ts";
 

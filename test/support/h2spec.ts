@@ -1,6 +1,6 @@
 import path from "node:path";
+import { ensurePart, GO_BUILD, onPath, PartError } from "../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../scripts/build/progress.js";
-import { ensurePart, GO_BUILD, onPath, PartError } from "./deps/cache.js";
 
 /** The path of h2spec, the conformance suite of HTTP/2. Go builds it once. */
 export async function ensureH2spec(): Promise<string> {

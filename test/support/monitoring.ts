@@ -1,8 +1,8 @@
 // What etcd's users monitor it with: its alert rules and dashboard ("mixin"), and promtool, which evaluates them.
 import { copyFile, mkdir, readFile, rm } from "node:fs/promises";
 import path from "node:path";
+import { ensurePart, GO_BUILD, onPath, PartError } from "../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../scripts/build/progress.js";
-import { ensurePart, GO_BUILD, onPath, PartError } from "./deps/cache.js";
 import { unpackPackages } from "./deps/debian-packages.js";
 import { run } from "./process.ts";
 

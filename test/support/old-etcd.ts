@@ -1,6 +1,6 @@
 // etcd 3.4 out of Debian's packages. It judges what etcd 3.7 no longer has: the v2 API, and discovery by a URL.
 import path from "node:path";
-import { ensurePart, onPath, PartError } from "./deps/cache.js";
+import { ensurePart, onPath, PartError } from "../../scripts/build/dependency-cache.js";
 import { unpackPackages } from "./deps/debian-packages.js";
 import {
   freePort,

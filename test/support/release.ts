@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { symlinkSync } from "node:fs";
 import path from "node:path";
-import { root } from "./deps/cache.js";
+import { root } from "../../scripts/build/dependency-cache.js";
 import { run, temporaryFolder } from "./process.ts";
 
 /** The commit whose flags, output and data must keep working. */

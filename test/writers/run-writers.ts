@@ -1,6 +1,6 @@
 import path from "node:path";
 import { parseArgs } from "node:util";
-import { PartError } from "../support/deps/cache.js";
+import { PartError } from "../../scripts/build/dependency-cache.js";
 import { freePort, spawnBin, temporaryFolder } from "../support/process.ts";
 import { openClient } from "../support/scene.ts";
 import { describe, HEADING, isRight } from "./report.ts";

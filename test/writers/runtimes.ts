@@ -1,5 +1,5 @@
 import path from "node:path";
-import { onPath, PartError } from "../support/deps/cache.js";
+import { onPath, PartError } from "../../scripts/build/dependency-cache.js";
 import {
   ensureDebianPrograms,
   ensureGoProgram,

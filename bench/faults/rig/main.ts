@@ -1,8 +1,8 @@
 import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Command, Option } from "commander";
+import { PartError } from "../../../scripts/build/dependency-cache.js";
 import { builtPackage } from "../../../test/installed/built-package.ts";
-import { PartError } from "../../../test/support/deps/cache.js";
 import { ensureKafka, ensureLogrotate } from "../../../test/support/deps/programs.js";
 import { temporaryFolder } from "../../../test/support/process.ts";
 import { startLogstore } from "../../../test/support/scene.ts";

@@ -1,6 +1,6 @@
 import { parseArgs } from "node:util";
 import { errorMessage } from "../../../base/errors.ts";
-import { onPath } from "../../../test/support/deps/cache.js";
+import { onPath } from "../../build/dependency-cache.js";
 import { SOURCES } from "../../package/programs.ts";
 
 export interface TourOptions {

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
-import { ensurePart } from "../../support/deps/cache.js";
+import { ensurePart } from "../../../scripts/build/dependency-cache.js";
 import { unpackPackages } from "../../support/deps/debian-packages.js";
 import { must } from "../../support/namespace.ts";
 import { run, temporaryFolder } from "../../support/process.ts";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { cpSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { parseAllDocuments } from "yaml";
+import { ensurePart, GO_BUILD, onPath, PartError } from "../../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../../scripts/build/progress.js";
-import { ensurePart, GO_BUILD, onPath, PartError } from "../../support/deps/cache.js";
 import { run, temporaryFolder } from "../../support/process.ts";
 import { read, root } from "../deployed-files.ts";
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
+import { root } from "../../../scripts/build/dependency-cache.js";
 import { manualFiles } from "../../../scripts/package/document-files.ts";
-import { root } from "../../support/deps/cache.js";
 
 test("manualFiles() has each file of docs/ byte for byte, the pictures too", () => {
   const packed = new Map(manualFiles({ name: "logagent" }).map((file) => [file.path, file.content]));

@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { root } from "../../support/deps/cache.js";
+import { root } from "../../../scripts/build/dependency-cache.js";
 import { run, temporaryFolder } from "../../support/process.ts";
 import { Authority } from "./tls-bed.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { root } from "../../support/deps/cache.js";
+import { root } from "../../../scripts/build/dependency-cache.js";
 import { etcdctl } from "../../support/etcd.ts";
 import {
   freePort,

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import process from "node:process";
-import { ensurePart, findPart, onPath, PartError, root } from "./cache.js";
+import { ensurePart, findPart, onPath, PartError, root } from "../../../scripts/build/dependency-cache.js";
 import { librariesIn, unpackPackages } from "./debian-packages.js";
 
 const recipe = path.join(root, "test/support/deps/recipes/chromium");

@@ -1,6 +1,6 @@
 // journalctl, and the programs that write real journal files without a running systemd.
 import path from "node:path";
-import { ensurePart, findPart, onPath, PartError, root } from "./cache.js";
+import { ensurePart, findPart, onPath, PartError, root } from "../../../scripts/build/dependency-cache.js";
 import { librariesIn, unpackPackages } from "./debian-packages.js";
 
 const recipe = path.join(root, "test/support/deps/recipes/journal");

@@ -4,8 +4,8 @@ import { existsSync } from "node:fs";
 import { cp, readdir, rm } from "node:fs/promises";
 import path from "node:path";
 import process from "node:process";
+import { ensurePart, findPart, onPath, PartError } from "../../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../../scripts/build/progress.js";
-import { ensurePart, findPart, onPath, PartError } from "./cache.js";
 import { librariesIn, unpackPackages } from "./debian-packages.js";
 
 /**

@@ -7,8 +7,16 @@ import { chmod, copyFile, cp, mkdir, readdir, rm } from "node:fs/promises";
 import path from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
+import {
+  ensurePart,
+  findPart,
+  GO_BUILD,
+  onPath,
+  PartError,
+  root,
+  translated,
+} from "../../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../../scripts/build/progress.js";
-import { ensurePart, findPart, GO_BUILD, onPath, PartError, root, translated } from "./cache.js";
 import { ensureChromium } from "./chromium.js";
 import { librariesIn, unpackPackages } from "./debian-packages.js";
 import { ensureJournalTools } from "./journal-tools.js";

@@ -5,10 +5,10 @@ import { mkdir, mkdtemp, readdir, readFile, rename, rm } from "node:fs/promises"
 import path from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { CommandError } from "../../../scripts/build/progress.js";
+import { CommandError } from "./progress.js";
 
 /** The project's folder. */
-export const root = path.resolve(fileURLToPath(new URL("../../..", import.meta.url)));
+export const root = path.resolve(fileURLToPath(new URL("../..", import.meta.url)));
 
 /**
  * For each `go build` of a part. The flags are the same for all, so Go compiles its standard library once. No debug data and
