@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Authority } from "../test/store/tls/tls-bed.ts";
+import { Authority } from "../test/store/tls/tls-fixture.ts";
 import { etcdctl } from "../test/support/etcd.ts";
 import type { Benchmark, Row } from "./runner/row.ts";
 import { inTurns } from "./runner/turns.ts";

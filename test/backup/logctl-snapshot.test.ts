@@ -19,7 +19,7 @@ import {
   snapshot,
   stateAt,
   succeeded,
-} from "./backup-bed.ts";
+} from "./backup-fixture.ts";
 
 const file = newFile();
 let saved: State;

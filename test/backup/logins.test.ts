@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { logctl } from "../ctl/run-logctl.ts";
 import { etcdctl, etcdutl } from "../support/etcd.ts";
-import { newFile, type Seat, seat, snapshot, succeeded } from "./backup-bed.ts";
+import { newFile, type Seat, seat, snapshot, succeeded } from "./backup-fixture.ts";
 
 const QUICK = ["--heartbeat-interval=20", "--election-timeout=200", "--bcrypt-cost=4"];
 const SETUP = [

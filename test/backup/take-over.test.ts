@@ -20,7 +20,7 @@ import {
   seats,
   stateAt,
   succeeded,
-} from "./backup-bed.ts";
+} from "./backup-fixture.ts";
 
 const QUICK = ["--heartbeat-interval=20", "--election-timeout=200"];
 /** etcd then writes its database only when it must: what comes later is in its log alone. */

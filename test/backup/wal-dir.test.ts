@@ -4,7 +4,7 @@ import path from "node:path";
 import { test } from "node:test";
 import { etcdctl, etcdutl } from "../support/etcd.ts";
 import { temporaryFolder } from "../support/process.ts";
-import { newFile, type Seat, seat, snapshot, stateAt, succeeded } from "./backup-bed.ts";
+import { newFile, type Seat, seat, snapshot, stateAt, succeeded } from "./backup-fixture.ts";
 
 const diskOfLog = ({ dataFolder }: Seat) => path.dirname(realpathSync(path.join(dataFolder, "member/wal")));
 

@@ -14,7 +14,7 @@ import {
   snapshot,
   stateAt,
   succeeded,
-} from "./backup-bed.ts";
+} from "./backup-fixture.ts";
 
 const BUMP = ["--bump-revision=1000000000", "--mark-compacted"];
 const QUICK = ["--heartbeat-interval=20", "--election-timeout=200"];

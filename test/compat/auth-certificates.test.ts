@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Authority, ctlAt, placeOf, READY, startMember } from "../store/tls/tls-bed.ts";
+import { Authority, ctlAt, placeOf, READY, startMember } from "../store/tls/tls-fixture.ts";
 import { etcdProgram } from "../support/etcd.ts";
 import { startProcess } from "../support/process.ts";
 

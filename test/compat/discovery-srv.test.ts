@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { StoreClient } from "../../store/client/client.ts";
 import { startDnsServer } from "../support/dns-server.ts";
 import { eventually } from "../support/process.ts";
-import { idsOf, NOT_REACHED, oneCluster, planOf } from "./discovery-bed.ts";
+import { idsOf, NOT_REACHED, oneCluster, planOf } from "./discovery-fixture.ts";
 import { initialClusterFlag, launch, launchAll, newSeat, READY, type Seat } from "./seats.ts";
 
 const NAME = "_etcd-server-blue._tcp.example.test";

@@ -8,7 +8,7 @@ import { Certificates } from "../support/certificates.ts";
 import { type EtcdServer, startEtcd } from "../support/etcd.ts";
 import { eventually, temporaryFolder } from "../support/process.ts";
 import { recordedLog } from "../support/recorded-log.ts";
-import { idsOf, NOT_REACHED, oneCluster, planOf, WAITING } from "./discovery-bed.ts";
+import { idsOf, NOT_REACHED, oneCluster, planOf, WAITING } from "./discovery-fixture.ts";
 import { initialClusterFlag, launch, launchAll, newSeat, READY } from "./seats.ts";
 
 const { signal } = new AbortController();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { base64, send } from "../store/server/json/http-client.ts";
-import { Authority } from "../store/tls/tls-bed.ts";
+import { Authority } from "../store/tls/tls-fixture.ts";
 import { startEtcd } from "../support/etcd.ts";
 import { freePort, temporaryFolder } from "../support/process.ts";
 import { BothStores } from "./both-stores.ts";

@@ -5,17 +5,17 @@ import type { FileEntry } from "../../conf/collect-config.ts";
 import { excludedPaths } from "../../conf/excluded-paths.ts";
 import { followPaths } from "../../logagent/inputs/file/follow-paths.ts";
 import { compress, kernelTick, openCase, rotate } from "../logagent/peer-cases/tail-case.ts";
-import { type Running, SourceBed } from "../support/source-bed.ts";
+import { type Running, SourceFixture } from "../support/source-fixture.ts";
 
 type Fields = Partial<FileEntry> & { readonly path: string };
 
 /** As a config is applied: first whose files are whose, then its tasks. */
-async function apply(bed: SourceBed, ...entries: readonly Fields[]): Promise<Running[]> {
+async function apply(fixture: SourceFixture, ...entries: readonly Fields[]): Promise<Running[]> {
   await followPaths(
     entries.map((entry) => ({ topic: "t", ...entry })),
-    bed.deps,
+    fixture.deps,
   );
-  return entries.map((entry) => bed.start(entry));
+  return entries.map((entry) => fixture.start(entry));
 }
 
 suite("excludedPaths()", () => {
@@ -54,144 +54,147 @@ suite("excludedPaths()", () => {
 
 suite("an entry with excludePaths", () => {
   test("ships all of a folder but one file, under whatever name that is rotated", async () => {
-    await using bed = await SourceBed.open();
+    await using fixture = await SourceFixture.open();
     for (const name of ["app.log", "debug.log", "debug.log.1", "debug.log.2"])
-      writeFileSync(bed.path(name), `${name}\n`);
-    compress(bed.path("debug.log.2"), "gz");
-    const [all] = await apply(bed, { path: bed.path("*"), excludePaths: [bed.path("debug.log")] });
+      writeFileSync(fixture.path(name), `${name}\n`);
+    compress(fixture.path("debug.log.2"), "gz");
+    const [all] = await apply(fixture, {
+      path: fixture.path("*"),
+      excludePaths: [fixture.path("debug.log")],
+    });
     assert.ok(all);
-    await bed.step(all);
-    renameSync(bed.path("debug.log.1"), bed.path("debug.log.3"));
-    renameSync(bed.path("debug.log"), bed.path("debug.log.1"));
-    writeFileSync(bed.path("debug.log"), "next\n");
-    await bed.run(all, 20_000);
-    assert.deepEqual(bed.sink.lines("t"), ["app.log"]);
+    await fixture.step(all);
+    renameSync(fixture.path("debug.log.1"), fixture.path("debug.log.3"));
+    renameSync(fixture.path("debug.log"), fixture.path("debug.log.1"));
+    writeFileSync(fixture.path("debug.log"), "next\n");
+    await fixture.run(all, 20_000);
+    assert.deepEqual(fixture.sink.lines("t"), ["app.log"]);
     assert.deepEqual(all.context.problems.list(), []);
-    await bed.stop(all);
+    await fixture.stop(all);
   });
 
   test("claims nothing that it leaves out: the next entry that matches ships it", async () => {
-    await using bed = await SourceBed.open();
-    for (const name of ["app.log", "debug.log"]) writeFileSync(bed.path(name), `${name}\n`);
+    await using fixture = await SourceFixture.open();
+    for (const name of ["app.log", "debug.log"]) writeFileSync(fixture.path(name), `${name}\n`);
     const running = await apply(
-      bed,
-      { path: bed.path("*.log"), excludePaths: [bed.path("debug.log")] },
-      { path: bed.path("d*"), topic: "debug" },
+      fixture,
+      { path: fixture.path("*.log"), excludePaths: [fixture.path("debug.log")] },
+      { path: fixture.path("d*"), topic: "debug" },
     );
-    for (const one of running) await bed.step(one);
-    assert.deepEqual(bed.sink.lines("t"), ["app.log"]);
-    assert.deepEqual(bed.sink.lines("debug"), ["debug.log"]);
+    for (const one of running) await fixture.step(one);
+    assert.deepEqual(fixture.sink.lines("t"), ["app.log"]);
+    assert.deepEqual(fixture.sink.lines("debug"), ["debug.log"]);
     assert.deepEqual(
       running.flatMap(({ context }) => context.problems.list()),
       [],
     );
-    for (const one of running) await bed.stop(one);
+    for (const one of running) await fixture.stop(one);
   });
 
   test("stops at a file that it leaves out from now on, and goes on where it stopped when it no longer does", async () => {
-    await using bed = await SourceBed.open();
-    const path = bed.path("*.log");
-    writeFileSync(bed.path("a.log"), "a1\n");
-    writeFileSync(bed.path("b.log"), "b1\n");
+    await using fixture = await SourceFixture.open();
+    const path = fixture.path("*.log");
+    writeFileSync(fixture.path("a.log"), "a1\n");
+    writeFileSync(fixture.path("b.log"), "b1\n");
     const change = async (excludePaths: readonly string[], before?: Running) => {
-      if (before !== undefined) await bed.stop(before);
-      const [running] = await apply(bed, { path, excludePaths: excludePaths.map(bed.path, bed) });
+      if (before !== undefined) await fixture.stop(before);
+      const [running] = await apply(fixture, { path, excludePaths: excludePaths.map(fixture.path, fixture) });
       assert.ok(running);
-      await bed.run(running, 20_000);
+      await fixture.run(running, 20_000);
       return running;
     };
     let running = await change([]);
     running = await change(["b.log"], running);
-    appendFileSync(bed.path("a.log"), "a2\n");
-    appendFileSync(bed.path("b.log"), "b2\n");
-    await bed.run(running, 20_000);
-    assert.deepEqual(bed.sink.lines("t"), ["a1", "b1", "a2"]);
+    appendFileSync(fixture.path("a.log"), "a2\n");
+    appendFileSync(fixture.path("b.log"), "b2\n");
+    await fixture.run(running, 20_000);
+    assert.deepEqual(fixture.sink.lines("t"), ["a1", "b1", "a2"]);
     // Also under the name that rotation gives it.
-    renameSync(bed.path("b.log"), bed.path("b.log.1"));
-    writeFileSync(bed.path("b.log"), "b3\n");
-    await bed.run(running, 20_000);
-    assert.deepEqual(bed.sink.lines("t"), ["a1", "b1", "a2"]);
+    renameSync(fixture.path("b.log"), fixture.path("b.log.1"));
+    writeFileSync(fixture.path("b.log"), "b3\n");
+    await fixture.run(running, 20_000);
+    assert.deepEqual(fixture.sink.lines("t"), ["a1", "b1", "a2"]);
     running = await change([], running);
-    assert.deepEqual(bed.sink.lines("t"), ["a1", "b1", "a2", "b2", "b3"]);
-    await bed.stop(running);
+    assert.deepEqual(fixture.sink.lines("t"), ["a1", "b1", "a2", "b2", "b3"]);
+    await fixture.stop(running);
     assert.deepEqual(
-      bed.logged.filter(({ loss }) => loss !== undefined),
+      fixture.logged.filter(({ loss }) => loss !== undefined),
       [],
     );
   });
 
   test("does not go after what was rotated while it was left out", async () => {
-    await using bed = await openCase();
-    const path = bed.path("*.log");
-    const excludePaths = [bed.path("new.log"), bed.path("known.log")];
+    await using fixture = await openCase();
+    const path = fixture.path("*.log");
+    const excludePaths = [fixture.path("new.log"), fixture.path("known.log")];
     const names = ["new.log", "known.log"];
-    writeFileSync(bed.path("known.log"), "known 0\n");
-    const [first] = await apply(bed, { path });
+    writeFileSync(fixture.path("known.log"), "known 0\n");
+    const [first] = await apply(fixture, { path });
     assert.ok(first);
-    await bed.run(first, 1_000);
-    await bed.stop(first);
-    const [second] = await apply(bed, { path, excludePaths });
+    await fixture.run(first, 1_000);
+    await fixture.stop(first);
+    const [second] = await apply(fixture, { path, excludePaths });
     assert.ok(second);
-    await bed.run(second, 1_000);
+    await fixture.run(second, 1_000);
     for (const turn of [1, 2, 3]) {
       for (const name of names) {
         await kernelTick();
-        rotate(bed, name, 5);
-        appendFileSync(bed.path(name), `${name} ${turn}\n`);
+        rotate(fixture, name, 5);
+        appendFileSync(fixture.path(name), `${name} ${turn}\n`);
       }
     }
     await kernelTick();
-    await bed.run(second, 20_000);
-    await bed.stop(second);
+    await fixture.run(second, 20_000);
+    await fixture.stop(second);
     await kernelTick();
-    const [third] = await apply(bed, { path });
+    const [third] = await apply(fixture, { path });
     assert.ok(third);
-    await bed.run(third, 30_000);
-    assert.deepEqual([...bed.sink.lines()].sort(), ["known 0", "known.log 3", "new.log 3"]);
-    await bed.stop(third);
+    await fixture.run(third, 30_000);
+    assert.deepEqual([...fixture.sink.lines()].sort(), ["known 0", "known.log 3", "new.log 3"]);
+    await fixture.stop(third);
   });
 
   test("ships what was rotated while no agent ran, though rotated names are left out", async () => {
-    await using bed = await SourceBed.open();
-    const entry = { path: bed.path("app.log*"), excludePaths: [bed.path("app.log.*")] };
-    writeFileSync(bed.path("app.log"), "1\n");
-    const [first] = await apply(bed, entry);
+    await using fixture = await SourceFixture.open();
+    const entry = { path: fixture.path("app.log*"), excludePaths: [fixture.path("app.log.*")] };
+    writeFileSync(fixture.path("app.log"), "1\n");
+    const [first] = await apply(fixture, entry);
     assert.ok(first);
-    await bed.step(first);
-    await bed.stop(first);
-    appendFileSync(bed.path("app.log"), "2\n");
-    renameSync(bed.path("app.log"), bed.path("app.log.1"));
-    writeFileSync(bed.path("app.log"), "3\n");
-    const [second] = await apply(bed, entry);
+    await fixture.step(first);
+    await fixture.stop(first);
+    appendFileSync(fixture.path("app.log"), "2\n");
+    renameSync(fixture.path("app.log"), fixture.path("app.log.1"));
+    writeFileSync(fixture.path("app.log"), "3\n");
+    const [second] = await apply(fixture, entry);
     assert.ok(second);
-    await bed.run(second, 20_000);
-    assert.deepEqual(bed.sink.lines("t"), ["1", "2", "3"]);
-    await bed.stop(second);
+    await fixture.run(second, 20_000);
+    assert.deepEqual(fixture.sink.lines("t"), ["1", "2", "3"]);
+    await fixture.stop(second);
   });
 
   test("leaves out files of a folder, and not what is in folders below, be they links", async () => {
-    await using bed = await SourceBed.open();
-    mkdirSync(bed.path("real"));
-    symlinkSync("real", bed.path("link"));
-    writeFileSync(bed.path("real/a.log"), "a\n");
-    writeFileSync(bed.path("top.log"), "top\n");
-    const [below] = await apply(bed, { path: bed.path("l*/*"), excludePaths: [bed.path("*")] });
+    await using fixture = await SourceFixture.open();
+    mkdirSync(fixture.path("real"));
+    symlinkSync("real", fixture.path("link"));
+    writeFileSync(fixture.path("real/a.log"), "a\n");
+    writeFileSync(fixture.path("top.log"), "top\n");
+    const [below] = await apply(fixture, { path: fixture.path("l*/*"), excludePaths: [fixture.path("*")] });
     assert.ok(below);
-    await bed.step(below);
-    assert.deepEqual(bed.sink.lines(), ["a"]);
-    await bed.stop(below);
+    await fixture.step(below);
+    assert.deepEqual(fixture.sink.lines(), ["a"]);
+    await fixture.stop(below);
   });
 
   test("reads no folder of which all is left out", async () => {
-    await using bed = await SourceBed.open();
-    for (const folder of ["cache/1", "app"]) mkdirSync(bed.path(folder), { recursive: true });
-    writeFileSync(bed.path("cache/1/a.log"), "cached\n");
-    writeFileSync(bed.path("app/a.log"), "app\n");
-    const [all] = await apply(bed, { path: bed.path("**"), excludePaths: [bed.path("cache")] });
+    await using fixture = await SourceFixture.open();
+    for (const folder of ["cache/1", "app"]) mkdirSync(fixture.path(folder), { recursive: true });
+    writeFileSync(fixture.path("cache/1/a.log"), "cached\n");
+    writeFileSync(fixture.path("app/a.log"), "app\n");
+    const [all] = await apply(fixture, { path: fixture.path("**"), excludePaths: [fixture.path("cache")] });
     assert.ok(all);
-    await bed.step(all);
-    assert.deepEqual(bed.sink.lines("t"), ["app"]);
-    assert.deepEqual(all.source.folders, [bed.path("").replace(/\/$/, ""), bed.path("app")]);
-    await bed.stop(all);
+    await fixture.step(all);
+    assert.deepEqual(fixture.sink.lines("t"), ["app"]);
+    assert.deepEqual(all.source.folders, [fixture.path("").replace(/\/$/, ""), fixture.path("app")]);
+    await fixture.stop(all);
   });
 });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Random } from "../../base/random.ts";
 import { below, forSeeds } from "../fuzz/seeds.ts";
 import { temporaryFolder } from "../support/process.ts";
-import { openBytes, PAGE_BYTES, writtenFile } from "./backend-bed.ts";
+import { openBytes, PAGE_BYTES, writtenFile } from "./backend-fixture.ts";
 
 const { bytes, hashes } = await writtenFile(1, 30);
 const pageAt = (random: Random) => below(random, bytes.length / PAGE_BYTES) * PAGE_BYTES;

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import type { Random } from "../../base/random.ts";
 import { below, forSeeds, pick } from "../fuzz/seeds.ts";
 import { run, temporaryFolder } from "../support/process.ts";
-import { openBytes } from "./backend-bed.ts";
+import { openBytes } from "./backend-fixture.ts";
 import { type DiskEvent, readJournal, watchedDiskEnv } from "./watched-disk.ts";
 
 const SECTOR_BYTES = 512;

@@ -9,7 +9,7 @@ import { below, forSeeds, pick } from "../fuzz/seeds.ts";
 import { inNamespace, must } from "../support/namespace.ts";
 import { runBin, temporaryFolder } from "../support/process.ts";
 import { BackendHistory, contentHash } from "./backend-history.ts";
-import { READY, StoreBed } from "./store-bed.ts";
+import { READY, StoreFixture } from "./store-fixture.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -76,25 +76,30 @@ inNamespace(import.meta.filename, () => {
   test("logstore refuses a backup on a full disk, ends with a reason when it can't write, and keeps what it acknowledged", async (report) => {
     await forSeeds({ count: 2, expected: [], report }, async (random, seed) => {
       using disk = smallDisk(160 * MIB);
-      const bed = new StoreBed(join(disk.folder, "data"));
+      const fixture = new StoreFixture(join(disk.folder, "data"));
       // The log either has its zeros before the disk is full, or it grows with each write.
       const isFullAtStart = seed % 2 === 0;
       if (isFullAtStart) disk.leave(below(random, 6 * MIB));
-      await using store = await bed.start({ readyLine: new RegExp(`${READY}|"level":60`) });
+      await using store = await fixture.start({ readyLine: new RegExp(`${READY}|"level":60`) });
       if (!isFullAtStart) {
-        await bed.put([MIB]);
-        const save = [`--endpoints=${bed.url}`, "snapshot", "save", join(temporaryFolder("backup"), "db")];
+        await fixture.put([MIB]);
+        const save = [
+          `--endpoints=${fixture.url}`,
+          "snapshot",
+          "save",
+          join(temporaryFolder("backup"), "db"),
+        ];
         assert.equal((await runBin("logctl", save)).code, 0);
         disk.leave(below(random, MIB));
         assert.match((await runBin("logctl", save)).stderr, /no space left on the member's disk/);
-        await bed.hasAllAcknowledged();
+        await fixture.hasAllAcknowledged();
       }
-      await assert.rejects(bed.put(Array.from({ length: 2_000 }, () => below(random, 300 * KIB))));
+      await assert.rejects(fixture.put(Array.from({ length: 2_000 }, () => below(random, 300 * KIB))));
       assert.deepEqual(await store.exited, { code: 1, signal: null });
-      assert.match(store.output(), new RegExp(`"level":60.*${bed.dataFolder}.*no space left on device`));
+      assert.match(store.output(), new RegExp(`"level":60.*${fixture.dataFolder}.*no space left on device`));
       disk.makeRoom();
-      await using _ = await bed.start();
-      await bed.hasAllAcknowledged();
+      await using _ = await fixture.start();
+      await fixture.hasAllAcknowledged();
       return "ended";
     });
   });

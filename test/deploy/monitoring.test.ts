@@ -5,7 +5,7 @@ import path from "node:path";
 import { before, suite, test } from "node:test";
 import { parse } from "yaml";
 import type { Scrape } from "../compat/scrape.ts";
-import { change, PATIENT, Server } from "../e2e/groups-bed.ts";
+import { change, PATIENT, Server } from "../e2e/groups-fixture.ts";
 import { promtoolProgram } from "../support/monitoring.ts";
 import { eventually, run, temporaryFolder } from "../support/process.ts";
 import { openClient, startLogstore } from "../support/scene.ts";

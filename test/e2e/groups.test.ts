@@ -11,7 +11,7 @@ import { eventually, temporaryFolder } from "../support/process.ts";
 import { checkOutRelease } from "../support/release.ts";
 import { openClient, type SceneStore, startLogstore } from "../support/scene.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
-import { change, PATIENT, Server, signal, statusAt } from "./groups-bed.ts";
+import { change, PATIENT, Server, signal, statusAt } from "./groups-fixture.ts";
 
 const { list: OWN, groups: MEMBER } = hostKeys("/logagent", "one");
 const WEB = groupListKey("/logagent", "web");

@@ -10,7 +10,7 @@ import { eventually, freePort, temporaryFolder } from "../support/process.ts";
 import { checkOutRelease } from "../support/release.ts";
 import { type SceneStore, startLogstore } from "../support/scene.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
-import { PATIENT, Server } from "./groups-bed.ts";
+import { PATIENT, Server } from "./groups-fixture.ts";
 
 suite("an agent with entries for a file, the journal and syslog", () => {
   const stack = new AsyncDisposableStack();

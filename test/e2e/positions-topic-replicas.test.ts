@@ -5,8 +5,8 @@ import { sharedKafka, withAdmin } from "../support/kafka.ts";
 import { startKafkaCluster } from "../support/kafka-cluster.ts";
 import { startOldestKafka } from "../support/oldest-kafka.ts";
 import { eventually } from "../support/process.ts";
-import { soon, TransactionBed } from "./transaction-bed.ts";
 import { intercept } from "./transaction-contract.ts";
+import { soon, TransactionFixture } from "./transaction-fixture.ts";
 
 function replicasOf(brokers: readonly string[], topic: string): Promise<number | undefined> {
   return eventually(() =>
@@ -20,18 +20,18 @@ function replicasOf(brokers: readonly string[], topic: string): Promise<number |
 
 test("the positions topic gets three replicas where the default is one, even while a broker is down", async () => {
   await using cluster = await startKafkaCluster({ settings: { "default.replication.factor": "1" } });
-  await using bed = await TransactionBed.start(cluster.direct.slice(0, 2));
-  await bed.fence();
-  assert.equal(await replicasOf(bed.brokers, bed.options.positionsTopic), 3);
+  await using fixture = await TransactionFixture.start(cluster.direct.slice(0, 2));
+  await fixture.fence();
+  assert.equal(await replicasOf(fixture.brokers, fixture.options.positionsTopic), 3);
 
   await cluster.brokers[2].kill();
-  const positionsTopic = `${bed.options.positionsTopic}-later`;
-  await bed.fence(bed.newLog({ positionsTopic }));
-  assert.equal(await replicasOf(bed.brokers, positionsTopic), 3);
+  const positionsTopic = `${fixture.options.positionsTopic}-later`;
+  await fixture.fence(fixture.newLog({ positionsTopic }));
+  assert.equal(await replicasOf(fixture.brokers, positionsTopic), 3);
 });
 
 test("the positions topic keeps a default above three, and steps down on a single broker", async (t) => {
-  await using bed = await TransactionBed.start((await sharedKafka()).brokers);
+  await using fixture = await TransactionFixture.start((await sharedKafka()).brokers);
   const asked: unknown[] = [];
   const defaults: unknown[] = [];
   intercept(t, async (api, body, send) => {
@@ -41,18 +41,18 @@ test("the positions topic keeps a default above three, and steps down on a singl
     else if (defaults.push((response as { replicas: number }).replicas) === 2) return { replicas: 4 };
     return response;
   });
-  await bed.fence();
+  await fixture.fence();
   assert.deepEqual(asked.splice(0), [3, 2, undefined]);
-  await bed.fence(bed.newLog({ positionsTopic: `${bed.options.positionsTopic}-stretched` }));
+  await fixture.fence(fixture.newLog({ positionsTopic: `${fixture.options.positionsTopic}-stretched` }));
   assert.deepEqual([asked, defaults], [[undefined], [1, 1]]);
 });
 
 test("on Kafka 2.1, a positions topic with fewer replicas than min.insync.replicas gets an error with the fix", async () => {
   await using kafka = await startOldestKafka({ "min.insync.replicas": "2" });
-  await using bed = await TransactionBed.start(kafka.brokers);
+  await using fixture = await TransactionFixture.start(kafka.brokers);
   await eventually(
     () =>
-      assert.rejects(bed.log.fence(soon()), (error: Error) => {
+      assert.rejects(fixture.log.fence(soon()), (error: Error) => {
         assert.equal(errorCode(error), "EPOSITIONSTOPIC", error.message);
         assert.match(error.message, /--add-config=min\.insync\.replicas=1$/);
         return true;

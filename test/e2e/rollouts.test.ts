@@ -4,7 +4,7 @@ import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, before, test } from "node:test";
 import { startLogctl } from "../ctl/in-background.ts";
-import { PATIENT } from "../ctl/rollout/bed.ts";
+import { PATIENT } from "../ctl/rollout/fixture.ts";
 import { logctl } from "../ctl/run-logctl.ts";
 import { eventually, spawnBin, temporaryFolder } from "../support/process.ts";
 import { type SceneAgent, startAgent, startLogstore } from "../support/scene.ts";

@@ -5,7 +5,7 @@ import { errorMessage } from "../../base/errors.ts";
 import { ProducerLost } from "../../logagent/outputs/transaction-log.ts";
 import { startKafka, withAdmin } from "../support/kafka.ts";
 import { eventually } from "../support/process.ts";
-import { soon, TransactionBed } from "./transaction-bed.ts";
+import { soon, TransactionFixture } from "./transaction-fixture.ts";
 
 const {
   AclOperationTypes: OPERATIONS,
@@ -48,12 +48,12 @@ function refuses(attempt: () => Promise<unknown>, message: RegExp): Promise<void
 }
 
 test("KafkaTransactionLog names each right that it lacks, and needs no other", async () => {
-  await using bed = await TransactionBed.start(kafka.brokers);
-  const { id, positionsTopic } = bed.options;
-  const fence = () => bed.log.fence(soon());
+  await using fixture = await TransactionFixture.start(kafka.brokers);
+  const { id, positionsTopic } = fixture.options;
+  const fence = () => fixture.log.fence(soon());
   await grant("CLUSTER", "kafka-cluster", "CLUSTER_ACTION", "ALTER");
   await grant("TRANSACTIONAL_ID", id, "ALTER_CONFIGS");
-  await grant("TOPIC", bed.topic, "READ");
+  await grant("TOPIC", fixture.topic, "READ");
   await grant("TOPIC", positionsTopic, "ALTER_CONFIGS");
   await refuses(fence, /grant this agent Read, Write and DescribeConfigs/);
   await grant("TOPIC", positionsTopic, "DESCRIBE");
@@ -68,42 +68,42 @@ test("KafkaTransactionLog names each right that it lacks, and needs no other", a
   await grant("TRANSACTIONAL_ID", id, "WRITE");
   await refuses(fence, /positions topic .*grant this agent Read, Write/);
   await grant("TOPIC", positionsTopic, "WRITE");
-  const producer = await bed.fence();
-  await refuses(() => bed.log.read(Buffer.from("a/"), soon()), /positions topic .*grant this agent Read/);
+  const producer = await fixture.fence();
+  await refuses(() => fixture.log.read(Buffer.from("a/"), soon()), /positions topic .*grant this agent Read/);
   await grant("TOPIC", positionsTopic, "READ");
-  assert.deepEqual(await bed.positions(), {});
+  assert.deepEqual(await fixture.positions(), {});
 
   assert.match(
-    errorMessage((await bed.write(producer, ["refused"]))[0]),
+    errorMessage((await fixture.write(producer, ["refused"]))[0]),
     /grant this agent Write on the topic/,
   );
   await producer.abort(soon());
-  await grant("TOPIC", bed.topic, "WRITE");
+  await grant("TOPIC", fixture.topic, "WRITE");
   await eventually(async () => {
     await producer.abort(soon());
-    await bed.commit(producer, ["one"]);
+    await fixture.commit(producer, ["one"]);
   }, PATIENCE);
-  await bed.assertLines(["one"]);
+  await fixture.assertLines(["one"]);
 
   const hidden = `${positionsTopic}-hidden`;
   await grant("TOPIC", hidden, "CREATE", "READ", "WRITE");
   await refuses(
-    () => bed.newLog({ positionsTopic: hidden }).fence(soon()),
+    () => fixture.newLog({ positionsTopic: hidden }).fence(soon()),
     /Grant this agent DescribeConfigs/,
   );
 });
 
 test("KafkaTransactionLog loses its session when a transaction times out, and goes on with a new one", async () => {
-  await using bed = await TransactionBed.start(kafka.brokers);
-  await grant("TOPIC", bed.options.positionsTopic, "ALL");
-  const slow = await bed.fence(bed.newLog({ timeoutMs: 3_000 }));
-  await bed.write(slow, ["too slow"]);
+  await using fixture = await TransactionFixture.start(kafka.brokers);
+  await grant("TOPIC", fixture.options.positionsTopic, "ALL");
+  const slow = await fixture.fence(fixture.newLog({ timeoutMs: 3_000 }));
+  await fixture.write(slow, ["too slow"]);
   // The read waits for the open transaction.
-  assert.deepEqual(await bed.positions(), {});
+  assert.deepEqual(await fixture.positions(), {});
   await assert.rejects(
     slow.commit(soon()),
     (error) => error instanceof ProducerLost && /sink.transactions.timeoutMs, 3000 ms/.test(error.message),
   );
-  await bed.commit(await bed.fence(), ["one"]);
-  await bed.assertLines(["one"]);
+  await fixture.commit(await fixture.fence(), ["one"]);
+  await fixture.assertLines(["one"]);
 });

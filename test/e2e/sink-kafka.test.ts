@@ -1,7 +1,7 @@
 import { after } from "node:test";
 import { openSink } from "../../logagent/outputs/open-sink.ts";
 import type { SinkOptions } from "../../logagent/outputs/options.ts";
-import { type ContractBed, sinkContract } from "../logagent/sink/contract.ts";
+import { type ContractFixture, sinkContract } from "../logagent/sink/contract.ts";
 import { testDeps } from "../logagent/sink/recorded-file.ts";
 import { sinkOptions } from "../logagent/sink/sink-options.ts";
 import { consumeAll } from "../support/consume.ts";
@@ -11,7 +11,7 @@ import { type KafkaServer, startKafka, uniqueTopic } from "../support/kafka.ts";
 let broker: Promise<KafkaServer> | undefined;
 after(async () => (await broker)?.stop());
 
-async function newKafkaBed(options: Pick<SinkOptions, "type" | "compression">): Promise<ContractBed> {
+async function newKafkaFixture(options: Pick<SinkOptions, "type" | "compression">): Promise<ContractFixture> {
   broker ??= startKafka({ own: true });
   const kafka = await broker;
   let requests = 0;
@@ -49,6 +49,6 @@ async function newKafkaBed(options: Pick<SinkOptions, "type" | "compression">): 
   };
 }
 
-sinkContract("Kafka sink, zstd", () => newKafkaBed({ type: "kafka", compression: "zstd" }));
-sinkContract("Kafka sink, uncompressed", () => newKafkaBed({ type: "kafka", compression: "none" }));
-sinkContract("kafkajs sink, gzip", () => newKafkaBed({ type: "kafkajs", compression: "gzip" }));
+sinkContract("Kafka sink, zstd", () => newKafkaFixture({ type: "kafka", compression: "zstd" }));
+sinkContract("Kafka sink, uncompressed", () => newKafkaFixture({ type: "kafka", compression: "none" }));
+sinkContract("kafkajs sink, gzip", () => newKafkaFixture({ type: "kafkajs", compression: "gzip" }));

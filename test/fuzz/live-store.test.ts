@@ -10,7 +10,7 @@ import { FRAME } from "../../store/http2/protocol.ts";
 import { GRPC_CODE } from "../../store/proto/errors.ts";
 import { RangeRequest, WatchRequest } from "../../store/proto/gen/rpc.ts";
 import { SNAPSHOT_LIMITS } from "../../store/server/snapshot-stream.ts";
-import { StoreBed } from "../crash/store-bed.ts";
+import { StoreFixture } from "../crash/store-fixture.ts";
 import { block, frame, framesOf, HELLO } from "../store/http2/client-frames.ts";
 import { eventually, temporaryFolder } from "../support/process.ts";
 import { BadClient, exchange, httpStatusOf, statusOf } from "./bad-clients.ts";
@@ -29,16 +29,16 @@ const METHODS = [
   "Maintenance/HashKV",
 ];
 
-const bed = new StoreBed(join(temporaryFolder("bad-clients"), "data"));
+const fixture = new StoreFixture(join(temporaryFolder("bad-clients"), "data"));
 const reporter = pathToFileURL(join(import.meta.dirname, "report-memory.ts"));
-const store = await bed.start({ env: { NODE_OPTIONS: `--expose-gc --import=${reporter}` } });
+const store = await fixture.start({ env: { NODE_OPTIONS: `--expose-gc --import=${reporter}` } });
 after(() => store.kill());
-const { url } = bed;
+const { url } = fixture;
 const descriptors = () => readdirSync(`/proc/${store.pid}/fd`).length;
 const copies = () =>
-  readdirSync(join(bed.dataFolder, "member")).filter((name) => name.startsWith("snapshot-"));
+  readdirSync(join(fixture.dataFolder, "member")).filter((name) => name.startsWith("snapshot-"));
 const descriptorsAtStart = descriptors();
-await bed.put([MIB, MIB]);
+await fixture.put([MIB, MIB]);
 
 let reports = 0;
 async function heldBytes(): Promise<number> {
@@ -110,7 +110,7 @@ test("logstore keeps two copies for many snapshots that nobody reads, refuses th
     assert.equal(code, GRPC_CODE.resourceExhausted);
     assert.match(text, /too many snapshots at once/);
     await eventually(() => assert.equal(copies().length, SNAPSHOT_LIMITS.copies), PATIENCE);
-    await bed.put([10]);
+    await fixture.put([10]);
   }
   using next = new BadClient(url);
   const save = () => next.call("Maintenance/Snapshot", Buffer.alloc(0));
@@ -126,7 +126,7 @@ test("logstore gives back the memory of streams that were never read, and of bro
     using client = new BadClient(url);
     await openAndNeverRead(client);
     await eventually(async () => assert.ok((await heldBytes()) > limit, "the unread answers show"), patience);
-    await bed.put([10]);
+    await fixture.put([10]);
     const blocks = ["Maintenance/Status", "Watch/Watch"].map((method) => block(`/etcdserverpb.${method}`));
     for (let count = 0; count < 40; count += 1) {
       const frames = Buffer.concat([HELLO, randomFrames(random, blocks)]);
@@ -160,9 +160,9 @@ test("logstore answers any request with a result, or with a status that names th
 test("logstore has kept no descriptor of all that, has logged no error, and starts again with its log", async () => {
   await eventually(() => assert.ok(descriptors() <= descriptorsAtStart + 1, `${descriptors()}`), PATIENCE);
   assert.doesNotMatch(store.output(), /"level":[56]0/);
-  bed.acknowledged.clear();
-  await bed.put([100]);
+  fixture.acknowledged.clear();
+  await fixture.put([100]);
   await store.kill();
-  await using _ = await bed.start();
-  await bed.hasAllAcknowledged();
+  await using _ = await fixture.start();
+  await fixture.hasAllAcknowledged();
 });

@@ -16,7 +16,7 @@ import { encodeRevisionKey } from "../../store/mvcc/revision.ts";
 import { Role, User } from "../../store/proto/gen/auth.ts";
 import { KeyValue } from "../../store/proto/gen/kv.ts";
 import { AlarmMember } from "../../store/proto/gen/rpc.ts";
-import { PAGE_BYTES, writtenFile } from "../crash/backend-bed.ts";
+import { PAGE_BYTES, writtenFile } from "../crash/backend-fixture.ts";
 import { type Buckets, boltFile, fileOf, pair } from "../store/backup/files-in-memory.ts";
 import { temporaryFolder } from "../support/process.ts";
 import { fuzz, mutated, overwritten, readOrRefused } from "./fuzz.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { crc32c } from "@node-rs/crc32";
 import { SECTOR_BYTES } from "../../store/wal/format.ts";
 import { FRAME_HEADER_BYTES, paddedFrameBytes } from "../../store/wal/frame.ts";
-import { entry, FOLDER, hardState, texts, WalBed } from "../store/wal/wal-bed.ts";
+import { entry, FOLDER, hardState, texts, WalFixture } from "../store/wal/wal-fixture.ts";
 import { fuzz, mutated, overwritten, readOrRefused } from "./fuzz.ts";
 import { below, pick } from "./seeds.ts";
 
@@ -13,30 +13,30 @@ const ENTRIES_A_FRAME = 2;
 
 /** Some segments, by their paths. */
 async function writtenLog(): Promise<readonly (readonly [string, Buffer])[]> {
-  const bed = new WalBed();
-  const { wal } = await bed.open({ segmentBytes: 6 * 1024 });
+  const fixture = new WalFixture();
+  const { wal } = await fixture.open({ segmentBytes: 6 * 1024 });
   for (let at = 0; at < ENTRIES.length; at += ENTRIES_A_FRAME)
     await wal.append({ hardState: hardState(3, at), entries: ENTRIES.slice(at, at + ENTRIES_A_FRAME) });
   await wal.close();
-  return (await bed.segments()).map((path) => [path, Buffer.from(bed.disk.bytes(path))]);
+  return (await fixture.segments()).map((path) => [path, Buffer.from(fixture.disk.bytes(path))]);
 }
 const LOG = await writtenLog();
 
 /** Opens the log with one segment changed. A log that opens must also take a write, and give it back. */
 async function openChanged(place: number, bytes: Buffer): Promise<readonly string[]> {
-  const bed = new WalBed();
-  bed.disk.turn = () => Promise.resolve();
-  await bed.disk.makeFolder(FOLDER);
+  const fixture = new WalFixture();
+  fixture.disk.turn = () => Promise.resolve();
+  await fixture.disk.makeFolder(FOLDER);
   for (const [index, [path, original]] of LOG.entries()) {
-    await (await bed.disk.open(path, { create: true })).close();
-    bed.disk.overwrite(path, Buffer.from(index === place ? bytes : original));
+    await (await fixture.disk.open(path, { create: true })).close();
+    fixture.disk.overwrite(path, Buffer.from(index === place ? bytes : original));
   }
-  const opened = await bed.open();
+  const opened = await fixture.open();
   const last = opened.entries.at(-1) ?? entry(0, 1);
   const entries = [entry(last.index + 1, last.term)];
   await opened.wal.append({ hardState: opened.hardState, entries });
   await opened.wal.close();
-  const again = await bed.open();
+  const again = await fixture.open();
   await again.wal.close();
   assert.deepEqual(texts(again.entries), texts([...opened.entries, ...entries]));
   return texts(opened.entries);

@@ -3,7 +3,7 @@ import { readdirSync, renameSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { root } from "../deploy/deployed-files.ts";
-import { change, PATIENT, Server } from "../e2e/groups-bed.ts";
+import { change, PATIENT, Server } from "../e2e/groups-fixture.ts";
 import { eventually } from "../support/process.ts";
 import { openClient, startLogstore } from "../support/scene.ts";
 import { builtPackage } from "./built-package.ts";

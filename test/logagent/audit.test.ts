@@ -14,9 +14,9 @@ import { TailSource } from "../../logagent/inputs/file/tail-source.ts";
 import { inodesIn } from "../../logagent/state/checkpoints/inodes-in.ts";
 import type { JournaledLoss } from "../../logagent/state/checkpoints/loss-line.ts";
 import type { CheckpointRecord } from "../../logagent/state/checkpoints/record.ts";
-import { SourceBed } from "../support/source-bed.ts";
+import { SourceFixture } from "../support/source-fixture.ts";
 
-const accountsOf = (bed: SourceBed) => readAccounts(join(bed.folder, "checkpoints"));
+const accountsOf = (fixture: SourceFixture) => readAccounts(join(fixture.folder, "checkpoints"));
 
 async function audited(written: WrittenAccounts, hasAgent = true): Promise<Audit> {
   return audit(written, {
@@ -25,33 +25,33 @@ async function audited(written: WrittenAccounts, hasAgent = true): Promise<Audit
   });
 }
 
-async function auditOf(bed: SourceBed, hasAgent = true): Promise<Audit> {
-  await bed.checkpoints.persisted();
-  return audited(await accountsOf(bed), hasAgent);
+async function auditOf(fixture: SourceFixture, hasAgent = true): Promise<Audit> {
+  await fixture.checkpoints.persisted();
+  return audited(await accountsOf(fixture), hasAgent);
 }
 
 /** 12 bytes acknowledged, 6 lost with a truncation, 4 of the new content held. */
-async function truncatedFile(): Promise<SourceBed> {
-  const bed = await SourceBed.open();
-  const file = bed.path("a.log");
+async function truncatedFile(): Promise<SourceFixture> {
+  const fixture = await SourceFixture.open();
+  const file = fixture.path("a.log");
   writeFileSync(file, "one 1\ntwo 2\n");
-  const running = bed.start({ path: bed.path("*.log"), exclude: ["two"] });
-  await bed.step(running);
+  const running = fixture.start({ path: fixture.path("*.log"), exclude: ["two"] });
+  await fixture.step(running);
   appendFileSync(file, "part 1");
-  await bed.step(running, 250);
+  await fixture.step(running, 250);
   truncateSync(file, 0);
   appendFileSync(file, "new\n");
-  bed.sink.autoAck = false;
-  await bed.step(running, 250);
-  await bed.step(running, 250);
-  await bed.stop(running);
-  return bed;
+  fixture.sink.autoAck = false;
+  await fixture.step(running, 250);
+  await fixture.step(running, 250);
+  await fixture.stop(running);
+  return fixture;
 }
 
 suite("audit()", () => {
   test("adds up over growth, dropped lines, a truncation, and bytes in flight", async () => {
-    await using bed = await truncatedFile();
-    const { rows, totals, problems, removed, unaccounted } = await auditOf(bed);
+    await using fixture = await truncatedFile();
+    const { rows, totals, problems, removed, unaccounted } = await auditOf(fixture);
     assert.deepEqual(problems, []);
     const { seen, acked, held, lost, lossesUnknown, linesDropped, files } = totals;
     assert.deepEqual(
@@ -65,15 +65,15 @@ suite("audit()", () => {
   });
 
   test("says which files moved, are gone, or ship no more", async () => {
-    await using bed = await SourceBed.open();
-    for (const name of ["a.log", "b.log", "c.log"]) writeFileSync(bed.path(name), "line\n");
-    const running = bed.start({ path: bed.path("*.log") });
-    await bed.step(running);
-    await bed.stop(running);
-    await bed.checkpoints.persisted();
-    renameSync(bed.path("b.log"), bed.path("b.log.1"));
-    unlinkSync(bed.path("c.log"));
-    const { rows, problems } = await auditOf(bed);
+    await using fixture = await SourceFixture.open();
+    for (const name of ["a.log", "b.log", "c.log"]) writeFileSync(fixture.path(name), "line\n");
+    const running = fixture.start({ path: fixture.path("*.log") });
+    await fixture.step(running);
+    await fixture.stop(running);
+    await fixture.checkpoints.persisted();
+    renameSync(fixture.path("b.log"), fixture.path("b.log.1"));
+    unlinkSync(fixture.path("c.log"));
+    const { rows, problems } = await auditOf(fixture);
     assert.deepEqual(
       rows.map(({ state, size, acked }) => [state, size, acked]),
       [
@@ -86,63 +86,63 @@ suite("audit()", () => {
   });
 
   test("does not add up with bytes that nobody holds of a file that is gone, until a start enters them", async () => {
-    await using bed = await SourceBed.open({ autoAck: false });
-    writeFileSync(bed.path("a.log"), "line 1\n");
-    const running = bed.start({ path: bed.path("*.log") });
-    await bed.step(running);
-    await bed.stop(running);
-    assert.deepEqual((await auditOf(bed, false)).problems, []);
-    unlinkSync(bed.path("a.log"));
-    assert.deepEqual((await auditOf(bed, true)).problems, []);
-    const { problems } = await auditOf(bed, false);
+    await using fixture = await SourceFixture.open({ autoAck: false });
+    writeFileSync(fixture.path("a.log"), "line 1\n");
+    const running = fixture.start({ path: fixture.path("*.log") });
+    await fixture.step(running);
+    await fixture.stop(running);
+    assert.deepEqual((await auditOf(fixture, false)).problems, []);
+    unlinkSync(fixture.path("a.log"));
+    assert.deepEqual((await auditOf(fixture, true)).problems, []);
+    const { problems } = await auditOf(fixture, false);
     assert.equal(problems.length, 1);
     assert.match(
       problems[0] ?? "",
       /a\.log \(\w+\): 7 bytes are held by nobody: no agent runs, and the file is gone; the next start/,
     );
-    const again = bed.start({ path: bed.path("*.log") });
-    await bed.run(again, 12_000);
-    await bed.stop(again);
-    const after = await auditOf(bed, false);
+    const again = fixture.start({ path: fixture.path("*.log") });
+    await fixture.run(again, 12_000);
+    await fixture.stop(again);
+    const after = await auditOf(fixture, false);
     assert.deepEqual([after.problems, after.totals.lost], [[], 7]);
   });
 
   test("does not add up with bytes that nobody holds of a content that was replaced", async () => {
-    await using bed = await SourceBed.open({ autoAck: false });
-    writeFileSync(bed.path("a.log"), "line 1\n");
-    const running = bed.start({ path: bed.path("*.log") });
-    await bed.step(running);
-    truncateSync(bed.path("a.log"), 0);
-    appendFileSync(bed.path("a.log"), "new\n");
-    await bed.run(running, 500);
-    await bed.stop(running);
-    assert.deepEqual((await auditOf(bed, true)).problems, []);
-    const { problems } = await auditOf(bed, false);
+    await using fixture = await SourceFixture.open({ autoAck: false });
+    writeFileSync(fixture.path("a.log"), "line 1\n");
+    const running = fixture.start({ path: fixture.path("*.log") });
+    await fixture.step(running);
+    truncateSync(fixture.path("a.log"), 0);
+    appendFileSync(fixture.path("a.log"), "new\n");
+    await fixture.run(running, 500);
+    await fixture.stop(running);
+    assert.deepEqual((await auditOf(fixture, true)).problems, []);
+    const { problems } = await auditOf(fixture, false);
     assert.equal(problems.length, 1);
     assert.match(
       problems[0] ?? "",
       /7 bytes are held by nobody: no agent runs, and its content was replaced; the next start of the agent enters them as lost$/,
     );
-    const again = bed.start({ path: bed.path("*.log") });
-    await bed.run(again, 12_000);
-    await bed.stop(again);
-    const after = await auditOf(bed, false);
+    const again = fixture.start({ path: fixture.path("*.log") });
+    await fixture.run(again, 12_000);
+    await fixture.stop(again);
+    const after = await auditOf(fixture, false);
     assert.deepEqual([after.problems, after.totals.lost], [[], 7]);
   });
 
   test("takes a compressed file that nobody saw before for what is in it, not for a file cut short", async () => {
-    await using bed = await SourceBed.open();
-    bed.clock.wallMs = Date.now;
-    writeFileSync(bed.path("a.log"), "1\n");
-    const running = bed.start({ path: bed.path("a.log") });
-    await bed.step(running);
-    renameSync(bed.path("a.log"), bed.path("a.log.2"));
+    await using fixture = await SourceFixture.open();
+    fixture.clock.wallMs = Date.now;
+    writeFileSync(fixture.path("a.log"), "1\n");
+    const running = fixture.start({ path: fixture.path("a.log") });
+    await fixture.step(running);
+    renameSync(fixture.path("a.log"), fixture.path("a.log.2"));
     await sleep(30);
-    writeFileSync(bed.path("a.log.1.gz"), gzipSync("2\n".repeat(10_000)));
-    writeFileSync(bed.path("a.log"), "3\n");
-    await bed.run(running, 10_000);
-    await bed.stop(running);
-    const { rows, problems } = await auditOf(bed);
+    writeFileSync(fixture.path("a.log.1.gz"), gzipSync("2\n".repeat(10_000)));
+    writeFileSync(fixture.path("a.log"), "3\n");
+    await fixture.run(running, 10_000);
+    await fixture.stop(running);
+    const { rows, problems } = await auditOf(fixture);
     assert.deepEqual(rows.map(({ state, size, acked }) => [state, size, acked]).sort(), [
       ["at its path", 2, 2],
       ["compressed", undefined, 20_000],
@@ -152,14 +152,14 @@ suite("audit()", () => {
   });
 
   test("counts from where reading began", async () => {
-    await using bed = await SourceBed.open();
-    writeFileSync(bed.path("a.log"), "old\nold\n");
-    const running = bed.start({ path: bed.path("a.log"), from: "end" });
-    await bed.step(running);
-    appendFileSync(bed.path("a.log"), "new\n");
-    await bed.run(running, 1000);
-    await bed.stop(running);
-    const { rows, problems } = await auditOf(bed);
+    await using fixture = await SourceFixture.open();
+    writeFileSync(fixture.path("a.log"), "old\nold\n");
+    const running = fixture.start({ path: fixture.path("a.log"), from: "end" });
+    await fixture.step(running);
+    appendFileSync(fixture.path("a.log"), "new\n");
+    await fixture.run(running, 1000);
+    await fixture.stop(running);
+    const { rows, problems } = await auditOf(fixture);
     const { size, seen, read, framed, acked } = rows[0] ?? {};
     assert.deepEqual(
       { size, seen, read, framed, acked },
@@ -169,8 +169,8 @@ suite("audit()", () => {
   });
 
   test("prints a table with totals", async () => {
-    await using bed = await truncatedFile();
-    const text = auditText(await auditOf(bed));
+    await using fixture = await truncatedFile();
+    const text = auditText(await auditOf(fixture));
     const lines = text.trimEnd().split("\n");
     assert.match(
       lines[0] ?? "",
@@ -180,31 +180,31 @@ suite("audit()", () => {
   });
 
   test("shows apart what was truncated, and what the dead letters keep", async () => {
-    await using bed = await SourceBed.open({ autoAck: false });
-    writeFileSync(bed.path("a.log"), `${"x".repeat(3_000)}\nrefused\n`);
+    await using fixture = await SourceFixture.open({ autoAck: false });
+    writeFileSync(fixture.path("a.log"), `${"x".repeat(3_000)}\nrefused\n`);
     const entry = entrySchema.parse({
-      path: bed.path("a.log"),
+      path: fixture.path("a.log"),
       topic: "t",
       longLines: "truncate",
       maxLineBytes: 1024,
     });
-    bed.sink.deliver = async ({ file, spans }) => {
+    fixture.sink.deliver = async ({ file, spans }) => {
       file.acked(spans.from, 3_001, 1);
       file.rejected(3_001, spans.to, 1, { code: "MESSAGE_TOO_LARGE", message: "too long" });
     };
-    bed.claims.add(entry.path);
-    const context = new SourceContext(entry, bed.deps);
+    fixture.claims.add(entry.path);
+    const context = new SourceContext(entry, fixture.deps);
     const running = { context, source: new TailSource(context) };
-    await bed.step(running);
-    await bed.checkpoints.persisted();
-    const { totals, problems } = await auditOf(bed);
+    await fixture.step(running);
+    await fixture.checkpoints.persisted();
+    const { totals, problems } = await auditOf(fixture);
     assert.deepEqual(problems, []);
     const { seen, acked, bytesTruncated, bytesRefused } = totals;
     assert.deepEqual(
       { seen, acked, bytesTruncated, bytesRefused },
       { seen: 3_009, acked: 3_009, bytesTruncated: 3_001 - 1_013, bytesRefused: 8 },
     );
-    await bed.stop(running);
+    await fixture.stop(running);
   });
 
   const change = (record: CheckpointRecord, account: Partial<CheckpointRecord["account"]>) => ({
@@ -268,9 +268,9 @@ suite("audit()", () => {
   ];
   for (const [what, tamper, message] of cases) {
     test(`does not add up with ${what}`, async () => {
-      await using bed = await truncatedFile();
-      await bed.checkpoints.persisted();
-      const written = await accountsOf(bed);
+      await using fixture = await truncatedFile();
+      await fixture.checkpoints.persisted();
+      const written = await accountsOf(fixture);
       const last = written.checkpoints.records.at(-1);
       const loss = [...written.losses.values()].at(-1);
       assert.ok(last !== undefined && loss !== undefined);
@@ -283,29 +283,29 @@ suite("audit()", () => {
   }
 
   test("does not add up with a file shorter than what is acknowledged, and no loss record", async () => {
-    await using bed = await SourceBed.open();
-    writeFileSync(bed.path("a.log"), "line 1\nline 2\n");
-    const running = bed.start({ path: bed.path("a.log") });
-    await bed.step(running);
-    await bed.stop(running);
-    await bed.checkpoints.persisted();
-    truncateSync(bed.path("a.log"), 7);
-    const { problems } = await auditOf(bed);
+    await using fixture = await SourceFixture.open();
+    writeFileSync(fixture.path("a.log"), "line 1\nline 2\n");
+    const running = fixture.start({ path: fixture.path("a.log") });
+    await fixture.step(running);
+    await fixture.stop(running);
+    await fixture.checkpoints.persisted();
+    truncateSync(fixture.path("a.log"), 7);
+    const { problems } = await auditOf(fixture);
     assert.equal(problems.length, 1);
     assert.match(
       problems[0] ?? "",
       /a\.log \(\w+\): has 7 bytes, but 14 are acknowledged, and no loss record/,
     );
-    const again = bed.start({ path: bed.path("a.log") });
-    await bed.step(again);
-    await bed.stop(again);
-    assert.deepEqual((await auditOf(bed)).problems, []);
+    const again = fixture.start({ path: fixture.path("a.log") });
+    await fixture.step(again);
+    await fixture.stop(again);
+    assert.deepEqual((await auditOf(fixture)).problems, []);
   });
 
   test("names each file of checkpoints once when both are damaged", async () => {
-    await using bed = await truncatedFile();
-    await bed.checkpoints.close();
-    const folder = join(bed.folder, "checkpoints");
+    await using fixture = await truncatedFile();
+    await fixture.checkpoints.close();
+    const folder = join(fixture.folder, "checkpoints");
     for (const name of ["checkpoints", "checkpoints.previous"]) writeFileSync(join(folder, name), "rubbish");
     await assert.rejects(readAccounts(folder), ({ message }: Error) => {
       assert.deepEqual(message.match(/checkpoints\/checkpoints[.a-z]*/g), [
@@ -317,9 +317,9 @@ suite("audit()", () => {
   });
 
   test("leaves out what an agent noticed right before it died, and says so", async () => {
-    await using bed = await truncatedFile();
-    await bed.checkpoints.persisted();
-    const written = await accountsOf(bed);
+    await using fixture = await truncatedFile();
+    await fixture.checkpoints.persisted();
+    const written = await accountsOf(fixture);
     const loss = [...written.losses.values()].at(-1);
     assert.ok(loss !== undefined);
     const orphan = { ...loss, number: 3, after: 2, from: 0, to: 4, totals: { bytes: 10, unknown: 1 } };

@@ -12,7 +12,9 @@ const WAIT_MS = 10_000;
 const logger = pino({ level: "silent" });
 
 /** A folder with one file in it, watched; what was told so far. */
-async function watched(run: (bed: { folder: string; hints: FolderHints; told: Hint[] }) => Promise<void>) {
+async function watched(
+  run: (fixture: { folder: string; hints: FolderHints; told: Hint[] }) => Promise<void>,
+) {
   const folder = mkdtempSync(join(tmpdir(), "logagent-hints-"));
   writeFileSync(join(folder, "app.log"), "");
   // Long ago, so that the kernel's step of time is no reason to tell.

@@ -9,7 +9,7 @@ import { type Batch, DeliveryError, type Destination } from "../../logagent/outp
 import { LineBatch, newlineBytes } from "../../logagent/outputs/line-batch.ts";
 import type { Delivery, ShippedFile } from "../../logagent/outputs/port.ts";
 import { recordedLog } from "../support/recorded-log.ts";
-import { SourceBed } from "../support/source-bed.ts";
+import { SourceFixture } from "../support/source-fixture.ts";
 
 const { signal } = new AbortController();
 const MIB = 1024 * 1024;
@@ -26,23 +26,23 @@ async function until(what: string, isTrue: () => boolean): Promise<void> {
 suite("reading is fair by bytes", () => {
   test("fifty files that grow a little wait for two chunks of a huge one at most, whatever it still has", async () => {
     // Room for one large chunk, so that everybody waits for everybody.
-    await using bed = await SourceBed.open({ chunkPoolBytes: LARGE_CHUNK_BYTES });
-    const small = Array.from({ length: 50 }, (_, i) => bed.path(`small-${i}.log`));
+    await using fixture = await SourceFixture.open({ chunkPoolBytes: LARGE_CHUNK_BYTES });
+    const small = Array.from({ length: 50 }, (_, i) => fixture.path(`small-${i}.log`));
     for (const path of small) writeFileSync(path, "");
-    writeFileSync(bed.path("huge.log"), `${"x".repeat(4_095)}\n`.repeat((48 * MIB) / 4_096));
+    writeFileSync(fixture.path("huge.log"), `${"x".repeat(4_095)}\n`.repeat((48 * MIB) / 4_096));
     const order: string[] = [];
-    const deliver = bed.sink.deliver.bind(bed.sink);
-    bed.sink.deliver = (delivery, options) => {
+    const deliver = fixture.sink.deliver.bind(fixture.sink);
+    fixture.sink.deliver = (delivery, options) => {
       order.push(delivery.topic);
       return deliver(delivery, options);
     };
-    const calm = bed.start({ path: bed.path("small-*.log"), topic: "calm" });
-    await bed.step(calm);
-    const busy = bed.start({ path: bed.path("huge.log"), topic: "busy" });
+    const calm = fixture.start({ path: fixture.path("small-*.log"), topic: "calm" });
+    await fixture.step(calm);
+    const busy = fixture.start({ path: fixture.path("huge.log"), topic: "busy" });
     await busy.source.poll();
     for (let round = 0; round < 8; round++) {
       for (const path of small) appendFileSync(path, `round ${round}\n`);
-      bed.clock.advance(250);
+      fixture.clock.advance(250);
       const before = order.length;
       await calm.source.poll();
       const linesOfRound = () => order.slice(before).filter((topic) => topic === "calm").length;
@@ -54,53 +54,53 @@ suite("reading is fair by bytes", () => {
     }
     assert.ok(order.filter((topic) => topic === "busy").length < 40, "the huge file was read all the while");
     await busy.source.idle();
-    assert.equal(bed.sink.lines("busy").length, (48 * MIB) / 4_096);
-    assert.deepEqual(bed.sink.lines("calm").length, 8 * small.length);
-    await bed.stop(calm);
-    await bed.stop(busy);
+    assert.equal(fixture.sink.lines("busy").length, (48 * MIB) / 4_096);
+    assert.deepEqual(fixture.sink.lines("calm").length, 8 * small.length);
+    await fixture.stop(calm);
+    await fixture.stop(busy);
   });
 });
 
 suite("a sink is shared fairly", () => {
   test("a topic that is answered once for twenty answers of another keeps it from nothing", async () => {
-    const bed = new SinkBed();
-    const slow = bed.destination.holdBack("wait");
-    const slowPump = bed.pump("wait", 1_000);
-    await until("the slow topic has what it may have", () => bed.destination.sends("wait") > 0);
+    const fixture = new SinkFixture();
+    const slow = fixture.destination.holdBack("wait");
+    const slowPump = fixture.pump("wait", 1_000);
+    await until("the slow topic has what it may have", () => fixture.destination.sends("wait") > 0);
     let answeredSlow = 0;
-    bed.destination.onSent = (topic) => {
-      if (topic !== "fast" || bed.destination.sends("fast") % 20 !== 0) return;
+    fixture.destination.onSent = (topic) => {
+      if (topic !== "fast" || fixture.destination.sends("fast") % 20 !== 0) return;
       answeredSlow += 1;
       slow.answerOne();
     };
-    await bed.pump("fast", 400);
-    await until("all of the fast topic is acknowledged", () => bed.acked("fast") === 400);
-    assert.ok(answeredSlow <= bed.destination.sends("fast") / 20, `${answeredSlow} answers`);
-    assert.ok(bed.acked("wait") < 1_000, "the slow topic has not been waited for");
+    await fixture.pump("fast", 400);
+    await until("all of the fast topic is acknowledged", () => fixture.acked("fast") === 400);
+    assert.ok(answeredSlow <= fixture.destination.sends("fast") / 20, `${answeredSlow} answers`);
+    assert.ok(fixture.acked("wait") < 1_000, "the slow topic has not been waited for");
     slow.answerAll();
     await slowPump;
-    await bed.sink.flush({ signal });
-    assert.equal(bed.acked("wait"), 1_000);
-    await bed.sink.close();
+    await fixture.sink.flush({ signal });
+    assert.equal(fixture.acked("wait"), 1_000);
+    await fixture.sink.close();
   });
 
   test("a line that is refused for good costs its own partition a few requests, and another topic none", async () => {
-    const bed = new SinkBed();
-    bed.destination.poison = "poison";
+    const fixture = new SinkFixture();
+    fixture.destination.poison = "poison";
     const lines = Array.from({ length: 1_000 }, (_, i) => (i === 617 ? "poison" : `line ${i}`));
-    await bed.deliver("poisoned", lines);
-    await bed.deliver("other", lines.slice(0, 100));
-    await bed.sink.flush({ signal });
-    assert.equal(bed.acked("poisoned"), lines.length - 1);
-    assert.equal(bed.rejected, 1);
-    assert.equal(bed.acked("other"), 100);
-    assert.equal(bed.destination.sends("other"), 1);
+    await fixture.deliver("poisoned", lines);
+    await fixture.deliver("other", lines.slice(0, 100));
+    await fixture.sink.flush({ signal });
+    assert.equal(fixture.acked("poisoned"), lines.length - 1);
+    assert.equal(fixture.rejected, 1);
+    assert.equal(fixture.acked("other"), 100);
+    assert.equal(fixture.destination.sends("other"), 1);
     const most = 2 * Math.ceil(Math.log2(lines.length)) + 1;
     assert.ok(
-      bed.destination.sends("poisoned") <= most,
-      `${bed.destination.sends("poisoned")} of ${most} requests`,
+      fixture.destination.sends("poisoned") <= most,
+      `${fixture.destination.sends("poisoned")} of ${most} requests`,
     );
-    await bed.sink.close();
+    await fixture.sink.close();
   });
 });
 
@@ -156,7 +156,7 @@ class CountingDestination implements Destination {
 }
 
 /** The real sink over a {@link CountingDestination}. */
-class SinkBed {
+class SinkFixture {
   readonly destination = new CountingDestination();
   readonly sink = new BatchedSink({
     destination: this.destination,

@@ -20,7 +20,7 @@ import { ManualClock } from "../support/manual-clock.ts";
 import { MemorySink } from "../support/memory-sink.ts";
 import { eventually } from "../support/process.ts";
 import { recordedLog } from "../support/recorded-log.ts";
-import { type Running, SourceBed } from "../support/source-bed.ts";
+import { type Running, SourceFixture } from "../support/source-fixture.ts";
 import { runtimeLog } from "./container/runtime-log.ts";
 
 const NEVER = { signal: new AbortController().signal };
@@ -52,10 +52,10 @@ function poolOf(
   return { workers, started, [Symbol.asyncDispose]: stop };
 }
 
-function start(bed: SourceBed, fields: object, workers?: RuleWorkers): Running {
-  const entry = bed.entry({ path: bed.path("*.log"), ...fields } as FileEntry);
-  const context = new SourceContext(entry, { ...bed.deps, workers });
-  bed.claims.add(entry.path);
+function start(fixture: SourceFixture, fields: object, workers?: RuleWorkers): Running {
+  const entry = fixture.entry({ path: fixture.path("*.log"), ...fields } as FileEntry);
+  const context = new SourceContext(entry, { ...fixture.deps, workers });
+  fixture.claims.add(entry.path);
   return { source: new TailSource(context), context };
 }
 
@@ -82,17 +82,17 @@ suite("rules on files", () => {
   for (const [name, [fields, content = MIXED]] of Object.entries(cases)) {
     test(`${name}: long lines go to a worker, and give the same records and checkpoint`, async () => {
       const ship = async (workers?: RuleWorkers) => {
-        await using bed = await SourceBed.open();
-        writeFileSync(bed.path("a.log"), content);
-        const running = start(bed, fields, workers);
-        await bed.run(running, 3000);
-        await bed.stop(running);
-        const records = bed.sink.arrived.map(({ offset, value, part }) => ({
+        await using fixture = await SourceFixture.open();
+        writeFileSync(fixture.path("a.log"), content);
+        const running = start(fixture, fields, workers);
+        await fixture.run(running, 3000);
+        await fixture.stop(running);
+        const records = fixture.sink.arrived.map(({ offset, value, part }) => ({
           offset,
-          value: value.toString().replace(bed.folder, ""),
+          value: value.toString().replace(fixture.folder, ""),
           part: [part?.part, part?.isLast],
         }));
-        const offsets = [...bed.checkpoints.records()].map(({ offset }) => offset);
+        const offsets = [...fixture.checkpoints.records()].map(({ offset }) => offset);
         return { records, offsets, totals: running.context.totals };
       };
       await using pool = poolOf();
@@ -106,89 +106,92 @@ suite("rules on files", () => {
   test("a worker that cannot start is reported as such, and nothing is skipped", async () => {
     let canStart = false;
     await using pool = poolOf(() => (canStart ? startRuleWorker() : assert.fail("EAGAIN")));
-    await using bed = await SourceBed.open();
-    writeFileSync(bed.path("a.log"), `${LONG}\n`);
-    const running = start(bed, REDACT, pool.workers);
-    await bed.step(running);
+    await using fixture = await SourceFixture.open();
+    writeFileSync(fixture.path("a.log"), `${LONG}\n`);
+    const running = start(fixture, REDACT, pool.workers);
+    await fixture.step(running);
     assert.deepEqual(
       running.context.problems.list().map(({ code }) => code),
       ["rule-worker-failed"],
     );
     canStart = true;
-    await bed.run(running, 3000);
-    assert.deepEqual([bed.sink.arrived.length, running.context.problems.list()], [1, []]);
+    await fixture.run(running, 3000);
+    assert.deepEqual([fixture.sink.arrived.length, running.context.problems.list()], [1, []]);
   });
 
   test("long lines without rules and short lines with rules start no worker", async () => {
     await using pool = poolOf();
-    await using bed = await SourceBed.open();
-    writeFileSync(bed.path("plain.log"), MIXED);
-    writeFileSync(bed.path("short.log"), "a token=1\n".repeat(2000));
-    for (const fields of [{ path: bed.path("plain.log") }, { path: bed.path("short.log"), ...REDACT }])
-      await bed.step(start(bed, fields, pool.workers));
-    assert.equal(bed.sink.arrived.length, 2006);
+    await using fixture = await SourceFixture.open();
+    writeFileSync(fixture.path("plain.log"), MIXED);
+    writeFileSync(fixture.path("short.log"), "a token=1\n".repeat(2000));
+    for (const fields of [
+      { path: fixture.path("plain.log") },
+      { path: fixture.path("short.log"), ...REDACT },
+    ])
+      await fixture.step(start(fixture, fields, pool.workers));
+    assert.equal(fixture.sink.arrived.length, 2006);
     assert.equal(pool.started.length, 0);
   });
 
   test("a costly entry with many files leaves buffers and workers to others, is named, and stops at once", async () => {
     await using pool = poolOf((index) => (index === 0 ? busyWorker() : startRuleWorker()));
-    await using bed = await SourceBed.open({ chunkPoolBytes: 2 * CHUNK_QUOTA_BYTES });
-    for (let file = 0; file < 20; file++) writeFileSync(bed.path(`${file}.log`), `${file}${LONG}\n`);
-    writeFileSync(bed.path("other.txt"), `${LONG}\n`);
-    const costly = start(bed, REDACT, pool.workers);
+    await using fixture = await SourceFixture.open({ chunkPoolBytes: 2 * CHUNK_QUOTA_BYTES });
+    for (let file = 0; file < 20; file++) writeFileSync(fixture.path(`${file}.log`), `${file}${LONG}\n`);
+    writeFileSync(fixture.path("other.txt"), `${LONG}\n`);
+    const costly = start(fixture, REDACT, pool.workers);
     await costly.source.poll();
     await eventually(() => assert.equal(pool.started.length, 1));
 
-    const other = start(bed, { path: bed.path("other.txt"), ...REDACT }, pool.workers);
-    await bed.step(other);
+    const other = start(fixture, { path: fixture.path("other.txt"), ...REDACT }, pool.workers);
+    await fixture.step(other);
     assert.deepEqual(
-      bed.sink.arrived.map(({ path }) => path),
-      [bed.path("other.txt")],
+      fixture.sink.arrived.map(({ path }) => path),
+      [fixture.path("other.txt")],
     );
 
-    bed.clock.advance(20_000);
+    fixture.clock.advance(20_000);
     const codesOf = ({ context, source }: Running) =>
       tailStatus("running", context, source).problems.map(({ code }) => code);
     assert.deepEqual([codesOf(costly), codesOf(other)], [["cpu-limited"], []]);
 
-    await bed.stop(costly);
-    assert.equal(bed.chunks.heldBytes, 0);
-    await bed.step(start(bed, REDACT, pool.workers));
-    assert.equal(bed.sink.arrived.length, 21);
+    await fixture.stop(costly);
+    assert.equal(fixture.chunks.heldBytes, 0);
+    await fixture.step(start(fixture, REDACT, pool.workers));
+    assert.equal(fixture.sink.arrived.length, 21);
   });
 
   test("a topic that takes nothing does not keep the entry's buffers from its other topics", async () => {
-    await using bed = await SourceBed.open();
-    for (let file = 0; file < 6; file++) writeFileSync(bed.path(`stuck-${file}.log`), `${file}${LONG}\n`);
-    bed.sink.closeTopic("stuck");
+    await using fixture = await SourceFixture.open();
+    for (let file = 0; file < 6; file++) writeFileSync(fixture.path(`stuck-${file}.log`), `${file}${LONG}\n`);
+    fixture.sink.closeTopic("stuck");
     const pathPattern = "/(?P<name>[a-z]+)-\\d\\.log$";
     const context = new SourceContext(
-      { ...bed.entry({ path: bed.path("*.log"), ...REDACT }), pathPattern, topic: "${name}" },
-      bed.deps,
+      { ...fixture.entry({ path: fixture.path("*.log"), ...REDACT }), pathPattern, topic: "${name}" },
+      fixture.deps,
     );
-    bed.claims.add(context.entry.path);
+    fixture.claims.add(context.entry.path);
     const running = { source: new TailSource(context), context };
     await running.source.poll();
-    writeFileSync(bed.path("free-0.log"), "token=1\n");
+    writeFileSync(fixture.path("free-0.log"), "token=1\n");
     await eventually(async () => {
-      bed.clock.advance(250);
+      fixture.clock.advance(250);
       await running.source.poll();
-      assert.deepEqual(bed.sink.lines("free"), ["***"]);
+      assert.deepEqual(fixture.sink.lines("free"), ["***"]);
     });
-    await bed.stop(running);
+    await fixture.stop(running);
   });
 
   test("if a worker fails, the file is retried and nothing is skipped", async () => {
     const failing = () => new Worker('throw new Error("out of order")', { eval: true });
     await using pool = poolOf((index) => (index === 0 ? failing() : startRuleWorker()));
-    await using bed = await SourceBed.open();
-    writeFileSync(bed.path("a.log"), `first\n${LONG}\n`);
-    const running = start(bed, REDACT, pool.workers);
-    await bed.step(running);
+    await using fixture = await SourceFixture.open();
+    writeFileSync(fixture.path("a.log"), `first\n${LONG}\n`);
+    const running = start(fixture, REDACT, pool.workers);
+    await fixture.step(running);
     assert.match(JSON.stringify(running.context.problems.list()), /out of order/);
-    await bed.run(running, 2000);
+    await fixture.run(running, 2000);
     assert.deepEqual(
-      bed.sink.arrived.map(({ offset }) => offset),
+      fixture.sink.arrived.map(({ offset }) => offset),
       [0, 6],
     );
     assert.deepEqual(running.context.problems.list(), []);
@@ -197,39 +200,39 @@ suite("rules on files", () => {
   for (const more of [{}, { rateLimit: { linesPerSecond: 1 } }]) {
     test(`a truncation during a job leaves each byte acknowledged or lost: ${JSON.stringify(more)}`, async () => {
       await using pool = poolOf();
-      await using bed = await SourceBed.open();
+      await using fixture = await SourceFixture.open();
       const content = `${LONG}\n`.repeat(3);
-      writeFileSync(bed.path("a.log"), content);
-      const running = start(bed, { ...REDACT, ...more }, pool.workers);
+      writeFileSync(fixture.path("a.log"), content);
+      const running = start(fixture, { ...REDACT, ...more }, pool.workers);
       await running.source.poll();
       while (pool.started.length === 0) await nextTurn();
-      truncateSync(bed.path("a.log"));
+      truncateSync(fixture.path("a.log"));
       await eventually(async () => {
-        bed.clock.advance(250);
+        fixture.clock.advance(250);
         await running.source.poll();
         const { bytesAcked, bytesLost } = running.context.totals;
         assert.equal(bytesAcked + bytesLost, Buffer.byteLength(content));
       });
-      await bed.stop(running);
+      await fixture.stop(running);
     });
   }
 
   test("very many short lines without rules leave turns to others", async () => {
-    await using bed = await SourceBed.open();
-    writeFileSync(bed.path("a.log"), "\n".repeat(200_000));
+    await using fixture = await SourceFixture.open();
+    writeFileSync(fixture.path("a.log"), "\n".repeat(200_000));
     let isTurnDue = false;
     let withoutTurn = 0;
-    bed.sink.deliver = async ({ file, spans }) => {
+    fixture.sink.deliver = async ({ file, spans }) => {
       if (isTurnDue && spans.to < 100_000) withoutTurn += 1;
       file.acked(spans.from, spans.to, spans.count);
-      bed.clock.advance(10);
+      fixture.clock.advance(10);
       isTurnDue = true;
       setImmediate(() => {
         isTurnDue = false;
       });
     };
-    const running = start(bed, {});
-    await bed.step(running);
+    const running = start(fixture, {});
+    await fixture.step(running);
     assert.deepEqual([running.context.totals.linesAcked, withoutTurn], [200_000, 0]);
   });
 });

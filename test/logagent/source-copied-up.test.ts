@@ -14,7 +14,7 @@ import {
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { inNamespace } from "../support/namespace.ts";
-import type { SourceBed } from "../support/source-bed.ts";
+import type { SourceFixture } from "../support/source-fixture.ts";
 import {
   kernelTick,
   linesAt,
@@ -30,14 +30,14 @@ const HOUR_MS = 3_600_000;
 
 /** The folder of the logs is one of a container's: files of the image below, what the container writes above. */
 class Container implements AsyncDisposable {
-  readonly bed: SourceBed;
+  readonly fixture: SourceFixture;
   readonly image: string;
   readonly #written: string;
 
-  private constructor(bed: SourceBed) {
-    this.bed = bed;
-    this.image = join(bed.folder, "image");
-    this.#written = join(bed.folder, "written");
+  private constructor(fixture: SourceFixture) {
+    this.fixture = fixture;
+    this.image = join(fixture.folder, "image");
+    this.#written = join(fixture.folder, "written");
   }
 
   /** `build` makes the files of the image, which is older than the container unless told. */
@@ -56,16 +56,16 @@ class Container implements AsyncDisposable {
 
   mount(): void {
     const folders = `lowerdir=${this.image},upperdir=${this.#written}/upper,workdir=${this.#written}/unfinished`;
-    execFileSync("mount", ["-t", "overlay", "overlay", "-o", folders, this.bed.path("")]);
+    execFileSync("mount", ["-t", "overlay", "overlay", "-o", folders, this.fixture.path("")]);
   }
 
   unmount(): void {
-    execFileSync("umount", [this.bed.path("")]);
+    execFileSync("umount", [this.fixture.path("")]);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.unmount();
-    await this.bed[Symbol.asyncDispose]();
+    await this.fixture[Symbol.asyncDispose]();
   }
 }
 
@@ -79,30 +79,30 @@ function inside(): void {
   suite("a file of a container's image is read on", () => {
     test("when it is written first while the agent runs, and after a restart", async () => {
       await using container = await Container.start(build);
-      const { bed } = container;
-      let running = bed.start({ path: bed.path("*.log") });
-      await bed.run(running, SETTLED_MS);
-      appendFileSync(bed.path("app.log"), "run 1\n");
-      await bed.run(running, SETTLED_MS);
-      running = await whileDown(bed, running, () => appendFileSync(bed.path("app.log"), "run 2\n"));
-      await bed.run(running, SETTLED_MS);
-      assert.deepEqual(linesAt(bed, "app.log"), [...BUILT, "run 1", "run 2"]);
-      assert.deepEqual(losses(bed), []);
-      await bed.stop(running);
+      const { fixture } = container;
+      let running = fixture.start({ path: fixture.path("*.log") });
+      await fixture.run(running, SETTLED_MS);
+      appendFileSync(fixture.path("app.log"), "run 1\n");
+      await fixture.run(running, SETTLED_MS);
+      running = await whileDown(fixture, running, () => appendFileSync(fixture.path("app.log"), "run 2\n"));
+      await fixture.run(running, SETTLED_MS);
+      assert.deepEqual(linesAt(fixture, "app.log"), [...BUILT, "run 1", "run 2"]);
+      assert.deepEqual(losses(fixture), []);
+      await fixture.stop(running);
     });
 
     test("when it is rotated soon after its first write", async () => {
       await using container = await Container.start(build);
-      const { bed } = container;
-      const running = bed.start({ path: bed.path("app.log") });
-      await bed.run(running, SETTLED_MS);
-      appendFileSync(bed.path("app.log"), "run 1\n");
-      renameSync(bed.path("app.log"), bed.path("app.log.1"));
-      writeFileSync(bed.path("app.log"), "run 2\n");
-      await bed.run(running, 90_000);
-      assert.deepEqual(linesAt(bed, "app.log"), [...BUILT, "run 1", "run 2"]);
-      assert.deepEqual(losses(bed), []);
-      await bed.stop(running);
+      const { fixture } = container;
+      const running = fixture.start({ path: fixture.path("app.log") });
+      await fixture.run(running, SETTLED_MS);
+      appendFileSync(fixture.path("app.log"), "run 1\n");
+      renameSync(fixture.path("app.log"), fixture.path("app.log.1"));
+      writeFileSync(fixture.path("app.log"), "run 2\n");
+      await fixture.run(running, 90_000);
+      assert.deepEqual(linesAt(fixture, "app.log"), [...BUILT, "run 1", "run 2"]);
+      assert.deepEqual(losses(fixture), []);
+      await fixture.stop(running);
     });
 
     test("when it has a second name, so that the copy gets another number", async () => {
@@ -110,83 +110,83 @@ function inside(): void {
         build(image);
         linkSync(join(image, "app.log"), join(image, "app.old"));
       });
-      const { bed } = container;
-      let running = bed.start({ path: bed.path("*.log") });
-      await bed.run(running, SETTLED_MS);
-      appendFileSync(bed.path("app.log"), "run 1\n");
-      await bed.run(running, SETTLED_MS);
-      running = await whileDown(bed, running, () => appendFileSync(bed.path("app.log"), "run 2\n"));
-      await bed.run(running, SETTLED_MS);
-      assert.deepEqual(linesAt(bed, "app.log"), [...BUILT, "run 1", "run 2"]);
-      assert.deepEqual(losses(bed), []);
-      await bed.stop(running);
+      const { fixture } = container;
+      let running = fixture.start({ path: fixture.path("*.log") });
+      await fixture.run(running, SETTLED_MS);
+      appendFileSync(fixture.path("app.log"), "run 1\n");
+      await fixture.run(running, SETTLED_MS);
+      running = await whileDown(fixture, running, () => appendFileSync(fixture.path("app.log"), "run 2\n"));
+      await fixture.run(running, SETTLED_MS);
+      assert.deepEqual(linesAt(fixture, "app.log"), [...BUILT, "run 1", "run 2"]);
+      assert.deepEqual(losses(fixture), []);
+      await fixture.stop(running);
     });
 
     for (const [what, happens] of [
       ["was written", () => undefined],
-      ["got other rights, and was written", (bed) => chmodSync(bed.path("app.log"), 0o600)],
+      ["got other rights, and was written", (fixture) => chmodSync(fixture.path("app.log"), 0o600)],
       [
         "was rotated",
-        (bed) => {
-          renameSync(bed.path("app.log"), bed.path("app.log.1"));
-          writeFileSync(bed.path("app.log"), "");
+        (fixture) => {
+          renameSync(fixture.path("app.log"), fixture.path("app.log.1"));
+          writeFileSync(fixture.path("app.log"), "");
         },
       ],
-    ] as readonly (readonly [string, (bed: SourceBed) => void])[]) {
+    ] as readonly (readonly [string, (fixture: SourceFixture) => void])[]) {
       test(`when it ${what} while no agent ran`, async () => {
         await using container = await Container.start(build);
-        const { bed } = container;
-        let running = bed.start({ path: bed.path("app.log") });
-        await bed.run(running, SETTLED_MS);
-        running = await whileDown(bed, running, () => {
-          happens(bed);
-          appendFileSync(bed.path("app.log"), "run 1\n");
+        const { fixture } = container;
+        let running = fixture.start({ path: fixture.path("app.log") });
+        await fixture.run(running, SETTLED_MS);
+        running = await whileDown(fixture, running, () => {
+          happens(fixture);
+          appendFileSync(fixture.path("app.log"), "run 1\n");
         });
-        await bed.run(running, SETTLED_MS);
-        assert.deepEqual(linesAt(bed, "app.log"), [...BUILT, "run 1"]);
-        assert.deepEqual(losses(bed), []);
-        await bed.stop(running);
+        await fixture.run(running, SETTLED_MS);
+        assert.deepEqual(linesAt(fixture, "app.log"), [...BUILT, "run 1"]);
+        assert.deepEqual(losses(fixture), []);
+        await fixture.stop(running);
       });
     }
 
     test("when its layer was written after the container's was made, and can be seen", async () => {
       await using container = await Container.start(build, { isOlder: false });
-      const { bed } = container;
-      let running = bed.start({ path: bed.path("*.log") });
-      await bed.run(running, SETTLED_MS);
-      running = await whileDown(bed, running, () => appendFileSync(bed.path("app.log"), "run 1\n"));
-      await bed.run(running, SETTLED_MS);
-      assert.deepEqual(linesAt(bed, "app.log"), [...BUILT, "run 1"]);
-      assert.deepEqual(losses(bed), []);
-      await bed.stop(running);
+      const { fixture } = container;
+      let running = fixture.start({ path: fixture.path("*.log") });
+      await fixture.run(running, SETTLED_MS);
+      running = await whileDown(fixture, running, () => appendFileSync(fixture.path("app.log"), "run 1\n"));
+      await fixture.run(running, SETTLED_MS);
+      assert.deepEqual(linesAt(fixture, "app.log"), [...BUILT, "run 1"]);
+      assert.deepEqual(losses(fixture), []);
+      await fixture.stop(running);
     });
 
     test("when it was empty", async () => {
       await using container = await Container.start((image) => writeFileSync(join(image, "app.log"), ""));
-      const { bed } = container;
-      let running = bed.start({ path: bed.path("*.log") });
-      await bed.run(running, SETTLED_MS);
-      running = await whileDown(bed, running, () => appendFileSync(bed.path("app.log"), "run 1\n"));
-      await bed.run(running, SETTLED_MS);
-      assert.deepEqual(linesAt(bed, "app.log"), ["run 1"]);
-      assert.deepEqual(losses(bed), []);
-      await bed.stop(running);
+      const { fixture } = container;
+      let running = fixture.start({ path: fixture.path("*.log") });
+      await fixture.run(running, SETTLED_MS);
+      running = await whileDown(fixture, running, () => appendFileSync(fixture.path("app.log"), "run 1\n"));
+      await fixture.run(running, SETTLED_MS);
+      assert.deepEqual(linesAt(fixture, "app.log"), ["run 1"]);
+      assert.deepEqual(losses(fixture), []);
+      await fixture.stop(running);
     });
 
     test("when the container was stopped and started again meanwhile", async () => {
       await using container = await Container.start(build);
-      const { bed } = container;
-      let running = bed.start({ path: bed.path("*.log") });
-      await bed.run(running, SETTLED_MS);
-      running = await whileDown(bed, running, () => {
-        appendFileSync(bed.path("app.log"), "run 1\n");
+      const { fixture } = container;
+      let running = fixture.start({ path: fixture.path("*.log") });
+      await fixture.run(running, SETTLED_MS);
+      running = await whileDown(fixture, running, () => {
+        appendFileSync(fixture.path("app.log"), "run 1\n");
         container.unmount();
         container.mount();
       });
-      await bed.run(running, SETTLED_MS);
-      assert.deepEqual(linesAt(bed, "app.log"), [...BUILT, "run 1"]);
-      assert.deepEqual(losses(bed), []);
-      await bed.stop(running);
+      await fixture.run(running, SETTLED_MS);
+      assert.deepEqual(linesAt(fixture, "app.log"), [...BUILT, "run 1"]);
+      assert.deepEqual(losses(fixture), []);
+      await fixture.stop(running);
     });
   });
 
@@ -197,18 +197,18 @@ function inside(): void {
     ] as readonly (readonly [string, (path: string) => void])[]) {
       test(`${what}, and writes the same`, async () => {
         await using container = await Container.start(build);
-        const { bed } = container;
-        let running = bed.start({ path: bed.path("*.log") });
-        await bed.run(running, SETTLED_MS);
-        running = await whileDown(bed, running, () => {
-          empty(bed.path("app.log"));
-          appendFileSync(bed.path("app.log"), text(BUILT));
+        const { fixture } = container;
+        let running = fixture.start({ path: fixture.path("*.log") });
+        await fixture.run(running, SETTLED_MS);
+        running = await whileDown(fixture, running, () => {
+          empty(fixture.path("app.log"));
+          appendFileSync(fixture.path("app.log"), text(BUILT));
           const later = new Date(Date.now() + HOUR_MS);
-          utimesSync(bed.path("app.log"), later, later);
+          utimesSync(fixture.path("app.log"), later, later);
         });
-        await bed.run(running, SETTLED_MS);
-        assert.deepEqual(linesAt(bed, "app.log"), [...BUILT, ...BUILT]);
-        await bed.stop(running);
+        await fixture.run(running, SETTLED_MS);
+        assert.deepEqual(linesAt(fixture, "app.log"), [...BUILT, ...BUILT]);
+        await fixture.stop(running);
       });
     }
   });

@@ -15,30 +15,30 @@ function day(at: number): string[] {
 
 suite("a log that has the date in its name", () => {
   test("comes in the order of the dates after a pause, and later side by side", async () => {
-    await using bed = await openCase();
-    writeFileSync(bed.path(DAYS[0] ?? ""), "first\n");
-    let running = bed.start({ path: bed.path("app-*.log") });
-    await bed.step(running);
-    running = await whileDown(bed, running, () => {
-      for (const [at, name] of DAYS.entries()) appendFileSync(bed.path(name), `${day(at).join("\n")}\n`);
+    await using fixture = await openCase();
+    writeFileSync(fixture.path(DAYS[0] ?? ""), "first\n");
+    let running = fixture.start({ path: fixture.path("app-*.log") });
+    await fixture.step(running);
+    running = await whileDown(fixture, running, () => {
+      for (const [at, name] of DAYS.entries()) appendFileSync(fixture.path(name), `${day(at).join("\n")}\n`);
     });
-    await bed.step(running);
-    const lines = bed.sink.lines();
+    await fixture.step(running);
+    const lines = fixture.sink.lines();
     assert.equal(lines.length, 1 + 3 * LINES);
     assert.deepEqual(lines, ["first", ...day(0), ...day(1), ...day(2)]);
-    for (const name of DAYS) appendFileSync(bed.path(name), "late\n");
-    await bed.step(running, 250);
-    assert.deepEqual(bed.sink.lines().slice(lines.length), ["late", "late", "late"]);
-    await bed.stop(running);
+    for (const name of DAYS) appendFileSync(fixture.path(name), "late\n");
+    await fixture.step(running, 250);
+    assert.deepEqual(fixture.sink.lines().slice(lines.length), ["late", "late", "late"]);
+    await fixture.stop(running);
   });
 
   test("does not wait for that of another program", async () => {
-    await using bed = await openCase({ autoAck: false });
+    await using fixture = await openCase({ autoAck: false });
     for (const name of ["api-2026-12-30.log", "app-2026-12-31.log"])
-      writeFileSync(bed.path(name), `${name}\n`);
-    const running = bed.start({ path: bed.path("*.log") });
-    await bed.step(running);
-    assert.equal(bed.sink.arrived.length, 2);
-    await bed.stop(running);
+      writeFileSync(fixture.path(name), `${name}\n`);
+    const running = fixture.start({ path: fixture.path("*.log") });
+    await fixture.step(running);
+    assert.equal(fixture.sink.arrived.length, 2);
+    await fixture.stop(running);
   });
 });

@@ -4,13 +4,13 @@ import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SMALL_CHUNK_BYTES } from "../../logagent/inputs/file/shared/chunk-pool.ts";
 import { TURN_MS } from "../../logagent/inputs/file/shared/open-files.ts";
-import { SourceBed } from "../support/source-bed.ts";
+import { SourceFixture } from "../support/source-fixture.ts";
 
 const NAMES = ["a", "b", "c", "d"];
 const UNFINISHED = NAMES.map((name) => `unfinished ${name}`);
 
-function writeUnfinished(bed: SourceBed): void {
-  for (const [i, name] of NAMES.entries()) writeFileSync(bed.path(`${name}.log`), `${UNFINISHED[i]}`);
+function writeUnfinished(fixture: SourceFixture): void {
+  for (const [i, name] of NAMES.entries()) writeFileSync(fixture.path(`${name}.log`), `${UNFINISHED[i]}`);
 }
 
 suite("TailSource, for a last line whose end was waited for long enough", () => {
@@ -19,33 +19,33 @@ suite("TailSource, for a last line whose end was waited for long enough", () => 
     ["topics by path", { pathPattern: "/logs/(?P<name>.)" }],
   ] as const) {
     test(`ships it once its topic takes lines again (${title})`, async () => {
-      await using bed = await SourceBed.open({ chunkPoolBytes: 2 * SMALL_CHUNK_BYTES });
-      writeUnfinished(bed);
-      bed.sink.closeTopic("t");
-      const running = bed.start({ path: bed.path("*.log"), partialLineTimeoutMs: 1000, ...fields });
+      await using fixture = await SourceFixture.open({ chunkPoolBytes: 2 * SMALL_CHUNK_BYTES });
+      writeUnfinished(fixture);
+      fixture.sink.closeTopic("t");
+      const running = fixture.start({ path: fixture.path("*.log"), partialLineTimeoutMs: 1000, ...fields });
       /** Deliveries wait, so that nobody waits for them. */
       const run = async (enough: () => boolean) => {
         for (let i = 0; i < 400 && !enough(); i += 1) {
-          bed.clock.advance(250);
+          fixture.clock.advance(250);
           await running.source.poll();
           await sleep(1);
         }
       };
-      await run(() => bed.clock.monotonicMs() > 20_000);
-      assert.deepEqual(bed.sink.lines(), []);
-      bed.sink.openTopic("t");
-      await run(() => bed.sink.lines().length === NAMES.length);
-      assert.deepEqual(bed.sink.lines().sort(), UNFINISHED);
-      await bed.stop(running);
+      await run(() => fixture.clock.monotonicMs() > 20_000);
+      assert.deepEqual(fixture.sink.lines(), []);
+      fixture.sink.openTopic("t");
+      await run(() => fixture.sink.lines().length === NAMES.length);
+      assert.deepEqual(fixture.sink.lines().sort(), UNFINISHED);
+      await fixture.stop(running);
     });
   }
 
   test("ships it though its file gives way to others just then", async () => {
-    await using bed = await SourceBed.open({ openFilesMax: 2 });
-    writeUnfinished(bed);
-    const running = bed.start({ path: bed.path("*.log"), partialLineTimeoutMs: TURN_MS });
-    await bed.run(running, 60_000);
-    assert.deepEqual(bed.sink.lines().sort(), UNFINISHED);
-    await bed.stop(running);
+    await using fixture = await SourceFixture.open({ openFilesMax: 2 });
+    writeUnfinished(fixture);
+    const running = fixture.start({ path: fixture.path("*.log"), partialLineTimeoutMs: TURN_MS });
+    await fixture.run(running, 60_000);
+    assert.deepEqual(fixture.sink.lines().sort(), UNFINISHED);
+    await fixture.stop(running);
   });
 });

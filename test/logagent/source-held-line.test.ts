@@ -4,14 +4,14 @@ import { test } from "node:test";
 import { HELD_LINE_BYTES_PER_SECOND } from "../../logagent/inputs/file/held/cursor.ts";
 import { LARGE_CHUNK_BYTES } from "../../logagent/inputs/file/shared/chunk-pool.ts";
 import { watchFs } from "../model/watched-fs.ts";
-import { SourceBed } from "../support/source-bed.ts";
+import { SourceFixture } from "../support/source-fixture.ts";
 
 test("TailSource does not read a very long line anew for each little that is appended to it", async () => {
-  await using bed = await SourceBed.open();
-  const path = bed.path("a.log");
+  await using fixture = await SourceFixture.open();
+  const path = fixture.path("a.log");
   const bytes = 10_000_000;
   writeFileSync(path, "x".repeat(bytes));
-  const running = bed.start({ path, maxLineBytes: 16 * 1024 * 1024 });
+  const running = fixture.start({ path, maxLineBytes: 16 * 1024 * 1024 });
   let readBytes = 0;
   const read = (_fd: number, _position: number, got: number) => {
     readBytes += got;
@@ -22,7 +22,7 @@ test("TailSource does not read a very long line anew for each little that is app
   try {
     for (let i = 0; i < appends; i += 1) {
       appendFileSync(path, "y");
-      await bed.step(running, 250);
+      await fixture.step(running, 250);
     }
   } finally {
     watchFs(undefined);
@@ -32,8 +32,8 @@ test("TailSource does not read a very long line anew for each little that is app
   const reads = 1 + (seconds * HELD_LINE_BYTES_PER_SECOND) / bytes;
   assert.ok(readBytes > bytes && readBytes <= oneRead * reads, `${readBytes} bytes`);
   appendFileSync(path, "\n");
-  await bed.run(running, 2_000);
-  const lengths = bed.sink.lines().map(({ length }) => length);
+  await fixture.run(running, 2_000);
+  const lengths = fixture.sink.lines().map(({ length }) => length);
   assert.deepEqual(lengths, [bytes + appends]);
-  await bed.stop(running);
+  await fixture.stop(running);
 });

@@ -9,15 +9,15 @@ import { eventually } from "../support/process.ts";
 import { compress, kernelTick, linesAt, losses, openCase } from "./peer-cases/tail-case.ts";
 
 test("a task reads its live files while its scan unpacks a large file", async ({ mock }) => {
-  await using bed = await openCase();
-  for (const name of ["app", "web"]) writeFileSync(bed.path(`${name}.log`), `${name} 1\n`);
-  const task = startTailTask(bed.entry({ path: bed.path("*.log") }), bed.deps);
+  await using fixture = await openCase();
+  for (const name of ["app", "web"]) writeFileSync(fixture.path(`${name}.log`), `${name} 1\n`);
+  const task = startTailTask(fixture.entry({ path: fixture.path("*.log") }), fixture.deps);
   const until = (assertion: () => void, stepMs: number) =>
     eventually(() => {
-      bed.clock.advance(stepMs);
+      fixture.clock.advance(stepMs);
       assertion();
     });
-  await until(() => assert.equal(bed.sink.lines().length, 2), LOOK_MS);
+  await until(() => assert.equal(fixture.sink.lines().length, 2), LOOK_MS);
 
   const unpacked = Promise.withResolvers<void>();
   const { of } = Origins.prototype;
@@ -31,16 +31,16 @@ test("a task reads its live files while its scan unpacks a large file", async ({
   );
   try {
     await kernelTick();
-    appendFileSync(bed.path("app.log"), "app 2\n");
-    renameSync(bed.path("app.log"), bed.path("app.log.1"));
-    writeFileSync(bed.path("app.log"), "app 3\n");
-    compress(bed.path("app.log.1"), "gz");
+    appendFileSync(fixture.path("app.log"), "app 2\n");
+    renameSync(fixture.path("app.log"), fixture.path("app.log.1"));
+    writeFileSync(fixture.path("app.log"), "app 3\n");
+    compress(fixture.path("app.log.1"), "gz");
     await until(() => assert.equal(asked.mock.callCount(), 1), SCAN_MS);
-    appendFileSync(bed.path("web.log"), "web 2\n");
-    await until(() => assert.deepEqual(linesAt(bed, "web.log"), ["web 1", "web 2"]), LOOK_MS);
+    appendFileSync(fixture.path("web.log"), "web 2\n");
+    await until(() => assert.deepEqual(linesAt(fixture, "web.log"), ["web 1", "web 2"]), LOOK_MS);
     unpacked.resolve();
-    await until(() => assert.deepEqual(linesAt(bed, "app.log"), ["app 1", "app 2", "app 3"]), LOOK_MS);
-    assert.deepEqual(losses(bed), []);
+    await until(() => assert.deepEqual(linesAt(fixture, "app.log"), ["app 1", "app 2", "app 3"]), LOOK_MS);
+    assert.deepEqual(losses(fixture), []);
   } finally {
     unpacked.resolve();
     await task.stop({ drain: false, signal: AbortSignal.abort() });

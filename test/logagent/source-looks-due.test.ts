@@ -3,7 +3,7 @@ import { appendFileSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { seededRandom } from "../../base/random.ts";
 import { LooksDue } from "../../logagent/inputs/file/held/looks-due.ts";
-import { SourceBed } from "../support/source-bed.ts";
+import { SourceFixture } from "../support/source-fixture.ts";
 
 suite("LooksDue", () => {
   test("names those that are due, the longest first, and when the next one is", () => {
@@ -76,11 +76,11 @@ suite("LooksDue", () => {
 });
 
 test("TailSource.hint() makes the next poll ask the file that it is about, and no other that is held", async () => {
-  await using bed = await SourceBed.open();
-  for (const name of ["a", "b", "c"]) writeFileSync(bed.path(`${name}.log`), "one\n");
-  const running = bed.start({ path: bed.path("*.log") });
-  await bed.step(running);
-  await bed.step(running, 250);
+  await using fixture = await SourceFixture.open();
+  for (const name of ["a", "b", "c"]) writeFileSync(fixture.path(`${name}.log`), "one\n");
+  const running = fixture.start({ path: fixture.path("*.log") });
+  await fixture.step(running);
+  await fixture.step(running, 250);
   const asked: string[] = [];
   for (const file of running.source.files) {
     const look = file.look.bind(file);
@@ -89,12 +89,12 @@ test("TailSource.hint() makes the next poll ask the file that it is about, and n
       return look(nowMs);
     };
   }
-  await bed.step(running);
+  await fixture.step(running);
   assert.deepEqual(asked, []);
-  appendFileSync(bed.path("b.log"), "two\n");
-  assert.ok(running.source.hint({ kind: "content", path: bed.path("b.log") }));
-  await bed.step(running);
-  assert.deepEqual(asked, [bed.path("b.log")]);
-  assert.deepEqual(bed.sink.lines().slice(3), ["two"]);
-  await bed.stop(running);
+  appendFileSync(fixture.path("b.log"), "two\n");
+  assert.ok(running.source.hint({ kind: "content", path: fixture.path("b.log") }));
+  await fixture.step(running);
+  assert.deepEqual(asked, [fixture.path("b.log")]);
+  assert.deepEqual(fixture.sink.lines().slice(3), ["two"]);
+  await fixture.stop(running);
 });

@@ -20,7 +20,7 @@ import { MountTable } from "../../logagent/inputs/file/disk/mount-table.ts";
 import { LOOK_MS } from "../../logagent/inputs/file/held/look-times.ts";
 import { SMALL_CHUNK_BYTES } from "../../logagent/inputs/file/shared/chunk-pool.ts";
 import { inodesIn } from "../../logagent/state/checkpoints/inodes-in.ts";
-import { type Running, SourceBed } from "../support/source-bed.ts";
+import { type Running, SourceFixture } from "../support/source-fixture.ts";
 
 const NAMES = 5_000;
 let folder: string;
@@ -134,54 +134,54 @@ suite("a folder with very many names", () => {
     const FILES = 300;
 
     /** A millisecond passes whenever somebody asks for the time. */
-    function holding(bed: SourceBed): Running {
-      for (let i = 0; i < FILES; i += 1) writeFileSync(bed.path(`${i}.log`), `${i}\n`);
+    function holding(fixture: SourceFixture): Running {
+      for (let i = 0; i < FILES; i += 1) writeFileSync(fixture.path(`${i}.log`), `${i}\n`);
       let nowMs = 0;
-      bed.clock.monotonicMs = () => {
+      fixture.clock.monotonicMs = () => {
         nowMs += 1;
         return nowMs;
       };
-      return bed.start({ path: bed.path("*.log") });
+      return fixture.start({ path: fixture.path("*.log") });
     }
 
     test("gives the event loop its turn among files that are found and opened, and among those that are looked at", async () => {
-      await using bed = await SourceBed.open();
-      const running = holding(bed);
+      await using fixture = await SourceFixture.open();
+      const running = holding(fixture);
       const turns = await turnsWhile(() => running.source.poll());
       assert.equal(running.source.openFiles, FILES);
       // It is asked after each file, by whoever finds, opens or looks at them.
       assert.ok(turns >= (3 * FILES) / 11, `${turns} turns`);
       await running.source.idle();
-      assert.equal(bed.sink.lines().length, FILES);
-      for (let i = 0; i < FILES; i += 1) appendFileSync(bed.path(`${i}.log`), "more\n");
+      assert.equal(fixture.sink.lines().length, FILES);
+      for (let i = 0; i < FILES; i += 1) appendFileSync(fixture.path(`${i}.log`), "more\n");
       for (const file of running.source.files) file.lookAt(0);
       const again = await turnsWhile(() => running.source.poll());
       assert.ok(again >= FILES / 11, `${again} turns`);
       await running.source.idle();
-      assert.equal(bed.sink.lines().length, 2 * FILES);
-      await bed.stop(running);
+      assert.equal(fixture.sink.lines().length, 2 * FILES);
+      await fixture.stop(running);
     });
 
     test("gives the event loop its turn among held files that are placed by a scan", async () => {
-      await using bed = await SourceBed.open();
-      const running = holding(bed);
-      await bed.step(running);
-      while (bed.clock.monotonicMs() < 100 * FILES);
+      await using fixture = await SourceFixture.open();
+      const running = holding(fixture);
+      await fixture.step(running);
+      while (fixture.clock.monotonicMs() < 100 * FILES);
       for (const file of running.source.files) file.lookAt(Number.POSITIVE_INFINITY);
       const turns = await turnsWhile(() => running.source.poll());
       // Those that are found, and those that are held.
       assert.ok(turns >= (2 * FILES) / 11, `${turns} turns`);
-      await bed.stop(running);
+      await fixture.stop(running);
     });
 
     test("takes few chunks for many files that have grown: what was begun goes on among the others", async () => {
-      await using bed = await SourceBed.open();
-      for (let i = 0; i < FILES; i += 1) writeFileSync(bed.path(`${i}.log`), `${i}\n`);
+      await using fixture = await SourceFixture.open();
+      for (let i = 0; i < FILES; i += 1) writeFileSync(fixture.path(`${i}.log`), `${i}\n`);
       // No time passes, so that no slice ends.
-      const running = bed.start({ path: bed.path("*.log") });
-      await bed.step(running);
-      for (let i = 0; i < FILES; i += 1) appendFileSync(bed.path(`${i}.log`), "more\n");
-      const { chunks } = bed;
+      const running = fixture.start({ path: fixture.path("*.log") });
+      await fixture.step(running);
+      for (let i = 0; i < FILES; i += 1) appendFileSync(fixture.path(`${i}.log`), "more\n");
+      const { chunks } = fixture;
       let held = 0;
       const acquire = chunks.acquire.bind(chunks);
       chunks.acquire = async (bytes, options) => {
@@ -189,16 +189,16 @@ suite("a folder with very many names", () => {
         held = Math.max(held, chunks.heldBytes / SMALL_CHUNK_BYTES);
         return chunk;
       };
-      await bed.step(running, LOOK_MS);
-      assert.equal(bed.sink.lines().length, 2 * FILES);
+      await fixture.step(running, LOOK_MS);
+      assert.equal(fixture.sink.lines().length, 2 * FILES);
       assert.ok(held > 0 && held < FILES / 4, `held ${held} chunks at a time for ${FILES} files`);
-      await bed.stop(running);
+      await fixture.stop(running);
     });
 
     test("looks at no file that was closed while others had their turn", async () => {
-      await using bed = await SourceBed.open();
-      const running = holding(bed);
-      await bed.step(running);
+      await using fixture = await SourceFixture.open();
+      const running = holding(fixture);
+      await fixture.step(running);
       for (const file of running.source.files) file.lookAt(0);
       const polled = running.source.poll();
       await nextTurn();
@@ -208,8 +208,8 @@ suite("a folder with very many names", () => {
     });
 
     test("ends in the turn in which the source is stopped", async () => {
-      await using bed = await SourceBed.open();
-      const running = holding(bed);
+      await using fixture = await SourceFixture.open();
+      const running = holding(fixture);
       const polled = running.source.poll();
       await nextTurn();
       await nextTurn();

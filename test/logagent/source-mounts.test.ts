@@ -7,7 +7,7 @@ import { PRUNE_INTERVAL_MS, RECORD_KEEP_MS } from "../../logagent/state/checkpoi
 import { NO_BYTES } from "../../logagent/state/checkpoints/record.ts";
 import { watchFs } from "../model/watched-fs.ts";
 import { ManualClock } from "../support/manual-clock.ts";
-import { SourceBed } from "../support/source-bed.ts";
+import { SourceFixture } from "../support/source-fixture.ts";
 
 const ROOT = "27 0 259:3 / / rw,relatime shared:1 - ext4 /dev/sda1 rw";
 const row = (at: string, type: string): string => `40 27 0:44 / ${at} rw - ${type} somewhere rw`;
@@ -106,14 +106,14 @@ suite("MountTable", () => {
 });
 
 suite("TailSource and mounts", () => {
-  async function openBed(allowsNetwork = false): Promise<{ bed: SourceBed; mounts: Mounts }> {
+  async function openFixture(allowsNetwork = false): Promise<{ fixture: SourceFixture; mounts: Mounts }> {
     const mounts = new Mounts();
-    const bed = await SourceBed.open({ mounts: mounts.table({ allowsNetwork }), allow: ["/**"] });
-    mkdirSync(bed.path("nfs"));
-    writeFileSync(bed.path("nfs/far.log"), "far\n");
-    writeFileSync(bed.path("near.log"), "near\n");
-    mounts.rows = [row(bed.path("nfs"), "nfs4")];
-    return { bed, mounts };
+    const fixture = await SourceFixture.open({ mounts: mounts.table({ allowsNetwork }), allow: ["/**"] });
+    mkdirSync(fixture.path("nfs"));
+    writeFileSync(fixture.path("nfs/far.log"), "far\n");
+    writeFileSync(fixture.path("near.log"), "near\n");
+    mounts.rows = [row(fixture.path("nfs"), "nfs4")];
+    return { fixture, mounts };
   }
 
   /** The paths below a folder that are touched by name. */
@@ -138,25 +138,25 @@ suite("TailSource and mounts", () => {
     ["a link to a file in one, by a literal name at any depth", "{**/app,near}.log", "app/app.log"],
   ] as const) {
     test(`never touches ${what}, says so, and ships the rest`, async () => {
-      const { bed } = await openBed();
-      await using _ = bed;
-      symlinkSync(bed.path("nfs/far.log"), bed.path("link.log"));
-      symlinkSync("nfs", bed.path("folder"));
-      mkdirSync(bed.path("app"));
-      symlinkSync(bed.path("nfs/far.log"), bed.path("app/app.log"));
-      const paths = touched(bed.path("nfs"));
+      const { fixture } = await openFixture();
+      await using _ = fixture;
+      symlinkSync(fixture.path("nfs/far.log"), fixture.path("link.log"));
+      symlinkSync("nfs", fixture.path("folder"));
+      mkdirSync(fixture.path("app"));
+      symlinkSync(fixture.path("nfs/far.log"), fixture.path("app/app.log"));
+      const paths = touched(fixture.path("nfs"));
       try {
-        const running = bed.start({ path: bed.path(pattern) });
-        await bed.run(running, 3_000);
-        assert.deepEqual(bed.sink.lines(), ["near"]);
+        const running = fixture.start({ path: fixture.path(pattern) });
+        await fixture.run(running, 3_000);
+        assert.deepEqual(fixture.sink.lines(), ["near"]);
         const problems = messagesOf(running.context.problems.list());
-        const why = `it is on a network mount (nfs4 at ${bed.path("nfs")}), which may hang`;
+        const why = `it is on a network mount (nfs4 at ${fixture.path("nfs")}), which may hang`;
         assert.ok(
-          problems.some((problem) => problem.startsWith(`Cannot read ${bed.path(refused)}: ${why}`)),
+          problems.some((problem) => problem.startsWith(`Cannot read ${fixture.path(refused)}: ${why}`)),
           problems.join("\n"),
         );
         assert.deepEqual(paths, []);
-        await bed.stop(running);
+        await fixture.stop(running);
       } finally {
         watchFs(undefined);
       }
@@ -165,19 +165,22 @@ suite("TailSource and mounts", () => {
 
   test("never touches a single file that a network mount is at, says so, and ships the rest", async () => {
     const mounts = new Mounts();
-    await using bed = await SourceBed.open({ mounts: mounts.table() });
-    writeFileSync(bed.path("far.log"), "far\n");
-    writeFileSync(bed.path("near.log"), "near\n");
-    mounts.rows = [row(bed.path("far.log"), "nfs4")];
-    const paths = touched(bed.path("far.log"));
+    await using fixture = await SourceFixture.open({ mounts: mounts.table() });
+    writeFileSync(fixture.path("far.log"), "far\n");
+    writeFileSync(fixture.path("near.log"), "near\n");
+    mounts.rows = [row(fixture.path("far.log"), "nfs4")];
+    const paths = touched(fixture.path("far.log"));
     try {
-      const running = bed.start({ path: bed.path("*.log") });
-      await bed.run(running, 3_000);
-      assert.deepEqual(bed.sink.lines(), ["near"]);
+      const running = fixture.start({ path: fixture.path("*.log") });
+      await fixture.run(running, 3_000);
+      assert.deepEqual(fixture.sink.lines(), ["near"]);
       const [problem = ""] = messagesOf(running.context.problems.list());
-      assert.ok(problem.startsWith(`Cannot read ${bed.path("far.log")}: it is on a network mount`), problem);
+      assert.ok(
+        problem.startsWith(`Cannot read ${fixture.path("far.log")}: it is on a network mount`),
+        problem,
+      );
       assert.deepEqual(paths, []);
-      await bed.stop(running);
+      await fixture.stop(running);
     } finally {
       watchFs(undefined);
     }
@@ -188,67 +191,67 @@ suite("TailSource and mounts", () => {
     ["looks into one for files long gone", "nfs/gone.log"],
   ] as const) {
     test(`never ${what}`, async () => {
-      const { bed } = await openBed();
-      await using _ = bed;
-      symlinkSync(bed.path("nfs/far.log"), bed.path("link.log"));
-      bed.checkpoints.mint({
-        ...{ dev: 1n, ino: 7n, birthtimeNs: 7n, path: bed.path(target), entry: "e", topic: "t" },
-        ...{ fingerprint: NO_BYTES, offset: 0, tail: NO_BYTES, seen: 0, seenAtMs: bed.clock.wallMs() },
+      const { fixture } = await openFixture();
+      await using _ = fixture;
+      symlinkSync(fixture.path("nfs/far.log"), fixture.path("link.log"));
+      fixture.checkpoints.mint({
+        ...{ dev: 1n, ino: 7n, birthtimeNs: 7n, path: fixture.path(target), entry: "e", topic: "t" },
+        ...{ fingerprint: NO_BYTES, offset: 0, tail: NO_BYTES, seen: 0, seenAtMs: fixture.clock.wallMs() },
       });
-      await bed.checkpoints.persisted();
-      bed.clock.advance(RECORD_KEEP_MS + PRUNE_INTERVAL_MS);
-      const paths = touched(bed.folder);
+      await fixture.checkpoints.persisted();
+      fixture.clock.advance(RECORD_KEEP_MS + PRUNE_INTERVAL_MS);
+      const paths = touched(fixture.folder);
       try {
-        bed.checkpoints.touch();
-        await bed.checkpoints.persisted();
+        fixture.checkpoints.touch();
+        await fixture.checkpoints.persisted();
       } finally {
         watchFs(undefined);
       }
-      assert.ok(!paths.includes(bed.path("link.log")), "the link was looked behind");
-      assert.ok(!paths.includes(bed.path("nfs")), "the mount was looked into");
+      assert.ok(!paths.includes(fixture.path("link.log")), "the link was looked behind");
+      assert.ok(!paths.includes(fixture.path("nfs")), "the mount was looked into");
       // Of what may not be looked at nobody knows whether it is gone.
-      assert.equal([...bed.checkpoints.records()].length, target === "link.log" ? 0 : 1);
+      assert.equal([...fixture.checkpoints.records()].length, target === "link.log" ? 0 : 1);
     });
   }
 
   test("ships what is on a network mount when that is allowed", async () => {
-    const { bed } = await openBed(true);
-    await using _ = bed;
-    const running = bed.start({ path: bed.path("**/*.log") });
-    await bed.step(running);
-    assert.deepEqual(bed.sink.lines().sort(), ["far", "near"]);
+    const { fixture } = await openFixture(true);
+    await using _ = fixture;
+    const running = fixture.start({ path: fixture.path("**/*.log") });
+    await fixture.step(running);
+    assert.deepEqual(fixture.sink.lines().sort(), ["far", "near"]);
     assert.deepEqual(running.context.problems.list(), []);
-    await bed.stop(running);
+    await fixture.stop(running);
   });
 
   test("refuses an open file by where the kernel says it is", async () => {
-    const { bed, mounts } = await openBed();
-    await using _ = bed;
+    const { fixture, mounts } = await openFixture();
+    await using _ = fixture;
     // The link is looked behind before the mount is there, and opened after that.
     mounts.rows = [];
-    symlinkSync(bed.path("nfs/far.log"), bed.path("link.log"));
-    const running = bed.start({ path: bed.path("link.log") });
+    symlinkSync(fixture.path("nfs/far.log"), fixture.path("link.log"));
+    const running = fixture.start({ path: fixture.path("link.log") });
     watchFs({
       looked: (_stats, path) => {
-        if (path !== bed.path("link.log")) return;
-        mounts.rows = [row(bed.path("nfs"), "nfs4")];
+        if (path !== fixture.path("link.log")) return;
+        mounts.rows = [row(fixture.path("nfs"), "nfs4")];
         mounts.clock.advance(MOUNTS_AGE_MAX_MS);
       },
       read: () => assert.fail("nothing is read"),
     });
     try {
-      await bed.step(running);
+      await fixture.step(running);
     } finally {
       watchFs(undefined);
     }
     const [problem = ""] = messagesOf(running.context.problems.list());
     assert.ok(
       problem.startsWith(
-        `Cannot read ${bed.path("link.log")} (it leads to ${bed.path("nfs/far.log")}): it is on a network mount`,
+        `Cannot read ${fixture.path("link.log")} (it leads to ${fixture.path("nfs/far.log")}): it is on a network mount`,
       ),
       problem,
     );
-    await bed.stop(running);
+    await fixture.stop(running);
   });
 
   for (const path of [
@@ -258,12 +261,12 @@ suite("TailSource and mounts", () => {
     "/proc/*",
   ]) {
     test(`says that the kernel makes up ${path}, and goes on`, async () => {
-      await using bed = await SourceBed.open({ allow: ["/**"] });
-      writeFileSync(bed.path("a.log"), "a\n");
-      const running = bed.start({ path });
-      const other = bed.start({ path: bed.path("a.log") });
-      await bed.step(running);
-      await bed.step(other);
+      await using fixture = await SourceFixture.open({ allow: ["/**"] });
+      writeFileSync(fixture.path("a.log"), "a\n");
+      const running = fixture.start({ path });
+      const other = fixture.start({ path: fixture.path("a.log") });
+      await fixture.step(running);
+      await fixture.step(other);
       const at = path.split("/")[1];
       const subject = path.replace("/*", "");
       const type = at === "proc" ? "proc" : "sysfs";
@@ -271,25 +274,25 @@ suite("TailSource and mounts", () => {
         `Cannot read ${subject}: the kernel makes it up (${type} at /${at}), expected a file that is stored`,
       ]);
       assert.equal(running.source.openFiles, 0);
-      appendFileSync(bed.path("a.log"), "b\n");
-      await bed.step(other, 1_000);
-      assert.deepEqual(bed.sink.lines(), ["a", "b"]);
-      await bed.stop(running);
-      await bed.stop(other);
+      appendFileSync(fixture.path("a.log"), "b\n");
+      await fixture.step(other, 1_000);
+      assert.deepEqual(fixture.sink.lines(), ["a", "b"]);
+      await fixture.stop(running);
+      await fixture.stop(other);
     });
   }
 
   test("passes by what the kernel makes up where a pattern leads there as well", async () => {
     const mounts = new Mounts();
-    await using bed = await SourceBed.open({ mounts: mounts.table() });
-    mkdirSync(bed.path("proc"));
-    writeFileSync(bed.path("proc/a.log"), "made up\n");
-    writeFileSync(bed.path("b.log"), "b\n");
-    mounts.rows = [row(bed.path("proc"), "proc")];
-    const running = bed.start({ path: bed.path("**/*.log") });
-    await bed.step(running);
-    assert.deepEqual(bed.sink.lines(), ["b"]);
+    await using fixture = await SourceFixture.open({ mounts: mounts.table() });
+    mkdirSync(fixture.path("proc"));
+    writeFileSync(fixture.path("proc/a.log"), "made up\n");
+    writeFileSync(fixture.path("b.log"), "b\n");
+    mounts.rows = [row(fixture.path("proc"), "proc")];
+    const running = fixture.start({ path: fixture.path("**/*.log") });
+    await fixture.step(running);
+    assert.deepEqual(fixture.sink.lines(), ["b"]);
     assert.deepEqual(running.context.problems.list(), []);
-    await bed.stop(running);
+    await fixture.stop(running);
   });
 });

@@ -9,43 +9,43 @@ import { losses, openCase } from "./peer-cases/tail-case.ts";
 const DAY_MS = 24 * 3_600_000;
 
 test("a log that begins again when its name comes round, as PostgreSQL's, has lost nothing", async () => {
-  await using bed = await openCase();
+  await using fixture = await openCase();
   let day = 0;
-  bed.clock.wallMs = () => Date.now() + day * DAY_MS;
-  const running = bed.start({ path: bed.path("postgresql-*.log") });
+  fixture.clock.wallMs = () => Date.now() + day * DAY_MS;
+  const running = fixture.start({ path: fixture.path("postgresql-*.log") });
   for (const name of ["Mon", "Tue", "Mon"]) {
-    writeFileSync(bed.path(`postgresql-${name}.log`), `${day}\n`);
-    await bed.run(running, 1_000);
-    appendFileSync(bed.path(`postgresql-${name}.log`), "more\n");
-    await bed.run(running, 1_000);
-    bed.clock.advance(DAY_MS);
+    writeFileSync(fixture.path(`postgresql-${name}.log`), `${day}\n`);
+    await fixture.run(running, 1_000);
+    appendFileSync(fixture.path(`postgresql-${name}.log`), "more\n");
+    await fixture.run(running, 1_000);
+    fixture.clock.advance(DAY_MS);
     day += 1;
-    await bed.run(running, 1_000);
+    await fixture.run(running, 1_000);
   }
-  assert.deepEqual(bed.sink.lines(), ["0", "more", "1", "more", "2", "more"]);
-  assert.deepEqual(losses(bed), []);
-  await bed.stop(running);
+  assert.deepEqual(fixture.sink.lines(), ["0", "more", "1", "more", "2", "more"]);
+  assert.deepEqual(losses(fixture), []);
+  await fixture.stop(running);
 });
 
 test("hours in a name may come round in a pause, once the agent has seen their files idle", async () => {
-  await using bed = await openCase();
-  const entry = { path: bed.path("db-*.log") };
+  await using fixture = await openCase();
+  const entry = { path: fixture.path("db-*.log") };
   const write = async (hour: string, line: string) => {
     await sleep(2 * KERNEL_TICK_MS);
-    writeFileSync(bed.path(`db-${hour}.log`), `${line}\n`);
+    writeFileSync(fixture.path(`db-${hour}.log`), `${line}\n`);
   };
-  const first = bed.start(entry);
+  const first = fixture.start(entry);
   for (const hour of ["00", "01", "02"]) {
     await write(hour, hour);
-    await bed.run(first, 2_000);
-    bed.clock.advance(DAY_MS / 24);
+    await fixture.run(first, 2_000);
+    fixture.clock.advance(DAY_MS / 24);
   }
-  await bed.stop(first);
+  await fixture.stop(first);
   await write("00", "next day");
-  const second = bed.start(entry);
-  await bed.run(second, 15_000);
-  await bed.stop(second);
-  assert.deepEqual([bed.sink.lines(), losses(bed)], [["00", "01", "02", "next day"], []]);
+  const second = fixture.start(entry);
+  await fixture.run(second, 15_000);
+  await fixture.stop(second);
+  assert.deepEqual([fixture.sink.lines(), losses(fixture)], [["00", "01", "02", "next day"], []]);
 });
 
 const RINGS = [
@@ -63,27 +63,27 @@ for (const names of RINGS) {
   ] as const) {
     const isLapped = away === names.length;
     test(`${names[1]}: ${away} rotations in a pause after ${before} files ${isLapped ? "leave a loss record" : "keep the order, and lose nothing"}`, async () => {
-      await using bed = await openCase();
+      await using fixture = await openCase();
       const written: string[] = [];
       const writeNext = async () => {
         await sleep(2 * KERNEL_TICK_MS);
         const line = `file ${written.length}`;
-        writeFileSync(bed.path(names[written.length % names.length] ?? ""), `${line}\n`);
+        writeFileSync(fixture.path(names[written.length % names.length] ?? ""), `${line}\n`);
         written.push(line);
       };
-      const entry = { path: bed.path("*.log*") };
-      const first = bed.start(entry);
+      const entry = { path: fixture.path("*.log*") };
+      const first = fixture.start(entry);
       for (let count = 0; count < before; count += 1) {
         await writeNext();
-        await bed.run(first, 2_000);
+        await fixture.run(first, 2_000);
       }
-      await bed.stop(first);
+      await fixture.stop(first);
       for (let count = 0; count < away; count += 1) await writeNext();
-      const second = bed.start(entry);
-      await bed.run(second, 15_000);
-      await bed.stop(second);
-      assert.deepEqual(isLapped ? bed.sink.lines().toSorted() : bed.sink.lines(), written);
-      assert.equal(losses(bed).length, isLapped ? 1 : 0);
+      const second = fixture.start(entry);
+      await fixture.run(second, 15_000);
+      await fixture.stop(second);
+      assert.deepEqual(isLapped ? fixture.sink.lines().toSorted() : fixture.sink.lines(), written);
+      assert.equal(losses(fixture).length, isLapped ? 1 : 0);
     });
   }
 }

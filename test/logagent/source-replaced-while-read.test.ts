@@ -3,7 +3,7 @@ import { appendFileSync, truncateSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { TAIL_BYTES } from "../../logagent/inputs/file/identity/file-hash.ts";
 import { watchFs } from "../model/watched-fs.ts";
-import { SourceBed } from "../support/source-bed.ts";
+import { SourceFixture } from "../support/source-fixture.ts";
 
 const LINES = 1_000;
 
@@ -19,10 +19,10 @@ function textOf(name: string): string {
 
 /** The kernel reads a file page by page, and lets others at it in between. */
 test("shipFile() ships nothing of a read that began in one content and ended in the next", async () => {
-  await using bed = await SourceBed.open();
-  const path = bed.path("a.log");
+  await using fixture = await SourceFixture.open();
+  const path = fixture.path("a.log");
   writeFileSync(path, textOf("old"));
-  const running = bed.start({ path });
+  const running = fixture.start({ path });
   let reads = 0;
   watchFs({
     readable: (_fd, _position, bytes) => {
@@ -37,14 +37,14 @@ test("shipFile() ships nothing of a read that began in one content and ended in 
     },
   });
   try {
-    await bed.run(running, 1_000);
+    await fixture.run(running, 1_000);
   } finally {
     watchFs(undefined);
   }
   assert.ok(reads > 2, "it was replaced amid a read");
-  assert.deepEqual(bed.sink.lines(), linesOf("new"));
-  assert.equal(new Set(bed.sink.arrived.map(({ fileId }) => fileId)).size, 1);
+  assert.deepEqual(fixture.sink.lines(), linesOf("new"));
+  assert.equal(new Set(fixture.sink.arrived.map(({ fileId }) => fileId)).size, 1);
   const { bytesLost, lossesUnknown } = running.context.totals;
   assert.deepEqual([bytesLost, lossesUnknown], [textOf("old").length, 1]);
-  await bed.stop(running);
+  await fixture.stop(running);
 });

@@ -15,7 +15,7 @@ import { dirname } from "node:path";
 import { afterEach, suite, test } from "node:test";
 import { MountTable } from "../../logagent/inputs/file/disk/mount-table.ts";
 import { watchFs } from "../model/watched-fs.ts";
-import type { BedOptions, SourceBed } from "../support/source-bed.ts";
+import type { FixtureOptions, SourceFixture } from "../support/source-fixture.ts";
 import {
   kernelTick,
   linesAt,
@@ -46,34 +46,36 @@ function renumbered(by: bigint): void {
 }
 
 /** From now on a.log and b.log have the number of each other. */
-function swapNumbers(bed: SourceBed): void {
+function swapNumbers(fixture: SourceFixture): void {
   watchFs(undefined);
-  const [a = 0n, b = 0n] = ["a.log", "b.log"].map((name) => statSync(bed.path(name), { bigint: true }).ino);
+  const [a = 0n, b = 0n] = ["a.log", "b.log"].map(
+    (name) => statSync(fixture.path(name), { bigint: true }).ino,
+  );
   renumbered(a ^ b);
 }
 
 /** Two files are shipped; while no agent runs both are written, and the mount or the kernel may change. */
 async function readsOn(
-  { before, after }: { readonly before?: () => void; readonly after?: (bed: SourceBed) => void },
-  options?: BedOptions,
+  { before, after }: { readonly before?: () => void; readonly after?: (fixture: SourceFixture) => void },
+  options?: FixtureOptions,
 ): Promise<void> {
-  await using bed = await openCase(options);
+  await using fixture = await openCase(options);
   before?.();
-  writeFileSync(bed.path("a.log"), text(numbered("a", 1, 40)));
-  writeFileSync(bed.path("b.log"), text(numbered("b", 1, 3)));
-  let running = bed.start({ path: bed.path("*.log") });
-  await bed.run(running, SETTLED_MS);
-  running = await whileDown(bed, running, () => {
-    appendFileSync(bed.path("a.log"), text(numbered("a", 41, 2)));
-    appendFileSync(bed.path("b.log"), text(numbered("b", 4, 2)));
+  writeFileSync(fixture.path("a.log"), text(numbered("a", 1, 40)));
+  writeFileSync(fixture.path("b.log"), text(numbered("b", 1, 3)));
+  let running = fixture.start({ path: fixture.path("*.log") });
+  await fixture.run(running, SETTLED_MS);
+  running = await whileDown(fixture, running, () => {
+    appendFileSync(fixture.path("a.log"), text(numbered("a", 41, 2)));
+    appendFileSync(fixture.path("b.log"), text(numbered("b", 4, 2)));
     watchFs(undefined);
-    after?.(bed);
+    after?.(fixture);
   });
-  await bed.run(running, SETTLED_MS);
-  assert.deepEqual(linesAt(bed, "a.log"), numbered("a", 1, 42));
-  assert.deepEqual(linesAt(bed, "b.log"), numbered("b", 1, 5));
-  assert.deepEqual(losses(bed), []);
-  await bed.stop(running);
+  await fixture.run(running, SETTLED_MS);
+  assert.deepEqual(linesAt(fixture, "a.log"), numbered("a", 1, 42));
+  assert.deepEqual(linesAt(fixture, "b.log"), numbered("b", 1, 5));
+  assert.deepEqual(losses(fixture), []);
+  await fixture.stop(running);
 }
 
 suite("a file is read on after a restart", () => {
@@ -86,20 +88,20 @@ suite("a file is read on after a restart", () => {
   test("where births were not known before", () => readsOn({ before: withoutStatx }));
 
   test("where it was renamed, and births are not known any more", async () => {
-    await using bed = await openCase();
-    writeFileSync(bed.path("a.log"), text(numbered("a", 1, 3)));
-    let running = bed.start({ path: bed.path("a.log") });
-    await bed.run(running, SETTLED_MS);
-    running = await whileDown(bed, running, () => {
-      appendFileSync(bed.path("a.log"), "a line 4\n");
-      renameSync(bed.path("a.log"), bed.path("a.log.1"));
-      writeFileSync(bed.path("a.log"), "a line 5\n");
+    await using fixture = await openCase();
+    writeFileSync(fixture.path("a.log"), text(numbered("a", 1, 3)));
+    let running = fixture.start({ path: fixture.path("a.log") });
+    await fixture.run(running, SETTLED_MS);
+    running = await whileDown(fixture, running, () => {
+      appendFileSync(fixture.path("a.log"), "a line 4\n");
+      renameSync(fixture.path("a.log"), fixture.path("a.log.1"));
+      writeFileSync(fixture.path("a.log"), "a line 5\n");
       withoutStatx();
     });
-    await bed.run(running, SETTLED_MS);
-    assert.deepEqual(linesAt(bed, "a.log"), numbered("a", 1, 5));
-    assert.deepEqual(losses(bed), []);
-    await bed.stop(running);
+    await fixture.run(running, SETTLED_MS);
+    assert.deepEqual(linesAt(fixture, "a.log"), numbered("a", 1, 5));
+    assert.deepEqual(losses(fixture), []);
+    await fixture.stop(running);
   });
 
   test("where the mount makes up other numbers each time", async () => {
@@ -108,8 +110,8 @@ suite("a file is read on after a restart", () => {
 });
 
 /** As `rsync -a`, tar and `cp -a` do: every file is new, with the times of the old one. */
-function copyFolder(bed: SourceBed): void {
-  const folder = dirname(bed.path("app.log"));
+function copyFolder(fixture: SourceFixture): void {
+  const folder = dirname(fixture.path("app.log"));
   cpSync(folder, `${folder}.copy`, { recursive: true, preserveTimestamps: true });
   rmSync(folder, { recursive: true });
   renameSync(`${folder}.copy`, folder);
@@ -118,58 +120,58 @@ function copyFolder(bed: SourceBed): void {
 suite("a volume that was copied with its times is not shipped again", () => {
   for (const pattern of ["app.log", "app.log*"]) {
     test(`with what was rotated, by ${pattern}`, async () => {
-      await using bed = await openCase();
-      writeFileSync(bed.path("app.log"), text(numbered("app", 1, 40)));
-      let running = bed.start({ path: bed.path(pattern) });
-      await bed.run(running, SETTLED_MS);
-      renameSync(bed.path("app.log"), bed.path("app.log.1"));
+      await using fixture = await openCase();
+      writeFileSync(fixture.path("app.log"), text(numbered("app", 1, 40)));
+      let running = fixture.start({ path: fixture.path(pattern) });
+      await fixture.run(running, SETTLED_MS);
+      renameSync(fixture.path("app.log"), fixture.path("app.log.1"));
       await kernelTick();
-      writeFileSync(bed.path("app.log"), text(numbered("app", 41, 40)));
-      await bed.run(running, 90_000);
-      running = await whileDown(bed, running, () => {
-        copyFolder(bed);
-        appendFileSync(bed.path("app.log"), "app line 81\n");
+      writeFileSync(fixture.path("app.log"), text(numbered("app", 41, 40)));
+      await fixture.run(running, 90_000);
+      running = await whileDown(fixture, running, () => {
+        copyFolder(fixture);
+        appendFileSync(fixture.path("app.log"), "app line 81\n");
       });
-      await bed.run(running, SETTLED_MS);
-      assert.deepEqual(linesAt(bed, "app.log"), numbered("app", 1, 81));
-      assert.deepEqual(losses(bed), []);
-      await bed.stop(running);
+      await fixture.run(running, SETTLED_MS);
+      assert.deepEqual(linesAt(fixture, "app.log"), numbered("app", 1, 81));
+      assert.deepEqual(losses(fixture), []);
+      await fixture.stop(running);
     });
   }
 
   test("with one file, which is written after the agent has begun", async () => {
-    await using bed = await openCase();
-    writeFileSync(bed.path("app.log"), text(numbered("app", 1, 40)));
-    let running = bed.start({ path: bed.path("*.log") });
-    await bed.run(running, SETTLED_MS);
-    running = await whileDown(bed, running, () => copyFolder(bed));
-    await bed.run(running, SETTLED_MS);
-    appendFileSync(bed.path("app.log"), "app line 41\n");
-    await bed.run(running, SETTLED_MS);
-    assert.deepEqual(linesAt(bed, "app.log"), numbered("app", 1, 41));
-    assert.deepEqual(losses(bed), []);
-    await bed.stop(running);
+    await using fixture = await openCase();
+    writeFileSync(fixture.path("app.log"), text(numbered("app", 1, 40)));
+    let running = fixture.start({ path: fixture.path("*.log") });
+    await fixture.run(running, SETTLED_MS);
+    running = await whileDown(fixture, running, () => copyFolder(fixture));
+    await fixture.run(running, SETTLED_MS);
+    appendFileSync(fixture.path("app.log"), "app line 41\n");
+    await fixture.run(running, SETTLED_MS);
+    assert.deepEqual(linesAt(fixture, "app.log"), numbered("app", 1, 41));
+    assert.deepEqual(losses(fixture), []);
+    await fixture.stop(running);
   });
 });
 
 test("files of two entries are read on where a mount has swapped their numbers", async () => {
-  await using bed = await openCase({ mounts: SSHFS });
+  await using fixture = await openCase({ mounts: SSHFS });
   renumbered(0n);
   const names = ["a.log", "b.log"];
-  for (const name of names) writeFileSync(bed.path(name), text(numbered(name, 1, 3)));
-  let running = names.map((name) => bed.start({ path: bed.path(name) }));
-  for (const one of running) await bed.run(one, SETTLED_MS);
-  for (const one of running) await bed.stop(one);
-  await bed.checkpoints.close();
-  for (const name of names) appendFileSync(bed.path(name), text(numbered(name, 4, 1)));
-  swapNumbers(bed);
-  bed.sink.forget();
-  await bed.openCheckpoints();
-  running = names.map((name) => bed.start({ path: bed.path(name) }));
-  for (const one of running) await bed.run(one, SETTLED_MS);
-  for (const name of names) assert.deepEqual(linesAt(bed, name), numbered(name, 1, 4));
-  assert.deepEqual(losses(bed), []);
-  for (const one of running) await bed.stop(one);
+  for (const name of names) writeFileSync(fixture.path(name), text(numbered(name, 1, 3)));
+  let running = names.map((name) => fixture.start({ path: fixture.path(name) }));
+  for (const one of running) await fixture.run(one, SETTLED_MS);
+  for (const one of running) await fixture.stop(one);
+  await fixture.checkpoints.close();
+  for (const name of names) appendFileSync(fixture.path(name), text(numbered(name, 4, 1)));
+  swapNumbers(fixture);
+  fixture.sink.forget();
+  await fixture.openCheckpoints();
+  running = names.map((name) => fixture.start({ path: fixture.path(name) }));
+  for (const one of running) await fixture.run(one, SETTLED_MS);
+  for (const name of names) assert.deepEqual(linesAt(fixture, name), numbered(name, 1, 4));
+  assert.deepEqual(losses(fixture), []);
+  for (const one of running) await fixture.stop(one);
   watchFs(undefined);
 });
 
@@ -181,22 +183,22 @@ suite("a file that a job writes anew each night is shipped again, though it prin
     ["where they are not, and the new file has the number of the old one", withoutStatx],
   ] as const) {
     test(where, async () => {
-      await using bed = await openCase();
+      await using fixture = await openCase();
       kernel();
-      const path = bed.path("job.log");
+      const path = fixture.path("job.log");
       writeFileSync(path, text(numbered("job", 1, 3)));
-      let running = bed.start({ path: bed.path("*.log") });
-      await bed.run(running, SETTLED_MS);
-      running = await whileDown(bed, running, () => {
+      let running = fixture.start({ path: fixture.path("*.log") });
+      await fixture.run(running, SETTLED_MS);
+      running = await whileDown(fixture, running, () => {
         if (kernel === withoutStatx) truncateSync(path);
         else unlinkSync(path);
         appendFileSync(path, text(numbered("job", 1, 3)));
         const later = new Date(Date.now() + HOUR_MS);
         utimesSync(path, later, later);
       });
-      await bed.run(running, SETTLED_MS);
-      assert.deepEqual(linesAt(bed, "job.log"), [...numbered("job", 1, 3), ...numbered("job", 1, 3)]);
-      await bed.stop(running);
+      await fixture.run(running, SETTLED_MS);
+      assert.deepEqual(linesAt(fixture, "job.log"), [...numbered("job", 1, 3), ...numbered("job", 1, 3)]);
+      await fixture.stop(running);
     });
   }
 });

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { SCANS_AT_ONCE_MAX, ScanQueue } from "../../logagent/inputs/file/shared/scan-queue.ts";
-import { SourceBed } from "../support/source-bed.ts";
+import { SourceFixture } from "../support/source-fixture.ts";
 
 const signal = new AbortController().signal;
 
@@ -108,16 +108,16 @@ suite("ScanQueue", () => {
 
 suite("TailSource.stop()", () => {
   test("ends a poll whose scan waits for its turn, which then looks for no files", async () => {
-    await using bed = await SourceBed.open();
-    writeFileSync(bed.path("a.log"), "1\n");
+    await using fixture = await SourceFixture.open();
+    writeFileSync(fixture.path("a.log"), "1\n");
     const held = Promise.withResolvers<void>();
     const holding = Array.from({ length: SCANS_AT_ONCE_MAX }, () =>
-      bed.scans.run(() => held.promise, { signal }),
+      fixture.scans.run(() => held.promise, { signal }),
     );
-    const running = bed.start({ path: bed.path("*.log") });
+    const running = fixture.start({ path: fixture.path("*.log") });
     const polled = running.source.poll();
-    assert.equal(bed.scans.waiting, 1);
-    await bed.stop(running);
+    assert.equal(fixture.scans.waiting, 1);
+    await fixture.stop(running);
     await polled;
     assert.equal(running.source.openFiles, 0);
     assert.deepEqual(running.context.problems.list(), []);

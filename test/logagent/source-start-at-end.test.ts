@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, type BigIntStats, type Stats, statSync, unlinkSync, writeFileSync } from "node:fs";
 import { afterEach, suite, test } from "node:test";
 import { type FsWatcher, real, watchFs } from "../model/watched-fs.ts";
-import { SourceBed } from "../support/source-bed.ts";
+import { SourceFixture } from "../support/source-fixture.ts";
 
 /** The kernel gives a file the number that another one had; `births: false`: its filesystem does not say when files were born. */
 class ReusedNumber implements FsWatcher {
@@ -45,43 +45,43 @@ suite("from: end", () => {
     test(`a later file that gets the number of one that was there is read from its start, ${
       hasBirths ? "by its birth" : "also where births are not kept"
     }`, async () => {
-      await using bed = await SourceBed.open();
-      writeFileSync(bed.path("old.log"), "old\n");
-      const number = new ReusedNumber({ path: bed.path("old.log"), hasBirths });
+      await using fixture = await SourceFixture.open();
+      writeFileSync(fixture.path("old.log"), "old\n");
+      const number = new ReusedNumber({ path: fixture.path("old.log"), hasBirths });
       watchFs(number);
-      const running = bed.start({ path: bed.path("*.log"), from: "end" });
-      await bed.step(running);
-      unlinkSync(bed.path("old.log"));
-      await bed.run(running, 120_000);
+      const running = fixture.start({ path: fixture.path("*.log"), from: "end" });
+      await fixture.step(running);
+      unlinkSync(fixture.path("old.log"));
+      await fixture.run(running, 120_000);
       assert.equal(running.source.openFiles, 0);
 
-      writeFileSync(bed.path("new.log"), "1\n2\n3\n");
-      number.giveTo(bed.path("new.log"));
-      await bed.run(running, 5_000);
-      assert.deepEqual(bed.sink.lines(), ["1", "2", "3"]);
-      await bed.stop(running);
+      writeFileSync(fixture.path("new.log"), "1\n2\n3\n");
+      number.giveTo(fixture.path("new.log"));
+      await fixture.run(running, 5_000);
+      assert.deepEqual(fixture.sink.lines(), ["1", "2", "3"]);
+      await fixture.stop(running);
     });
   }
 
   test("a file that was there and could not be opened starts at its end; one that got its number does not", async () => {
-    await using bed = await SourceBed.open();
-    writeFileSync(bed.path("old.log"), "old\n");
-    writeFileSync(bed.path("gone.log"), "gone\n");
-    const number = new ReusedNumber({ path: bed.path("gone.log"), hasBirths: true });
+    await using fixture = await SourceFixture.open();
+    writeFileSync(fixture.path("old.log"), "old\n");
+    writeFileSync(fixture.path("gone.log"), "gone\n");
+    const number = new ReusedNumber({ path: fixture.path("gone.log"), hasBirths: true });
     watchFs(number);
     number.isExhausted = true;
-    const running = bed.start({ path: bed.path("*.log"), from: "end" });
-    await bed.run(running, 2_000);
+    const running = fixture.start({ path: fixture.path("*.log"), from: "end" });
+    await fixture.run(running, 2_000);
     assert.equal(running.source.openFiles, 0);
 
-    unlinkSync(bed.path("gone.log"));
-    writeFileSync(bed.path("new.log"), "new\n");
-    number.giveTo(bed.path("new.log"));
+    unlinkSync(fixture.path("gone.log"));
+    writeFileSync(fixture.path("new.log"), "new\n");
+    number.giveTo(fixture.path("new.log"));
     number.isExhausted = false;
-    await bed.run(running, 30_000);
-    appendFileSync(bed.path("old.log"), "1\n");
-    await bed.run(running, 5_000);
-    assert.deepEqual(bed.sink.lines(), ["new", "1"]);
-    await bed.stop(running);
+    await fixture.run(running, 30_000);
+    appendFileSync(fixture.path("old.log"), "1\n");
+    await fixture.run(running, 5_000);
+    assert.deepEqual(fixture.sink.lines(), ["new", "1"]);
+    await fixture.stop(running);
   });
 });

@@ -10,7 +10,7 @@ const KEY = "/logagent/a/collect_config";
 const BIN = path.join(import.meta.dirname, "../../logagent/bin.js");
 
 /** An agent that ships one file to standard output, by the config it kept: its store is away. */
-async function newBed() {
+async function newFixture() {
   const folder = temporaryFolder("stdout-closed");
   const log = path.join(folder, "a.log");
   const config = path.join(folder, "agent.yaml");
@@ -40,7 +40,7 @@ function outputOf(stream: ChildProcess["stdout"]): () => string {
 
 suite("logagent run with the sink stdout", () => {
   test("ends with 1 and the reason when its reader went away, and ships what was not written the next time", async () => {
-    const { log, args } = await newBed();
+    const { log, args } = await newFixture();
     writeFileSync(log, "");
     const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "pipe"] });
     const exited = once(child, "exit");
@@ -60,7 +60,7 @@ suite("logagent run with the sink stdout", () => {
   });
 
   test("refuses to start with standard output closed, where every line would count as delivered", async () => {
-    const { log, args } = await newBed();
+    const { log, args } = await newFixture();
     writeFileSync(log, "one\n");
     const command = `exec "$0" "$@" >&-`;
     const child = spawn("sh", ["-c", command, process.execPath, ...args], {

@@ -12,9 +12,9 @@ import { MemberListResponse } from "../../store/proto/gen/rpc.ts";
 import { dial } from "../../store/proxy/dial.ts";
 import type { Members } from "../../store/proxy/members.ts";
 import { syncEndpoints } from "../../store/proxy/sync-endpoints.ts";
-import { Authority } from "../store/tls/tls-bed.ts";
+import { Authority } from "../store/tls/tls-fixture.ts";
 import { freePort, temporaryFolder } from "../support/process.ts";
-import { Peer, startProxy } from "./proxy-bed.ts";
+import { Peer, startProxy } from "./proxy-fixture.ts";
 
 test("syncEndpoints() leaves out the proxy's own address, which a member advertises", async () => {
   const stop = new AbortController();

@@ -6,7 +6,7 @@ import { PEER_URL } from "../compat/both-stores.ts";
 import { startEtcd } from "../support/etcd.ts";
 import { eventually, temporaryFolder } from "../support/process.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
-import { becomes, bytes, hasHad, metric, PATIENT, Peer, revisionsOf, startProxy } from "./proxy-bed.ts";
+import { becomes, bytes, hasHad, metric, PATIENT, Peer, revisionsOf, startProxy } from "./proxy-fixture.ts";
 
 const SLOW = { timeout: 300_000 };
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Peer, type Watching } from "./proxy-bed.ts";
+import { Peer, type Watching } from "./proxy-fixture.ts";
 
 /** Does what an agent does: it has a connection, watches a key of its own, and renews a lease of its own on a new stream each time. */
 export interface Simulated {

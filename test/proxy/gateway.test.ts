@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { chooseTarget } from "../../store/proxy/choose-target.ts";
 import { startDnsServer } from "../support/dns-server.ts";
 import { freePort } from "../support/process.ts";
-import { type RunningProxy, startProxy } from "./proxy-bed.ts";
+import { type RunningProxy, startProxy } from "./proxy-fixture.ts";
 
 /** Answers with its name and all that it got, when the client has ended its side. */
 async function startEcho(name: string, port = 0) {

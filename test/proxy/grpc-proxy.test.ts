@@ -25,7 +25,7 @@ import {
   STORES,
   type Store,
   startProxy,
-} from "./proxy-bed.ts";
+} from "./proxy-fixture.ts";
 
 const PROGRESS = { requestUnion: { $case: "progressRequest", value: {} } };
 

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freePort, spawnBin } from "../support/process.ts";
 import { forAll, GROUP_KEY, renew, startFleet } from "./fleet.ts";
-import { becomes, hasHad, metric, Peer, STORES } from "./proxy-bed.ts";
+import { becomes, hasHad, metric, Peer, STORES } from "./proxy-fixture.ts";
 
 /** An agent renews its lease this often. */
 const RENEW_EVERY_MS = 10_000;

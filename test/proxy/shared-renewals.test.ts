@@ -14,7 +14,7 @@ import { CallError } from "../../store/server/service.ts";
 import { eventually } from "../support/process.ts";
 
 /** Renewals before a member that answers only when the test says so. */
-function bed() {
+function fixture() {
   const streams: { readonly ids: bigint[]; readonly answers: PassThrough }[] = [];
   const call = async (_plan: unknown, _options: unknown, use: (call: object) => Promise<void>) => {
     const stream = { ids: [] as bigint[], answers: new PassThrough({ objectMode: true }) };
@@ -50,7 +50,7 @@ function bed() {
 }
 
 test("SharedRenewals joins what waits, drops it when its client is gone, and opens a stream when one is too slow", async () => {
-  using member = bed();
+  using member = fixture();
   const first = Array.from({ length: PROXY_LIMITS.renewalsUnderWay }, (_, id) => id);
   for (const id of first) void member.renew(id);
   await member.sent([first]);
@@ -66,7 +66,7 @@ test("SharedRenewals joins what waits, drops it when its client is gone, and ope
 });
 
 test("SharedRenewals sends again after a break, blames a refusal on one renewal, and gives up in an outage", async () => {
-  using member = bed();
+  using member = fixture();
   const answers = [member.renew(1), member.renew(2), member.renew(3)];
   await member.sent([[1, 2, 3]]);
   member.streams[0]?.answers.destroy(unavailable("gone"));

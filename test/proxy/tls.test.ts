@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { before, suite, test } from "node:test";
-import { Authority } from "../store/tls/tls-bed.ts";
+import { Authority } from "../store/tls/tls-fixture.ts";
 import { startDnsServer } from "../support/dns-server.ts";
 import { etcdctl } from "../support/etcd.ts";
 import { eventually, freePort, spawnBin, temporaryFolder } from "../support/process.ts";
-import { becomes, bytes, metric, PATIENT, Peer, STORES, startProxy } from "./proxy-bed.ts";
+import { becomes, bytes, metric, PATIENT, Peer, STORES, startProxy } from "./proxy-fixture.ts";
 
 suite("the proxies with TLS", { timeout: 300_000 }, () => {
   let authority: Authority;

@@ -10,7 +10,7 @@ import { WHOLE_PREFIX } from "../../store/server/v2/core/layout.ts";
 import { planExpiry, planWrite } from "../../store/server/v2/core/plan.ts";
 import { V2Error } from "../../store/server/v2/core/v2-error.ts";
 import { Tree } from "../../store/server/v2/tree.ts";
-import { MemberBed } from "../store/server/member-bed.ts";
+import { MemberFixture } from "../store/server/member-fixture.ts";
 
 const NOW_MS = 1_000_000;
 const OPTIONS = { clock: { ...systemClock, wallMs: () => NOW_MS }, txnOpsMax: 128 };
@@ -48,8 +48,8 @@ async function carryOut(line: string, asUser: AsUser): Promise<string> {
 }
 
 test("Tree.write() with another write between its read and its transaction does what it does after that write", async () => {
-  await using bed = await MemberBed.open();
-  const calls = new LocalCalls(bed.services.table, {
+  await using fixture = await MemberFixture.open();
+  const calls = new LocalCalls(fixture.services.table, {
     metadata: new Map(),
     peer: "test",
     signal: new AbortController().signal,

@@ -7,7 +7,7 @@ import type { KeyValue } from "../../../store/client/types.ts";
 import { keyValue } from "../../ctl/fleet-keys.ts";
 import { SettlingClock } from "../../support/settling-clock.ts";
 
-function bed({ mayWrite = true } = {}) {
+function fixture({ mayWrite = true } = {}) {
   const [clock, keys, calls] = [new SettlingClock(), new Map<string, KeyValue>(), [] as string[]];
   const header = { clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1 };
   const client: Parameters<WishKeeper["keep"]>[0]["client"] = {
@@ -39,13 +39,13 @@ function bed({ mayWrite = true } = {}) {
 
 suite("WishKeeper.keep()", () => {
   test("puts the key once, and again only when the fleet has grown by a tenth", async () => {
-    const [{ calls, look }, keeper] = [bed(), new WishKeeper()];
+    const [{ calls, look }, keeper] = [fixture(), new WishKeeper()];
     for (const hosts of [0, 1_000, 1_001, 1_090, 2_000]) await look(keeper, hosts);
     assert.deepEqual(calls, ['{"everyMs":55000}', "renew", "renew", '{"everyMs":110000}']);
   });
 
   test("leaves the key of another console alone, and takes over when that is gone", async () => {
-    const [{ keys, calls, look }, keeper] = [bed(), new WishKeeper()];
+    const [{ keys, calls, look }, keeper] = [fixture(), new WishKeeper()];
     await look(new WishKeeper(), 5);
     await look(keeper, 5);
     assert.equal(calls.length, 1);
@@ -55,7 +55,7 @@ suite("WishKeeper.keep()", () => {
   });
 
   test("tries once a minute for a login that may not write", async () => {
-    const [{ calls, look }, keeper] = [bed({ mayWrite: false }), new WishKeeper()];
+    const [{ calls, look }, keeper] = [fixture({ mayWrite: false }), new WishKeeper()];
     for (let turn = 0; turn < 13; turn += 1) await look(keeper, 5);
     assert.equal(calls.length, 2);
   });

@@ -4,7 +4,7 @@ import { Readable } from "node:stream";
 import { test } from "node:test";
 import { TAIL_ROW_BYTES_MAX } from "../../../conf/fleet/tail-question.ts";
 import { LinesDoor } from "../../../console/server/host/lines-door.ts";
-import { serve } from "./bed.ts";
+import { serve } from "./fixture.ts";
 
 async function scene() {
   const door = new LinesDoor();

@@ -21,7 +21,7 @@ import { TestJournal } from "../../support/journal.ts";
 import { eventually, freePort, temporaryFolder } from "../../support/process.ts";
 import { openClient, startAgent, startLogstore } from "../../support/scene.ts";
 import { PATIENT } from "../rig/rig.ts";
-import { PREFIX, serve, Viewer } from "./bed.ts";
+import { PREFIX, serve, Viewer } from "./fixture.ts";
 
 const stack = new AsyncDisposableStack();
 after(() => stack.disposeAsync());

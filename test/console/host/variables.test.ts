@@ -9,7 +9,7 @@ import { hostPart } from "../../../console/server/host/host-part.ts";
 import { fleetReport } from "../../../ctl/agents/report.ts";
 import { freePort } from "../../support/process.ts";
 import { openClient, startAgent, startLogstore } from "../../support/scene.ts";
-import { PREFIX, serve, Viewer } from "./bed.ts";
+import { PREFIX, serve, Viewer } from "./fixture.ts";
 
 test("a host goes by its machineName, and an entry with variables is one row whose live tail works", async () => {
   const call = { signal: AbortSignal.timeout(240_000) };

@@ -7,7 +7,7 @@ import {
   ASK_SILENT_AGAIN_MS,
   ShownCertificates,
 } from "../../../console/server/store/shown-certificates.ts";
-import { Authority } from "../../store/tls/tls-bed.ts";
+import { Authority } from "../../store/tls/tls-fixture.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { freePort } from "../../support/process.ts";
 

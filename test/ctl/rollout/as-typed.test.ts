@@ -5,7 +5,7 @@ import { applyChanges } from "../../../ctl/rollout/engine/engine.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { openClient, type SceneStore, startLogstore } from "../../support/scene.ts";
 import { logctl } from "../run-logctl.ts";
-import { Bed, HOUR_MS, list, paceOf } from "./bed.ts";
+import { Fixture, HOUR_MS, list, paceOf } from "./fixture.ts";
 
 const WEB = "groups/web/collect_config";
 
@@ -21,9 +21,9 @@ after(async () => {
 });
 
 function newFleet() {
-  const bed = new Bed(client);
+  const fixture = new Fixture(client);
   const run = (words: string, stdin = "") =>
-    logctl([...words.split(" "), "--prefix", bed.prefix], { endpoint: store.endpoint, stdin });
+    logctl([...words.split(" "), "--prefix", fixture.prefix], { endpoint: store.endpoint, stdin });
   const says = async (words: string, [code, pattern]: readonly [number, RegExp], stdin = "") => {
     const result = await run(words, stdin);
     const text = String(result.stdout) + result.stderr;
@@ -32,7 +32,7 @@ function newFleet() {
   };
   const json = async (words: string, stdin = "") =>
     JSON.parse(String((await run(`${words} -w json`, stdin)).stdout));
-  return { bed, says, json };
+  return { fixture, says, json };
 }
 
 function file(topic: string, revision?: number): string {
@@ -40,9 +40,9 @@ function file(topic: string, revision?: number): string {
 }
 
 test("plan refuses what apply refuses for a put by hand, and the advice of both works", async () => {
-  const { bed, says } = newFleet();
+  const { fixture, says } = newFleet();
   await says("apply -f -", [0, /is applied/], file("a"));
-  const hand = await bed.put(WEB, list("hand"));
+  const hand = await fixture.put(WEB, list("hand"));
   const advice = new RegExp(`by hand.*"revision: ${hand}"`);
   await says("plan -f - --ask 0", [1, advice], file("b"));
   await says("apply -f - --force", [1, advice], file("b"));
@@ -52,16 +52,16 @@ test("plan refuses what apply refuses for a put by hand, and the advice of both 
 });
 
 test("plan and apply warn when an export is older than the change of a colleague", async () => {
-  const { bed, says, json } = newFleet();
+  const { fixture, says, json } = newFleet();
   const { revision } = await json("apply -f -", file("a"));
-  await applyChanges(bed.ports(), await bed.request({ [WEB]: list("ann") }));
+  await applyChanges(fixture.ports(), await fixture.request({ [WEB]: list("ann") }));
   for (const verb of ["plan --ask 0", "apply"])
     await says(`${verb} -f -`, [0, /Warning: .*applied later: revision \d+ of ann/], file("b", revision));
   assert.deepEqual((await json("plan -f - --ask 0", file("c", revision))).warnings, []);
 });
 
 test("-w json prints one object of how a change has ended, also of one that fails", async () => {
-  const { bed, json } = newFleet();
+  const { fixture, json } = newFleet();
   const first = await json("apply -f - --wait", file("a"));
   assert.partialDeepStrictEqual(first, { outcome: "applied", error: null, hosts: { away: ["h1"] } });
   assert.equal(first.plan.changes.length, 2);
@@ -71,19 +71,19 @@ test("-w json prints one object of how a change has ended, also of one that fail
   assert.match(refused.error, /the plan is refused/);
   await json("apply -f -", file("b"));
   assert.deepEqual(await json("rollout diff web"), [
-    { key: `${bed.prefix}/${WEB}`, before: list("a"), after: list("b") },
+    { key: `${fixture.prefix}/${WEB}`, before: list("a"), after: list("b") },
   ]);
   assert.equal((await json("rollout undo web")).outcome, "applied");
   assert.equal((await json(`rollout history web --to ${first.revision}`)).length, 1);
 });
 
 test("while a rollout runs, plan knows that it is in the way, and each verb takes its group", async () => {
-  const { bed, says, json } = newFleet();
+  const { fixture, says, json } = newFleet();
   await json("apply -f -", file("a"));
-  await bed.put("groups/eu/collect_config", "[]");
-  const request = await bed.request({ [WEB]: list("b") }, { pace: paceOf([1, 100], HOUR_MS) });
-  const rolling = applyChanges(bed.ports(), request).catch(() => undefined);
-  await bed.says(/Step 1/);
+  await fixture.put("groups/eu/collect_config", "[]");
+  const request = await fixture.request({ [WEB]: list("b") }, { pace: paceOf([1, 100], HOUR_MS) });
+  const rolling = applyChanges(fixture.ports(), request).catch(() => undefined);
+  await fixture.says(/Step 1/);
   for (const topic of ["a", "c"])
     await says("plan -f - --ask 0", [1, /Refused: rollout \w+ of ann runs/], file(topic));
   await says("plan -f - --ask 0", [0, /1 key to add/], "groups: {db: {collect: []}}");
@@ -98,9 +98,9 @@ test("while a rollout runs, plan knows that it is in the way, and each verb take
 });
 
 test("a slip on the command line changes nothing, and a wrong name gets a hint", async () => {
-  const { bed, says, json } = newFleet();
+  const { fixture, says, json } = newFleet();
   await json("apply -f -", file("a"));
-  await bed.put("2001:db8::7/groups", "web");
+  await fixture.put("2001:db8::7/groups", "web");
   for (const [words, ...expected] of [
     ["apply -f a.yaml -f - --prune", 2, /expected one file/],
     ["plan -f a.yaml -f -", 2, /expected one file/],
@@ -123,20 +123,20 @@ test("a slip on the command line changes nothing, and a wrong name gets a hint",
 });
 
 test("put warns of a group's keys that reach no host", async () => {
-  const { bed, json } = newFleet();
+  const { fixture, json } = newFleet();
   await json("apply -f -", file("a"));
   const put = async (key: string) => (await logctl(["put", key, "[]"], { endpoint: store.endpoint })).stderr;
   assert.match(
-    await put(`${bed.prefix}/groups/wbe/collect_config`),
+    await put(`${fixture.prefix}/groups/wbe/collect_config`),
     /no host is in group wbe, did you mean web/,
   );
-  assert.equal(await put(`${bed.prefix}/groups/db/collect_config`), "");
+  assert.equal(await put(`${fixture.prefix}/groups/db/collect_config`), "");
   assert.match(await put("/logagent/groups/web/members"), /Warning: .*<ip>\/groups/);
 });
 
 test("agents escapes the control characters of an identity", async () => {
-  const { bed, says } = newFleet();
-  await bed.put("a\x1b[2Jb/collect_config", "[]");
+  const { fixture, says } = newFleet();
+  await fixture.put("a\x1b[2Jb/collect_config", "[]");
   await says("agents", [0, /a\\u001b\[2Jb/]);
   await says("agents --check", [1, /a\\u001b\[2Jb/]);
   await says("agents a\x1b[2Jb", [0, /a\\u001b\[2Jb/]);
@@ -144,7 +144,7 @@ test("agents escapes the control characters of an identity", async () => {
 
 // The last test, because the store asks for a login afterwards.
 test("a login with too few rights hears which it needs, and of no rollout that it has not begun", async () => {
-  const { bed, says } = newFleet();
+  const { fixture, says } = newFleet();
   const reader = (name: string, folder: string) => [
     `user add ${name}:secret`,
     `role add ${name}`,
@@ -152,7 +152,7 @@ test("a login with too few rights hears which it needs, and of no rollout that i
     `user grant-role ${name} ${name}`,
   ];
   for (const words of [
-    ...reader("fleet", `${bed.prefix}/`),
+    ...reader("fleet", `${fixture.prefix}/`),
     ...reader("all", "/"),
     "user add root:secret",
     "auth enable",

@@ -4,7 +4,7 @@ import { after, before, test } from "node:test";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { openClient, type SceneStore, startLogstore } from "../../support/scene.ts";
 import { logctl } from "../run-logctl.ts";
-import { Bed, list } from "./bed.ts";
+import { Fixture, list } from "./fixture.ts";
 
 const WEB = "groups/web/collect_config";
 
@@ -20,9 +20,9 @@ after(async () => {
 });
 
 function newFleet() {
-  const bed = new Bed(client);
+  const fixture = new Fixture(client);
   const run = async (words: string, stdin = "") => {
-    const { code, stdout, stderr } = await logctl([...words.split(" "), "--prefix", bed.prefix], {
+    const { code, stdout, stderr } = await logctl([...words.split(" "), "--prefix", fixture.prefix], {
       endpoint: store.endpoint,
       stdin,
     });
@@ -39,7 +39,7 @@ function newFleet() {
         await ok(`apply -f - ${flags}`.trim(), JSON.stringify({ groups })),
       )?.[1],
     );
-  return { bed, run, ok, apply };
+  return { fixture, run, ok, apply };
 }
 
 function group(topic: string, members: readonly string[] = []) {
@@ -47,17 +47,17 @@ function group(topic: string, members: readonly string[] = []) {
 }
 
 test("rollout history has revision, time, user and reason of each change, and what was put by hand", async () => {
-  const { bed, ok, apply } = newFleet();
+  const { fixture, ok, apply } = newFleet();
   const first = await apply({ web: group("a", ["h1"]) }, "--message=first\x1b[2J");
-  const hand = await bed.put(WEB, list("hand"));
+  const hand = await fixture.put(WEB, list("hand"));
   await apply({ eu: group("a") });
   const third = await apply({ web: group("b", ["h1"]) }, "--overwrite");
-  await bed.delete(WEB);
+  await fixture.delete(WEB);
   const changes = JSON.parse(await ok("rollout history web -w json"));
   assert.partialDeepStrictEqual(changes, [
     { revision: first, outcome: "applied", reason: "first\x1b[2J", what: "group web; host h1" },
     { revision: hand, outcome: "by hand", user: null },
-    { revision: third, outcome: "applied", keys: [`${bed.prefix}/${WEB}`] },
+    { revision: third, outcome: "applied", keys: [`${fixture.prefix}/${WEB}`] },
     { revision: null, outcome: "by hand" },
   ]);
   assert.equal(changes.length, 4);
@@ -74,7 +74,7 @@ test("rollout history has revision, time, user and reason of each change, and wh
 });
 
 test("rollout undo takes a group's list and members back, and leaves their other groups", async () => {
-  const { bed, ok, apply } = newFleet();
+  const { fixture, ok, apply } = newFleet();
   const first = await apply({ web: group("a", ["h1"]) });
   await apply({ web: group("b", ["h1"]) });
   await apply({ web: group("c", ["h2"]), eu: { members: ["h1", "h2"] } });
@@ -83,51 +83,51 @@ test("rollout undo takes a group's list and members back, and leaves their other
     `From revision ${first} to now:\ngroup web\n    ~ /var/log/a.log\n        ~ topic: "a" → "c"\ngroups of h1\n    - web\ngroups of h2\n    + web\n`,
   );
   await ok("rollout undo web -m oops");
-  assert.deepEqual(await bed.values(), {
+  assert.deepEqual(await fixture.values(), {
     [WEB]: list("b"),
     "h1/groups": '["web","eu"]',
     "h2/groups": '["eu"]',
   });
   assert.match(await ok("rollout history web"), /undo to before revision \d+: oops\n$/);
   await ok(`rollout undo web --to ${first}`);
-  assert.equal((await bed.values())[WEB], list("a"));
+  assert.equal((await fixture.values())[WEB], list("a"));
   assert.match(await ok(`rollout undo web --to ${first}`), /^Nothing to undo/);
 });
 
 test("rollout undo takes back a put by hand, and can return to it", async () => {
-  const { bed, ok } = newFleet();
+  const { fixture, ok } = newFleet();
   await ok("apply -f -", `hosts: {h1: {collect: ${list("a")}}}`);
-  const hand = await bed.put("h1/collect_config", list("hand"));
+  const hand = await fixture.put("h1/collect_config", list("hand"));
   await ok("rollout undo --host h1");
-  assert.deepEqual(await bed.values(), { "h1/collect_config": list("a") });
+  assert.deepEqual(await fixture.values(), { "h1/collect_config": list("a") });
   await ok(`rollout undo --host h1 --to ${hand}`);
-  assert.deepEqual(await bed.values(), { "h1/collect_config": list("hand") });
+  assert.deepEqual(await fixture.values(), { "h1/collect_config": list("hand") });
 });
 
 test("rollout undo deletes no list whose earlier value the history never saw", async () => {
-  const { bed, run, apply } = newFleet();
-  await bed.put("h1/collect_config", list("old"));
+  const { fixture, run, apply } = newFleet();
+  await fixture.put("h1/collect_config", list("old"));
   await apply({ web: group("a") });
-  await bed.put("h1/collect_config", list("hand"));
+  await fixture.put("h1/collect_config", list("hand"));
   const { code, text } = await run("rollout undo --host h1");
   assert.equal(code, 1);
   assert.match(text, /does not know what \S+h1\/collect_config held before/);
-  assert.equal((await bed.values())["h1/collect_config"], list("hand"));
+  assert.equal((await fixture.values())["h1/collect_config"], list("hand"));
 });
 
 test("rollout undo goes back to a value with a mistake only if it is forced", async () => {
-  const { bed, run, ok, apply } = newFleet();
-  await bed.put(WEB, "[oops");
+  const { fixture, run, ok, apply } = newFleet();
+  await fixture.put(WEB, "[oops");
   await apply({ web: group("a") });
   assert.match((await run("rollout undo web")).text, /the old value of \S+ has a mistake: not JSON/);
-  assert.equal((await bed.values())[WEB], list("a"));
+  assert.equal((await fixture.values())[WEB], list("a"));
   await ok("rollout undo web --force");
-  assert.equal((await bed.values())[WEB], "[oops");
+  assert.equal((await fixture.values())[WEB], "[oops");
 });
 
 test("apply takes a file with a revision that the store has not reached as one that has seen nothing", async () => {
-  const { bed, run } = newFleet();
-  await bed.put(WEB, list("hand"));
+  const { fixture, run } = newFleet();
+  await fixture.put(WEB, list("hand"));
   const { text } = await run(
     "apply -f -",
     JSON.stringify({ revision: 999_999, groups: { web: group("a") } }),
@@ -136,12 +136,12 @@ test("apply takes a file with a revision that the store has not reached as one t
 });
 
 test("apply stops at a refusal of the plan unless it is forced, and --wait names a host that is away", async () => {
-  const { bed, run } = newFleet();
+  const { fixture, run } = newFleet();
   const file = "groups: {web: {members: [h1], collect: [{path: /var/log/a.log}]}}";
   const refused = await run("apply -f -", file);
   assert.equal(refused.code, 1);
   assert.match(refused.text, /Refused: .*topic.*nothing is changed/s);
-  assert.deepEqual(await bed.values(), {});
+  assert.deepEqual(await fixture.values(), {});
   const forced = await run("apply -f - --force --wait", file);
   assert.equal(forced.code, 1);
   assert.match(forced.text, /is applied.*away: h1/s);

@@ -3,11 +3,11 @@ import type { LocalMember } from "../../../scripts/demo/cluster/local-member.ts"
 import { StoreClient } from "../../../store/client/client.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import type { Wire } from "../../support/peer-wires.ts";
-import type { ClusterBed } from "./cluster-bed.ts";
+import type { ClusterFixture } from "./cluster-fixture.ts";
 
 /** Who suffers. */
 interface Scene {
-  readonly bed: ClusterBed;
+  readonly fixture: ClusterFixture;
   readonly leader: LocalMember;
   readonly followers: readonly [LocalMember, LocalMember];
 }
@@ -85,9 +85,9 @@ function paused(choose: Choice): Fault {
 
 function cut(choose: (scene: Scene) => readonly Wire[]): Fault {
   return {
-    begin: (scene) => scene.bed.wires.cut(choose(scene)),
+    begin: (scene) => scene.fixture.wires.cut(choose(scene)),
     lastsMs: CUT_MS,
-    end: ({ bed }) => bed.wires.heal(),
+    end: ({ fixture }) => fixture.wires.heal(),
   };
 }
 
@@ -99,7 +99,7 @@ function diskFull(choose: Choice): Fault {
   return {
     begin: async (scene) => {
       const member = choose(scene);
-      using client = StoreClient.create({ endpoints: scene.bed.endpoints, limits: FILLER_LIMITS });
+      using client = StoreClient.create({ endpoints: scene.fixture.endpoints, limits: FILLER_LIMITS });
       const tooLate = AbortSignal.timeout(FULL_ENDS_MS);
       const { onUnexpectedEnd } = member;
       let hasEnded = false;
@@ -107,7 +107,7 @@ function diskFull(choose: Choice): Fault {
         hasEnded = true;
       });
       member.onUnexpectedEnd = undefined;
-      scene.bed.disk(member).full(FULL_BYTES);
+      scene.fixture.disk(member).full(FULL_BYTES);
       while (!hasEnded) {
         if (tooLate.aborted) throw new Error(`Member ${member.name} goes on without room on its disk`);
         await Promise.race([ended, fill(client)]);
@@ -117,7 +117,7 @@ function diskFull(choose: Choice): Fault {
     lastsMs: 0,
     end: async (scene) => {
       const member = choose(scene);
-      scene.bed.disk(member).heal();
+      scene.fixture.disk(member).heal();
       await member.start();
     },
   };
@@ -135,9 +135,9 @@ async function fill(client: StoreClient): Promise<void> {
 
 function diskSlow(choose: Choice): Fault {
   return {
-    begin: (scene) => scene.bed.disk(choose(scene)).slow(SYNC_DELAY_MS),
+    begin: (scene) => scene.fixture.disk(choose(scene)).slow(SYNC_DELAY_MS),
     lastsMs: SLOW_MS,
-    end: (scene) => scene.bed.disk(choose(scene)).heal(),
+    end: (scene) => scene.fixture.disk(choose(scene)).heal(),
   };
 }
 

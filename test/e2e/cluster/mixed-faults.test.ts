@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../base/random.ts";
 import { AgentWitness } from "./agent-witness.ts";
-import { ClusterBed } from "./cluster-bed.ts";
+import { ClusterFixture } from "./cluster-fixture.ts";
 import type { FaultName } from "./faults.ts";
 import { playRound } from "./round.ts";
 import { Witnesses } from "./witnesses.ts";
@@ -24,13 +24,13 @@ test("three members under load keep every promise while one after another is kil
   const seed = Number(process.env.TEST_SEED ?? Math.floor(Math.random() * 2 ** 32));
   t.diagnostic(`seed ${seed}`);
   const random = seededRandom(seed);
-  await using bed = await ClusterBed.start();
-  await using witnesses = await Witnesses.start(bed.endpoints, random);
+  await using fixture = await ClusterFixture.start();
+  await using witnesses = await Witnesses.start(fixture.endpoints, random);
   const { history } = witnesses;
-  await using agent = await AgentWitness.start(bed.endpoints, (law, text) => history.violate(law, text));
-  bed.onUnexpectedEnd((text) => history.violate("alive", text));
+  await using agent = await AgentWitness.start(fixture.endpoints, (law, text) => history.violate(law, text));
+  fixture.onUnexpectedEnd((text) => history.violate("alive", text));
   for (const fault of ROUNDS) {
-    const { recoveredMs } = await playRound({ bed, witnesses, agent, fault, name: fault, random });
+    const { recoveredMs } = await playRound({ fixture, witnesses, agent, fault, name: fault, random });
     t.diagnostic(`${fault}: writes again after ${Math.round(recoveredMs)} ms`);
     assert.deepEqual(history.violations, []);
   }

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Random } from "../../../base/random.ts";
 import type { AgentWitness } from "./agent-witness.ts";
-import type { ClusterBed } from "./cluster-bed.ts";
+import type { ClusterFixture } from "./cluster-fixture.ts";
 import { DEPOSING, FAULTS, type Fault, type FaultName } from "./faults.ts";
 import type { Witnesses } from "./witnesses.ts";
 
@@ -17,22 +17,22 @@ export interface RoundTimes {
 
 /** One fault under load, mended, and everything judged. */
 export async function playRound(options: {
-  readonly bed: ClusterBed;
+  readonly fixture: ClusterFixture;
   readonly witnesses: Witnesses;
   readonly agent: AgentWitness;
   readonly fault: FaultName;
   readonly name: string;
   readonly random: Random;
 }): Promise<RoundTimes> {
-  const { bed, witnesses, agent, name, random } = options;
+  const { fixture, witnesses, agent, name, random } = options;
   const fault: Fault = FAULTS[options.fault];
   await sleep(CALM_MS.least + random.next() * (CALM_MS.most - CALM_MS.least));
   if (random.next() < 0.5) witnesses.changeStream();
-  const leader = await bed.cluster.waitForLeader();
-  const termBefore = await termOf(bed);
-  const [a, b] = bed.cluster.members.filter((member) => member !== leader);
+  const leader = await fixture.cluster.waitForLeader();
+  const termBefore = await termOf(fixture);
+  const [a, b] = fixture.cluster.members.filter((member) => member !== leader);
   if (a === undefined || b === undefined) throw new Error("A round needs three members");
-  const scene = { bed, leader, followers: random.next() < 0.5 ? ([a, b] as const) : ([b, a] as const) };
+  const scene = { fixture, leader, followers: random.next() < 0.5 ? ([a, b] as const) : ([b, a] as const) };
   await fault.begin(scene);
   // An agent at a member that hangs may learn of the change only once that goes on.
   const config = agent.changeConfig();
@@ -42,8 +42,8 @@ export async function playRound(options: {
   ]);
   await fault.end(scene);
   const configMs = await config;
-  await bed.cluster.waitForLeader();
-  const term = await termOf(bed);
+  await fixture.cluster.waitForLeader();
+  const term = await termOf(fixture);
   if (DEPOSING.has(options.fault) && term <= termBefore) {
     throw new Error(`There was no election during "${options.fault}": the term is ${term}, as before`);
   }
@@ -52,7 +52,7 @@ export async function playRound(options: {
 }
 
 /** The highest that any member tells. */
-async function termOf({ cluster }: ClusterBed): Promise<number> {
+async function termOf({ cluster }: ClusterFixture): Promise<number> {
   const statuses = await Promise.all(cluster.members.map((member) => member.status()));
   return Math.max(0, ...statuses.map((status) => status?.raftTerm ?? 0));
 }

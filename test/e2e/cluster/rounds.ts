@@ -2,7 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { seededRandom } from "../../../base/random.ts";
 import { AgentWitness } from "./agent-witness.ts";
-import { ClusterBed } from "./cluster-bed.ts";
+import { ClusterFixture } from "./cluster-fixture.ts";
 import { FAULTS, type FaultName } from "./faults.ts";
 import { playRound } from "./round.ts";
 import { Witnesses } from "./witnesses.ts";
@@ -47,15 +47,15 @@ report();
 if (state.violations > 0) process.exitCode = 1;
 
 async function playBatch(rounds: number): Promise<void> {
-  await using bed = await ClusterBed.start();
-  await using witnesses = await Witnesses.start(bed.endpoints, random);
+  await using fixture = await ClusterFixture.start();
+  await using witnesses = await Witnesses.start(fixture.endpoints, random);
   const { history } = witnesses;
-  await using agent = await AgentWitness.start(bed.endpoints, (law, text) => history.violate(law, text));
-  bed.onUnexpectedEnd((text) => history.violate("alive", text));
+  await using agent = await AgentWitness.start(fixture.endpoints, (law, text) => history.violate(law, text));
+  fixture.onUnexpectedEnd((text) => history.violate("alive", text));
   const before = { ...state };
   for (let round = 0; round < rounds; round += 1) {
     const name = `round${state.rounds + 1}`;
-    const times = await playRound({ bed, witnesses, agent, fault: state.fault, name, random });
+    const times = await playRound({ fixture, witnesses, agent, fault: state.fault, name, random });
     state.recoveredMs.push(Math.round(times.recoveredMs));
     state.configMs.push(Math.round(times.configMs));
     state.rounds += 1;

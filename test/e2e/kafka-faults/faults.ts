@@ -3,7 +3,7 @@ import kafkajs, { type AclEntry } from "kafkajs";
 import type { Random } from "../../../base/random.ts";
 import { withAdmin } from "../../support/kafka.ts";
 import type { ClusterBroker } from "../../support/kafka-cluster-broker.ts";
-import { type FaultBed, HOUR_MS, replicasFor, usualConfigs } from "./fault-bed.ts";
+import { type FaultFixture, HOUR_MS, replicasFor, usualConfigs } from "./fault-fixture.ts";
 import { GROWING_TOPICS, STAMPED_TOPICS, TOPICS } from "./numbered-logs.ts";
 
 const { AclOperationTypes, AclPermissionTypes, AclResourceTypes, ConfigResourceTypes, ResourcePatternTypes } =
@@ -15,7 +15,7 @@ const BURST_LINES = 250;
 const SPREAD_MS = 2_000;
 
 export interface Turn {
-  readonly bed: FaultBed;
+  readonly fixture: FaultFixture;
   readonly random: Random;
   /** A fault that needs a broker takes this one. */
   readonly broker: ClusterBroker;
@@ -35,8 +35,8 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     await broker.restart();
     return { detail: `broker ${broker.id}` };
   },
-  kill: async ({ bed, broker, random }) => {
-    bed.logs.write(BURST_LINES);
+  kill: async ({ fixture, broker, random }) => {
+    fixture.logs.write(BURST_LINES);
     await sleep(between(random, [0, 200]));
     await broker.kill();
     await broker.restart();
@@ -56,8 +56,8 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   "deny-write": (turn) => deny(turn, AclOperationTypes.WRITE),
   "deny-all": (turn) => deny(turn, AclOperationTypes.ALL),
   partitions: addPartitions,
-  "clock-ahead": ({ bed, random }) => moveClock(bed, between(random, [2, 12])),
-  "clock-behind": ({ bed, random }) => moveClock(bed, -between(random, [2, 12])),
+  "clock-ahead": ({ fixture, random }) => moveClock(fixture, between(random, [2, 12])),
+  "clock-behind": ({ fixture, random }) => moveClock(fixture, -between(random, [2, 12])),
 };
 
 export function shuffled<T>(items: readonly T[], random: Random): T[] {
@@ -76,38 +76,38 @@ async function cut({ broker, random }: Turn, begin: () => void): Promise<Ended> 
   return { detail: `broker ${broker.id} for ${seconds} s` };
 }
 
-async function lowerMessageBytes({ bed, random }: Turn): Promise<Ended> {
+async function lowerMessageBytes({ fixture, random }: Turn): Promise<Ended> {
   const topics = half(TOPICS, random);
   const bytes = between(random, [2_000, 20_000]);
-  await configure(bed, topics, { "max.message.bytes": String(bytes) });
-  bed.logs.write(BURST_LINES);
-  return { detail: `${bytes} bytes`, restore: () => configure(bed, topics, {}) };
+  await configure(fixture, topics, { "max.message.bytes": String(bytes) });
+  fixture.logs.write(BURST_LINES);
+  return { detail: `${bytes} bytes`, restore: () => configure(fixture, topics, {}) };
 }
 
-async function lowerRequestBytes({ bed, broker, random }: Turn): Promise<Ended> {
+async function lowerRequestBytes({ fixture, broker, random }: Turn): Promise<Ended> {
   const bytes = between(random, [30_000, 70_000]);
   await broker.restart({ "socket.request.max.bytes": String(bytes) });
   // The limit matters only when the broker leads again.
-  await bed.cluster.settled();
-  bed.logs.write(BURST_LINES);
+  await fixture.cluster.settled();
+  fixture.logs.write(BURST_LINES);
   return { detail: `broker ${broker.id}, ${bytes} bytes`, restore: () => broker.restart() };
 }
 
 /** An outage makes the waiting lines older than the new limit. */
-async function lowerTimestampLimit({ bed, broker, random }: Turn): Promise<Ended> {
+async function lowerTimestampLimit({ fixture, broker, random }: Turn): Promise<Ended> {
   const topics = half(STAMPED_TOPICS, random);
   const limitMs = between(random, [5_000, 10_000]);
-  await configure(bed, topics, {
+  await configure(fixture, topics, {
     "message.timestamp.before.max.ms": String(limitMs),
     "message.timestamp.after.max.ms": String(limitMs),
   });
   broker.cutFromClients("break");
   await sleep(limitMs + SPREAD_MS);
   broker.heal();
-  return { detail: `broker ${broker.id}, ${limitMs} ms`, restore: () => configure(bed, topics, {}) };
+  return { detail: `broker ${broker.id}, ${limitMs} ms`, restore: () => configure(fixture, topics, {}) };
 }
 
-async function deny({ bed, random }: Turn, operation: AclEntry["operation"]): Promise<Ended> {
+async function deny({ fixture, random }: Turn, operation: AclEntry["operation"]): Promise<Ended> {
   const seconds = between(random, [5, 20]);
   const acl = half(TOPICS, random).flatMap((resourceName): AclEntry[] => {
     const subject = {
@@ -123,18 +123,18 @@ async function deny({ bed, random }: Turn, operation: AclEntry["operation"]): Pr
       { ...subject, operation, permissionType: AclPermissionTypes.DENY },
     ];
   });
-  await withAdmin(bed.cluster.direct, (admin) => admin.createAcls({ acl }));
+  await withAdmin(fixture.cluster.direct, (admin) => admin.createAcls({ acl }));
   await sleep(seconds * 1_000);
-  await withAdmin(bed.cluster.direct, (admin) => admin.deleteAcls({ filters: acl }));
+  await withAdmin(fixture.cluster.direct, (admin) => admin.deleteAcls({ filters: acl }));
   return { detail: `for ${seconds} s` };
 }
 
 /** A broker is out of reach meanwhile. So the agent asks for metadata, and has lines that others could overtake. */
-async function addPartitions({ bed, broker, random }: Turn): Promise<Ended> {
+async function addPartitions({ fixture, broker, random }: Turn): Promise<Ended> {
   const names = half(GROWING_TOPICS, random);
   broker.cutFromClients("break");
   await sleep(SPREAD_MS);
-  await withAdmin(bed.cluster.direct, async (admin) => {
+  await withAdmin(fixture.cluster.direct, async (admin) => {
     const { topics } = await admin.fetchTopicMetadata({ topics: names });
     const topicPartitions = topics.map(({ name, partitions: { length } }) => ({
       topic: name,
@@ -148,15 +148,15 @@ async function addPartitions({ bed, broker, random }: Turn): Promise<Ended> {
   return { detail: `${names.join(" ")}, broker ${broker.id} out of reach` };
 }
 
-async function moveClock(bed: FaultBed, hours: number): Promise<Ended> {
-  bed.setClock(hours * HOUR_MS);
+async function moveClock(fixture: FaultFixture, hours: number): Promise<Ended> {
+  fixture.setClock(hours * HOUR_MS);
   await sleep(SPREAD_MS);
-  return { detail: `${hours} h`, restore: () => bed.setClock(0) };
+  return { detail: `${hours} h`, restore: () => fixture.setClock(0) };
 }
 
 /** AlterConfigs takes back each setting that it does not name. */
 async function configure(
-  bed: FaultBed,
+  fixture: FaultFixture,
   topics: readonly string[],
   configs: Readonly<Record<string, string>>,
 ): Promise<void> {
@@ -168,7 +168,7 @@ async function configure(
       value,
     })),
   }));
-  await withAdmin(bed.cluster.direct, (admin) => admin.alterConfigs({ validateOnly: false, resources }));
+  await withAdmin(fixture.cluster.direct, (admin) => admin.alterConfigs({ validateOnly: false, resources }));
   await sleep(SPREAD_MS);
 }
 

@@ -3,7 +3,7 @@ import { parseArgs } from "node:util";
 import { seededRandom } from "../../../base/random.ts";
 import { keepClasses } from "../../support/kafka.ts";
 import { Audit } from "./audit.ts";
-import { type FaultBed, openFaultBed } from "./fault-bed.ts";
+import { type FaultFixture, openFaultFixture } from "./fault-fixture.ts";
 import { FAULTS, type Fault, shuffled } from "./faults.ts";
 import { FILES } from "./numbered-logs.ts";
 
@@ -54,38 +54,38 @@ function readPlan(): Plan {
 async function run(plan: Plan): Promise<boolean> {
   console.log(`Seed ${plan.seed} plays ${plan.faults} faults.`);
   await keepClasses();
-  await using bed = await openFaultBed();
+  await using fixture = await openFaultFixture();
   try {
-    const hasPassed = await play(bed, plan);
+    const hasPassed = await play(fixture, plan);
     console.log(
-      `Seed ${plan.seed} has ${hasPassed ? "passed" : "FAILED"}. ${bed.logs.written * FILES.length} lines were written.`,
+      `Seed ${plan.seed} has ${hasPassed ? "passed" : "FAILED"}. ${fixture.logs.written * FILES.length} lines were written.`,
     );
     return hasPassed;
   } finally {
-    if (plan.agentLog !== undefined) writeFileSync(plan.agentLog, bed.agent.running().output());
+    if (plan.agentLog !== undefined) writeFileSync(plan.agentLog, fixture.agent.running().output());
   }
 }
 
 /** It stops at the first violation, because later faults would inherit it. */
-async function play(bed: FaultBed, plan: Plan): Promise<boolean> {
-  const { cluster } = bed;
+async function play(fixture: FaultFixture, plan: Plan): Promise<boolean> {
+  const { cluster } = fixture;
   const random = seededRandom(plan.seed);
   const audit = new Audit(cluster.direct);
-  if (!(await check(bed, audit, { title: "start", detail: "no fault" }))) return false;
+  if (!(await check(fixture, audit, { title: "start", detail: "no fault" }))) return false;
   for (let played = 0; played < plan.faults; ) {
     for (const [kind, fault] of shuffled(plan.kinds, random).slice(0, plan.faults - played)) {
       played += 1;
       // Two brokers in trouble at one time could lose lines through no fault of the agent.
       await cluster.settled();
       const [broker = cluster.brokers[0]] = shuffled(cluster.brokers, random);
-      const { detail, restore } = await fault({ bed, random, broker });
-      if (!(await check(bed, audit, { title: `${played} ${kind}`, detail }))) return false;
+      const { detail, restore } = await fault({ fixture, random, broker });
+      if (!(await check(fixture, audit, { title: `${played} ${kind}`, detail }))) return false;
       await restore?.();
     }
   }
   await cluster.settled();
-  if (!(await check(bed, audit, { title: "end", detail: "all is restored" }))) return false;
-  return check(bed, new Audit(cluster.direct), {
+  if (!(await check(fixture, audit, { title: "end", detail: "all is restored" }))) return false;
+  return check(fixture, new Audit(cluster.direct), {
     title: "recount",
     detail: "from the beginning",
     limitMs: RECOUNT_LIMIT_MS,
@@ -94,28 +94,28 @@ async function play(bed: FaultBed, plan: Plan): Promise<boolean> {
 
 /** Waits for all lines that are written by now, and prints the verdict. */
 async function check(
-  bed: FaultBed,
+  fixture: FaultFixture,
   audit: Audit,
   step: { readonly title: string; readonly detail: string; readonly limitMs?: number },
 ): Promise<boolean> {
   const { title, detail, limitMs = ARRIVAL_LIMIT_MS } = step;
   watchdog.refresh();
-  bed.logs.write(1);
-  const verdict = await audit.check({ written: bed.logs.written, limitMs });
+  fixture.logs.write(1);
+  const verdict = await audit.check({ written: fixture.logs.written, limitMs });
   const { missing, twice, outOfOrder, foreign, waitedMs } = verdict;
   const counts = `missing ${missing}  twice ${twice}  out of order ${outOfOrder}  foreign ${foreign}`;
   console.log(`${title.padEnd(20)}${(waitedMs / 1_000).toFixed(1).padStart(5)} s  ${counts}  (${detail})`);
   if (missing + twice + outOfOrder + foreign === 0 && waitedMs <= limitMs) return true;
   console.log(verdict.flawedFiles.join("\n"));
   if (audit.readerError !== undefined) console.log(`The reader had a failure: ${audit.readerError}`);
-  const said = bed.agent.running().output().trimEnd().split("\n").slice(-LOG_LINES_SHOWN);
+  const said = fixture.agent.running().output().trimEnd().split("\n").slice(-LOG_LINES_SHOWN);
   console.log(`The agent said last:\n${said.join("\n")}`);
-  console.log(`The agent counts:\n${await unacknowledged(bed)}`);
+  console.log(`The agent counts:\n${await unacknowledged(fixture)}`);
   return false;
 }
 
 /** These metrics tell lines that the agent still holds from lines that it takes for delivered. */
-async function unacknowledged({ agent }: FaultBed): Promise<string> {
+async function unacknowledged({ agent }: FaultFixture): Promise<string> {
   try {
     const response = await fetch(`http://${agent.http}/metrics`, {
       signal: AbortSignal.timeout(METRICS_TIMEOUT_MS),

@@ -6,21 +6,21 @@ import { eventually, freePort, startProcess, temporaryFolder } from "../../suppo
 import type { SceneStore } from "../../support/scene.ts";
 import { openClient, STORES } from "../../support/scene.ts";
 import { TcpProxy } from "../../support/tcp-proxy.ts";
-import { callOptions, LifeBed, PATIENCE } from "./life-bed.ts";
+import { callOptions, LifeFixture, PATIENCE } from "./life-fixture.ts";
 
 /** A store behind an address that a test can give to another one. */
 async function replaceableStore(start: () => Promise<SceneStore>) {
   const port = await freePort();
-  const bed = new LifeBed(`http://127.0.0.1:${port}`);
+  const fixture = new LifeFixture(`http://127.0.0.1:${port}`);
   let proxy: TcpProxy | undefined;
   const replace = async (fill: (client: StoreClient, endpoint: string) => Promise<unknown>) => {
-    const store = bed.owned.use(await start());
+    const store = fixture.owned.use(await start());
     using client = openClient(store.endpoint);
     await fill(client, store.endpoint);
     await proxy?.[Symbol.asyncDispose]();
-    proxy = bed.owned.use(await TcpProxy.start(store.endpoint, { port }));
+    proxy = fixture.owned.use(await TcpProxy.start(store.endpoint, { port }));
   };
-  return { bed, replace };
+  return { fixture, replace };
 }
 
 /** Takes a store past the revisions that an agent knows, and removes their history. */
@@ -35,65 +35,72 @@ for (const [name, start] of Object.entries(STORES)) {
   suite(`whose config do I follow, with ${name}?`, { concurrency: true }, () => {
     test("an agent runs the list of a store that was set up anew, and keeps it through a restart when the next store is empty", async () => {
       const store = await replaceableStore(start);
-      await using bed = store.bed;
-      await store.replace((client) => bed.put("web", { topic: "a" }, client));
-      bed.write("a");
-      bed.write("b", "log/b.log");
-      const agent = await bed.startAgent();
-      await bed.arrives("a", ["a"]);
+      await using fixture = store.fixture;
+      await store.replace((client) => fixture.put("web", { topic: "a" }, client));
+      fixture.write("a");
+      fixture.write("b", "log/b.log");
+      const agent = await fixture.startAgent();
+      await fixture.arrives("a", ["a"]);
       await store.replace((client) =>
-        bed.put("web", { topic: "b", path: "log/b.log" }, client).then(() => age(client)),
+        fixture.put("web", { topic: "b", path: "log/b.log" }, client).then(() => age(client)),
       );
-      await bed.arrives("b", ["b"]);
+      await fixture.arrives("b", ["b"]);
 
       await agent.stop();
       await store.replace(age);
-      bed.write("more", "log/b.log");
-      await bed.startAgent();
-      await bed.arrives("b", ["b", "more"]);
-      await bed.shows(/^web alive none: .*store-older-than-config/);
+      fixture.write("more", "log/b.log");
+      await fixture.startAgent();
+      await fixture.arrives("b", ["b", "more"]);
+      await fixture.shows(/^web alive none: .*store-older-than-config/);
     });
 
     test("a key that was deleted while no agent ran stops the tasks, also after a compaction", async () => {
       const store = await replaceableStore(start);
-      await using bed = store.bed;
-      await store.replace((client) => bed.put("web", { topic: "a" }, client));
-      const agent = await bed.startAgent();
+      await using fixture = store.fixture;
+      await store.replace((client) => fixture.put("web", { topic: "a" }, client));
+      const agent = await fixture.startAgent();
       await eventually(
         async () =>
-          assert.ok((await bed.client.get("/.logagent/seen/logagent/web/collect_config", callOptions())).kv),
+          assert.ok(
+            (await fixture.client.get("/.logagent/seen/logagent/web/collect_config", callOptions())).kv,
+          ),
         PATIENCE,
       );
       await agent.stop();
-      await bed.client.delete("/logagent/", { prefix: true, ...callOptions() });
-      await age(bed.client);
+      await fixture.client.delete("/logagent/", { prefix: true, ...callOptions() });
+      await age(fixture.client);
       // On a busy machine the store answers late, and the last good config runs until then.
-      await (await bed.startAgent()).waitForLine(/"entries":0,"origin":"store".*config applied/, PATIENCE);
-      await bed.shows(/^web alive none: $/);
+      await (await fixture.startAgent()).waitForLine(
+        /"entries":0,"origin":"store".*config applied/,
+        PATIENCE,
+      );
+      await fixture.shows(/^web alive none: $/);
     });
   });
 }
 
 test("an agent signs in again at an etcd with users that was set up anew", async () => {
   const store = await replaceableStore(startEtcd);
-  await using bed = store.bed;
+  await using fixture = store.fixture;
   const addUsers = async (endpoint: string) => {
     for (const words of ["user add root:r", "user grant-role root root", "auth enable"])
       assert.equal((await etcdctl(words.split(" "), { endpoint })).code, 0);
   };
   await store.replace(async (client, endpoint) => {
     await age(client);
-    await bed.put("web", { topic: "a" }, client);
+    await fixture.put("web", { topic: "a" }, client);
     await addUsers(endpoint);
   });
-  bed.write("a");
-  bed.write("b", "log/b.log");
-  await bed.startAgent({ config: { store: { endpoints: [bed.endpoint], username: "root", password: "r" } } });
-  await bed.arrives("a", ["a"]);
+  fixture.write("a");
+  fixture.write("b", "log/b.log");
+  await fixture.startAgent({
+    config: { store: { endpoints: [fixture.endpoint], username: "root", password: "r" } },
+  });
+  await fixture.arrives("a", ["a"]);
   await store.replace((client, endpoint) =>
-    bed.put("web", { topic: "b", path: "log/b.log" }, client).then(() => addUsers(endpoint)),
+    fixture.put("web", { topic: "b", path: "log/b.log" }, client).then(() => addUsers(endpoint)),
   );
-  await bed.arrives("b", ["b"]);
+  await fixture.arrives("b", ["b"]);
 });
 
 test("a lease is renewed through etcd's grpc-proxy", async () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../base/random.ts";
 import type { ModeName } from "./modes.ts";
-import { RotationBed } from "./rotation-bed.ts";
+import { RotationFixture } from "./rotation-fixture.ts";
 import { playRound } from "./round.ts";
 
 /** `rounds.ts` plays hundreds, in every mode; here is one of each that differs most. */
@@ -13,10 +13,10 @@ test("what logrotate rotates arrives once and in order, or is said to be lost, w
   const seed = Number(process.env.TEST_SEED ?? Math.floor(Math.random() * 2 ** 32));
   t.diagnostic(`seed ${seed}`);
   const random = seededRandom(seed);
-  await using bed = await RotationBed.start();
+  await using fixture = await RotationFixture.start();
   for (const mode of ROUNDS) {
     const { violations, ...figures } = await playRound({
-      bed,
+      fixture,
       mode,
       random,
       bytesPerSecond: BYTES_PER_SECOND,

@@ -11,7 +11,7 @@ import type { Journal } from "./journal.ts";
 import { type Evidence, LogAccount, type LogFigures } from "./log-account.ts";
 import { prepareLogrotate } from "./logrotate.ts";
 import { MODES, type Mode, type ModeName } from "./modes.ts";
-import type { RotationBed } from "./rotation-bed.ts";
+import type { RotationFixture } from "./rotation-fixture.ts";
 import { startWriter } from "./running-writer.ts";
 import { TopicReader } from "./topic-reader.ts";
 
@@ -34,7 +34,7 @@ const OUTAGE_SHARE = 0.75;
 const STILL_MS_MAX = 45_000;
 
 export interface RoundOptions {
-  readonly bed: RotationBed;
+  readonly fixture: RotationFixture;
   readonly mode: ModeName;
   readonly random: Random;
   readonly bytesPerSecond: number;
@@ -58,17 +58,17 @@ export interface RoundResult extends LogFigures {
  * all is left alone, and each line that was written has to arrive, or to be in a loss record where the mode takes it away.
  */
 export async function playRound(options: RoundOptions): Promise<RoundResult> {
-  const { bed, mode: name, random, bytesPerSecond, keepIn } = options;
+  const { fixture, mode: name, random, bytesPerSecond, keepIn } = options;
   const startedMs = performance.now();
   const mode: Mode = MODES[name];
-  const topic = await bed.newTopic();
-  await bed.putConfig([]);
+  const topic = await fixture.newTopic();
+  await fixture.putConfig([]);
   await using agent = await AgentLives.start({
-    endpoint: bed.store.endpoint,
-    brokers: bed.kafka.brokers,
+    endpoint: fixture.store.endpoint,
+    brokers: fixture.kafka.brokers,
   });
   const pattern = `${agent.logs}/${mode.pattern}`;
-  await bed.putConfig([{ path: pattern, topic, ...mode.entry }]);
+  await fixture.putConfig([{ path: pattern, topic, ...mode.entry }]);
   const isApplied = async () => {
     if (!(await agent.tasks()).includes(topic)) throw new Error("the agent has no such task");
     if (!agent.hasApplied(pattern)) throw new Error("its checkpoints do not know the entry");
@@ -82,7 +82,7 @@ export async function playRound(options: RoundOptions): Promise<RoundResult> {
     writerPid: writer.pid,
     reopened: writer.reopened,
   });
-  const rotations = await trouble({ agent, kafka: bed.kafka, rotate, mode, random });
+  const rotations = await trouble({ agent, kafka: fixture.kafka, rotate, mode, random });
   const journal = await writer.finish();
 
   const quietMs = performance.now();
@@ -104,7 +104,7 @@ export async function playRound(options: RoundOptions): Promise<RoundResult> {
       agent.durableAt,
     );
   };
-  await using _reader = await TopicReader.start({ brokers: bed.kafka.brokers, topic, onRecord });
+  await using _reader = await TopicReader.start({ brokers: fixture.kafka.brokers, topic, onRecord });
   const verdict = () => accounts.map((account) => account.settle(evidenceOf(account, agent, mode)));
   const isDone = () => accounts.every((account) => account.isComplete) || verdict().every(isFine);
   const isAccountedFor = await until(isDone, () => performance.now() - arrivedAtMs >= STILL_MS_MAX);

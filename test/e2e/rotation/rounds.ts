@@ -2,7 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { seededRandom } from "../../../base/random.ts";
 import { MODE_NAMES, type ModeName } from "./modes.ts";
-import { RotationBed } from "./rotation-bed.ts";
+import { RotationFixture } from "./rotation-fixture.ts";
 import { playRound, type RoundResult } from "./round.ts";
 
 /**
@@ -53,13 +53,13 @@ report();
 if (state.failed.length > 0) process.exitCode = 1;
 
 async function playBatch(): Promise<void> {
-  await using bed = await RotationBed.start();
+  await using fixture = await RotationFixture.start();
   for (let round = 0; round < BATCH && isMore(); round += 1) {
     const seed = state.nextSeed;
     const mode = (values.mode ?? MODE_NAMES[seed % MODE_NAMES.length]) as ModeName;
     const bytesPerSecond = state.megabytesPerSecond * 1e6;
     const keepIn = values.state === undefined ? {} : { keepIn: `${values.state}.seed-${seed}` };
-    const result = await playRound({ bed, mode, random: seededRandom(seed), bytesPerSecond, ...keepIn });
+    const result = await playRound({ fixture, mode, random: seededRandom(seed), bytesPerSecond, ...keepIn });
     add(seed, mode, result);
     if (values.state !== undefined) writeFileSync(values.state, `${JSON.stringify(state, undefined, 1)}\n`);
     const { violations, ...figures } = result;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { type Limits, type LogReading, type LogRecord, logRules, readWhole } from "./log-bed.ts";
+import { type Limits, type LogReading, type LogRecord, logRules, readWhole } from "./log-fixture.ts";
 import { type ProgramWrite, type Runtime, runtimeLog } from "./runtime-log.ts";
 
 const START_MS = Date.UTC(2030, 0, 2, 3, 4, 5);

@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import { DOUBTED_LINES_MAX } from "../../../logagent/pipeline/framing/group-lines.ts";
 import { FINAL_FLUSH } from "../../../logagent/pipeline/framing/types.ts";
-import { entryOf, ship, values } from "../rules/pipeline-bed.ts";
+import { entryOf, ship, values } from "../rules/pipeline-fixture.ts";
 
 const fileOf = (records: readonly string[]): Buffer =>
   Buffer.from(records.map((record) => `${record}\n`).join(""));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
 import { FINAL_FLUSH } from "../../../logagent/pipeline/framing/types.ts";
-import { entryOf, ship, values } from "../rules/pipeline-bed.ts";
+import { entryOf, ship, values } from "../rules/pipeline-fixture.ts";
 import { capturedTraces, type LoggedTrace, tracesOf } from "./logged-traces.ts";
 
 const OBJECT = '{"time":"2030-01-02T03:04:05Z","level":"error","msg":"request failed"}';

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { FINAL_FLUSH } from "../../../logagent/pipeline/framing/types.ts";
-import { entryOf, ship, values } from "../rules/pipeline-bed.ts";
+import { entryOf, ship, values } from "../rules/pipeline-fixture.ts";
 
 /** Each string is one record. */
 const logs: Readonly<Record<string, readonly string[]>> = {

@@ -4,10 +4,10 @@ import path from "node:path";
 import { test } from "node:test";
 import { parseEntry } from "../../../conf/parse-entry.ts";
 import { TestJournal } from "../../support/journal.ts";
-import { journalBed, soon } from "./journal-bed.ts";
+import { journalFixture, soon } from "./journal-fixture.ts";
 
 test("a link out of allow that is made while journalctl runs is not shipped", async (t) => {
-  const { journal, start } = journalBed(t);
+  const { journal, start } = journalFixture(t);
   journal.write(["inside"]);
   const { sink, ships, problems } = start();
   await ships(["inside"]);
@@ -25,7 +25,7 @@ test("a link out of allow is not read under any spelling of a machine's id", asy
   const outside = new TestJournal();
   outside.write(["outside"]);
   for (const name of ["A".repeat(32), "01234567-89ab-cdef-0123-456789abcdef"]) {
-    const { journal, start } = journalBed(t);
+    const { journal, start } = journalFixture(t);
     journal.write(["inside"]);
     symlinkSync(outside.folder, path.join(journal.folder, name));
     const { sink, problems } = start();
@@ -36,7 +36,7 @@ test("a link out of allow is not read under any spelling of a machine's id", asy
 });
 
 test("a secret that redact hides in the message is not shipped in SYSLOG_RAW", async (t) => {
-  const { journal, start } = journalBed(t);
+  const { journal, start } = journalFixture(t);
   journal.write([{ MESSAGE: "token abc123", SYSLOG_RAW: "<13>app: token abc123\n" }]);
   const { sink } = start({ format: "json", redact: [{ pattern: "^token .*" }] });
   await soon(() => assert.equal(sink.lines().length, 1));
@@ -50,7 +50,7 @@ test("a pattern of units with a range that descends is refused", () => {
 });
 
 test("a file that can't be read for a while is not shipped again afterwards", async (t) => {
-  const { journal, dataDir, start } = journalBed(t);
+  const { journal, dataDir, start } = journalFixture(t);
   const old = path.join(journal.folder, "remote-a.journal");
   const aside = path.join(dataDir, "aside");
   journal.write(["old"], old);

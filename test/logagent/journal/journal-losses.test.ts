@@ -3,7 +3,7 @@ import { existsSync, readFileSync, rmSync, truncateSync, writeFileSync } from "n
 import path from "node:path";
 import { test } from "node:test";
 import { numbered, REAL_JOURNALCTL, setJournalctl, type TestJournal } from "../../support/journal.ts";
-import { journalBed } from "./journal-bed.ts";
+import { journalFixture } from "./journal-fixture.ts";
 
 function vacuum(journal: TestJournal): void {
   journal.shown("--vacuum-size=1");
@@ -23,7 +23,7 @@ function damage(file: string, isDamaged: (seqnum: number) => boolean): void {
 }
 
 test("entries that were vacuumed while the agent was down are one loss, with their number", async (t) => {
-  const { journal, start, stored } = journalBed(t);
+  const { journal, start, stored } = journalFixture(t);
   journal.write(["shipped"]);
   const first = start();
   await first.ships(["shipped"]);
@@ -44,7 +44,7 @@ test("entries that were vacuumed while the agent was down are one loss, with the
 });
 
 test("a quiet unit whose last entry was vacuumed has no loss, and neither has a journal that was vacuumed before", async (t) => {
-  const { journal, start } = journalBed(t);
+  const { journal, start } = journalFixture(t);
   const quiet = (MESSAGE: string) => ({ MESSAGE, _SYSTEMD_UNIT: "quiet.service" });
   journal.writeLastOfFile("before the first start");
   journal.write([quiet("long ago"), ...numbered("noise", 0, 50)]);
@@ -61,7 +61,7 @@ test("a quiet unit whose last entry was vacuumed has no loss, and neither has a 
 });
 
 test("while the topic waits, the backlog shows, and each entry is shipped or counted as lost", async (t) => {
-  const { journal, start, later } = journalBed(t);
+  const { journal, start, later } = journalFixture(t);
   journal.write(["first"]);
   const { sink, task, ships } = start();
   await ships(["first"]);
@@ -82,7 +82,7 @@ test("while the topic waits, the backlog shows, and each entry is shipped or cou
 });
 
 test("a file that is deleted between two others is a loss", async (t) => {
-  const { journal, start } = journalBed(t);
+  const { journal, start } = journalFixture(t);
   journal.writeLastOfFile("first");
   const first = start();
   await first.ships(["first"]);
@@ -96,7 +96,7 @@ test("a file that is deleted between two others is a loss", async (t) => {
 });
 
 test("a volatile journal that a reboot has taken is a loss of unknown extent, and the new one is shipped whatever its clock", async (t) => {
-  const { journal, start } = journalBed(t);
+  const { journal, start } = journalFixture(t);
   journal.write(["before"]);
   const first = start();
   await first.ships(["before"]);
@@ -111,7 +111,7 @@ test("a volatile journal that a reboot has taken is a loss of unknown extent, an
 });
 
 test("damaged entries are a loss, and those around them are shipped", async (t) => {
-  const { journal, start, later } = journalBed(t);
+  const { journal, start, later } = journalFixture(t);
   journal.write(["m1"]);
   const first = start();
   await first.ships(["m1"]);
@@ -128,7 +128,7 @@ test("damaged entries are a loss, and those around them are shipped", async (t) 
 
 for (const kind of ["quiet", "busy"])
   test(`the damaged end of a file that a crash left is one loss, in a ${kind} journal`, async (t) => {
-    const { journal, start, later } = journalBed(t);
+    const { journal, start, later } = journalFixture(t);
     journal.write(numbered("m", 1, 11));
     damage(journal.active, (seqnum) => seqnum > 7);
     writeFileSync(
@@ -154,7 +154,7 @@ for (const kind of ["quiet", "busy"])
   });
 
 test("the damaged end of a file that keeps its name is one loss, and no lasting problem", async (t) => {
-  const { journal, start, later } = journalBed(t);
+  const { journal, start, later } = journalFixture(t);
   const ofUser = path.join(journal.folder, "user-1000.journal");
   journal.write(numbered("m", 1, 11), ofUser);
   damage(ofUser, (seqnum) => seqnum > 7);
@@ -169,7 +169,7 @@ test("the damaged end of a file that keeps its name is one loss, and no lasting 
 });
 
 test("a file of which journalctl shows nothing at all is one loss, so that another folder gets its turn", async (t) => {
-  const { journal, start, later } = journalBed(t);
+  const { journal, start, later } = journalFixture(t);
   journal.write(numbered("m", 0, 5));
   truncateSync(journal.active, 4096);
   const { task, problems } = start();
@@ -180,7 +180,7 @@ test("a file of which journalctl shows nothing at all is one loss, so that anoth
 });
 
 test("messages that journald has suppressed are a loss of their unit", async (t) => {
-  const { journal, start } = journalBed(t);
+  const { journal, start } = journalFixture(t);
   const note = (MESSAGE: string, _TRANSPORT = "driver") => ({
     MESSAGE,
     _TRANSPORT,
@@ -198,7 +198,7 @@ test("messages that journald has suppressed are a loss of their unit", async (t)
 });
 
 test("entries that one journalctl passes over are fetched by the next", async (t) => {
-  const { journal, start, dataDir } = journalBed(t);
+  const { journal, start, dataDir } = journalFixture(t);
   journal.write([{ MESSAGE: "a", SKIP: "no" }, "passed over", { MESSAGE: "c", SKIP: "no" }]);
   const once = `[ "$1" = --follow ] && mkdir '${dataDir}/once' 2>/dev/null && set -- "$@" SKIP=no`;
   setJournalctl(`${once}; exec ${REAL_JOURNALCTL} "$@"`);

@@ -4,12 +4,12 @@ import path from "node:path";
 import { test } from "node:test";
 import { progressPath } from "../../../logagent/inputs/journal/progress-file.ts";
 import { type Fields, numbered, REAL_JOURNALCTL, setJournalctl, TestJournal } from "../../support/journal.ts";
-import { journalBed, soon } from "./journal-bed.ts";
+import { journalFixture, soon } from "./journal-fixture.ts";
 
 const NOBODY = 65_534;
 
 test("a journal task ships binary, long and empty messages as they are, and follows across a rotation", async (t) => {
-  const { journal, start } = journalBed(t);
+  const { journal, start } = journalFixture(t);
   const binary = Buffer.from([0, 255, 10, 27, 10]);
   const long = "x".repeat(300_000);
   journal.write(["one", "two\nlines", { MESSAGE: binary }, long, { NO_MESSAGE: "here" }, "one"]);
@@ -23,7 +23,7 @@ test("a journal task ships binary, long and empty messages as they are, and foll
 });
 
 test("a JSON record has the time and the fields of its entry", async (t) => {
-  const { journal, start } = journalBed(t);
+  const { journal, start } = journalFixture(t);
   const fields = {
     _SYSTEMD_UNIT: "a.service",
     _PID: "7",
@@ -76,7 +76,7 @@ test("the filters take what those of journalctl take", async (t) => {
     [{ identifiers: ["--since=$(x)"] }, ["--identifier=--since=$(x)"]],
   ];
   for (const [filters, args] of cases) {
-    const { sink, hasReadAll } = journalBed(t, journal).start({ journal: filters });
+    const { sink, hasReadAll } = journalFixture(t, journal).start({ journal: filters });
     await hasReadAll();
     assert.notDeepEqual(sink.lines(), []);
     assert.deepEqual(sink.lines(), journal.shown(...args), args.join(" "));
@@ -84,7 +84,7 @@ test("the filters take what those of journalctl take", async (t) => {
 });
 
 test("the cursor on disk moves only over what is acknowledged, and a resent entry has its pos again", async (t) => {
-  const { journal, start, later, stored } = journalBed(t);
+  const { journal, start, later, stored } = journalFixture(t);
   journal.write(["a", "b"]);
   const first = start({}, { autoAck: false });
   await first.ships(["a", "b"]);
@@ -99,7 +99,7 @@ test("the cursor on disk moves only over what is acknowledged, and a resent entr
 });
 
 test("an entry with a name keeps its place when its filters change, and misses nothing behind it", async (t) => {
-  const { journal, start } = journalBed(t);
+  const { journal, start } = journalFixture(t);
   const of = (name: string, text: string) => ({ MESSAGE: text, SYSLOG_IDENTIFIER: name });
   journal.write([of("b", "old b"), of("a", "old a")]);
   const first = start({ journal: { identifiers: ["a"] } });
@@ -110,7 +110,7 @@ test("an entry with a name keeps its place when its filters change, and misses n
 });
 
 test("from: end is the end at the first start, also if nothing was shipped before a restart", async (t) => {
-  const { journal, start } = journalBed(t);
+  const { journal, start } = journalFixture(t);
   journal.writeLastOfFile("old");
   journal.write(["old too"]);
   const first = start({ from: "end" });
@@ -123,7 +123,7 @@ test("from: end is the end at the first start, also if nothing was shipped befor
 });
 
 test("from: end ships all of a journal that had no file at first", async (t) => {
-  const { journal, start, later } = journalBed(t);
+  const { journal, start, later } = journalFixture(t);
   const first = start({ from: "end" });
   await soon(() => assert.match(first.problems(), /there is no journal file in/));
   await first.stop();
@@ -133,7 +133,7 @@ test("from: end ships all of a journal that had no file at first", async (t) => 
 });
 
 test("a link out of allow is not read, and from: end holds for the time of the first try", async (t) => {
-  const { journal, start, later, clock } = journalBed(t);
+  const { journal, start, later, clock } = journalFixture(t);
   const outside = new TestJournal();
   outside.write(["outside"]);
   journal.write(["old"]);
@@ -148,7 +148,7 @@ test("a link out of allow is not read, and from: end holds for the time of the f
 });
 
 test("all boots are shipped, also one whose clock is behind", async (t) => {
-  const { journal, start } = journalBed(t);
+  const { journal, start } = journalFixture(t);
   journal.write(["boot 1"]);
   journal.reboot();
   journal.write(["boot 2"]);
@@ -164,7 +164,7 @@ test("all boots are shipped, also one whose clock is behind", async (t) => {
 });
 
 test("a series whose clock is behind is shipped, though journalctl passes over it and goes on with another", async (t) => {
-  const { journal, start, later } = journalBed(t);
+  const { journal, start, later } = journalFixture(t);
   journal.write(["first host"]);
   const { sink, ships, losses } = start();
   await ships(["first host"]);
@@ -185,7 +185,7 @@ test("a series whose clock is behind is shipped, though journalctl passes over i
 
 test("entries that got their numbers a second time after a power cut are shipped", async (t) => {
   for (const after of [1, 5]) {
-    const { journal, start } = journalBed(t);
+    const { journal, start } = journalFixture(t);
     journal.write(["synced"]);
     const synced = readFileSync(journal.active);
     journal.write(numbered("cached", 0, 3));
@@ -200,7 +200,7 @@ test("entries that got their numbers a second time after a power cut are shipped
 });
 
 test("a journalctl that is missing, fails, dies or hangs is replaced, and nothing comes twice", async (t) => {
-  const { journal, start, later } = journalBed(t);
+  const { journal, start, later } = journalFixture(t);
   journal.write(["a"]);
   const { PATH } = process.env;
   process.env.PATH = journal.folder;
@@ -223,7 +223,7 @@ test("a journalctl that is missing, fails, dies or hangs is replaced, and nothin
 });
 
 test("journalctl gets nothing of the agent's environment but the PATH", async (t) => {
-  const { journal, start, dataDir } = journalBed(t);
+  const { journal, start, dataDir } = journalFixture(t);
   const printed = path.join(dataDir, "environment");
   Object.assign(process.env, { NOTIFY_SOCKET: path.join(dataDir, "none"), LOGAGENT_PASSWORD: "secret" });
   t.after(() => delete process.env.NOTIFY_SOCKET && delete process.env.LOGAGENT_PASSWORD);
@@ -242,13 +242,13 @@ test("the agent's own log is shipped only on request, and never to its own outpu
     { MESSAGE: "other", _PID: "0", ...agent },
   ]);
   const named = { journal: { identifiers: ["logagent"] } };
-  await journalBed(t, journal).start().ships(["other"]);
-  await journalBed(t, journal).start(named).ships(["own", "other"]);
-  await journalBed(t, journal).start(named, { sinkType: "stdout" }).ships(["other"]);
+  await journalFixture(t, journal).start().ships(["other"]);
+  await journalFixture(t, journal).start(named).ships(["own", "other"]);
+  await journalFixture(t, journal).start(named, { sinkType: "stdout" }).ships(["other"]);
 });
 
 test("a damaged cursor ships the journal again, and that of a newer agent is left alone", async (t) => {
-  const { journal, start, dataDir } = journalBed(t);
+  const { journal, start, dataDir } = journalFixture(t);
   journal.write(["a"]);
   const first = start({ from: "end" });
   await first.runs();
@@ -266,7 +266,7 @@ test("a damaged cursor ships the journal again, and that of a newer agent is lef
 });
 
 test("a journal that the agent may not read is a problem, though journalctl would say nothing", async (t) => {
-  const { journal, start, later, dataDir } = journalBed(t);
+  const { journal, start, later, dataDir } = journalFixture(t);
   journal.write(["a"]);
   chmodSync(journal.active, 0);
   for (const folder of [journal.folder, dataDir]) chmodSync(folder, 0o777);

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
 import { JOURNAL_ENV, JOURNAL_TOOLS, type TestJournal } from "../../support/journal.ts";
-import { journalBed } from "./journal-bed.ts";
+import { journalFixture } from "./journal-fixture.ts";
 
 const TIME_US = 1_600_000_000_000_000;
 
@@ -24,7 +24,7 @@ for (const [when, later] of [
   ["before a reboot", ["next boot"]],
 ] as const)
   test(`entries that journald has moved ${when} do not come twice`, async (t) => {
-    const { journal, start } = journalBed(t);
+    const { journal, start } = journalFixture(t);
     write(journal, [["a"], ["b", "c", "d"]]);
     const first = start();
     await first.ships(["a", "b", "c", "d"]);
@@ -38,7 +38,7 @@ for (const [when, later] of [
   });
 
 test("entries around the time of the last one are shipped if they are no copies", async (t) => {
-  const { journal, start } = journalBed(t);
+  const { journal, start } = journalFixture(t);
   write(journal, [["a"]]);
   const first = start();
   await first.ships(["a"]);
@@ -49,7 +49,7 @@ test("entries around the time of the last one are shipped if they are no copies"
 });
 
 test("entries that journald has moved within their series do not come twice, and equal lines behind them all come", async (t) => {
-  const { journal, start } = journalBed(t);
+  const { journal, start } = journalFixture(t);
   write(journal, [["a"], ["b", "c"]]);
   const first = start();
   await first.ships(["a", "b", "c"]);

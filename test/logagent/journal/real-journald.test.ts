@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { JOURNAL_ENV, JOURNAL_TOOLS, numbered, TestJournal } from "../../support/journal.ts";
 import { inNamespace, must } from "../../support/namespace.ts";
 import { startProcess, temporaryFolder } from "../../support/process.ts";
-import { journalBed, soon } from "./journal-bed.ts";
+import { journalFixture, soon } from "./journal-fixture.ts";
 
 const MACHINE = "0123456789abcdef0123456789abcdef";
 
@@ -36,7 +36,7 @@ inNamespace(import.meta.filename, () => {
       env: { ...JOURNAL_ENV, SYSTEMD_LOG_TARGET: "console" },
     });
     await soon(() => assert.ok(existsSync(`/run/log/journal/${MACHINE}/system.journal`)));
-    const { start, later } = journalBed(t, new TestJournal(), null);
+    const { start, later } = journalFixture(t, new TestJournal(), null);
     const { sink, ships, losses, problems } = start({ journal: { identifiers: ["test"] } });
     log(numbered("m", 0, 5));
     await later(() => assert.deepEqual(sink.lines(), numbered("m", 0, 5)));

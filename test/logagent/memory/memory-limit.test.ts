@@ -15,7 +15,7 @@ const FULL = 64 * 1024 * 1024;
 const LIMIT = 1_000;
 
 /** A limit over a process whose memory is what the test says. */
-function bed() {
+function fixture() {
   const clock = new SettlingClock();
   const world = {
     rssBytes: 0,
@@ -41,7 +41,7 @@ function bed() {
 
 suite("MemoryLimit", () => {
   test("gives reading little at first, and twice as much each sample while there is room", async () => {
-    const { clock, world, limit } = bed();
+    const { clock, world, limit } = fixture();
     assert.deepEqual(world.budgets, [READING_BYTES_MIN]);
     await clock.advance(SAMPLE_MS * HALVINGS_MAX);
     assert.deepEqual(
@@ -53,7 +53,7 @@ suite("MemoryLimit", () => {
   });
 
   test("stops reading above the limit, collects garbage, and goes on when that was enough", async () => {
-    const { clock, world, limit } = bed();
+    const { clock, world, limit } = fixture();
     await clock.advance(SAMPLE_MS * HALVINGS_MAX);
     world.rssBytes = 1_001;
     await clock.advance(SAMPLE_MS);
@@ -73,7 +73,7 @@ suite("MemoryLimit", () => {
   });
 
   test("speaks of memory that goes up and down about its limit once a minute", async () => {
-    const { clock, world, limit } = bed();
+    const { clock, world, limit } = fixture();
     for (let i = 0; i < 100; i++) {
       world.rssBytes = i % 2 === 0 ? 1_001 : 940;
       await clock.advance(SAMPLE_MS);
@@ -86,7 +86,7 @@ suite("MemoryLimit", () => {
   });
 
   test("goes on at the least when to stop does not help, and says so as an error, once", async () => {
-    const { clock, world, limit } = bed();
+    const { clock, world, limit } = fixture();
     world.rssBytes = 2_000;
     await clock.advance(STOPPED_MAX_MS * 3);
     assert.deepEqual([world.budgets.at(-1), limit.state.reading], [READING_BYTES_MIN, "least"]);
@@ -95,7 +95,7 @@ suite("MemoryLimit", () => {
   });
 
   test("takes no sample once it is disposed of", async () => {
-    const { clock, world, limit } = bed();
+    const { clock, world, limit } = fixture();
     await limit[Symbol.asyncDispose]();
     world.rssBytes = 2_000;
     await clock.advance(STOPPED_MAX_MS);

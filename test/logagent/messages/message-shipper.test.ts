@@ -19,7 +19,7 @@ const RICH: Partial<Message<number>> = {
   attributes: { host: "db1", app: "pg", pid: "42", priority: 3, facility: 16, unit: "pg.service" },
 };
 
-function bed(fields: object = {}, { autoAck = true, clock = systemClock as Clock } = {}) {
+function fixture(fields: object = {}, { autoAck = true, clock = systemClock as Clock } = {}) {
   const entry = entrySchema.parse({ path: "/messages", topic: "t", ...fields });
   const [sink, chunks, marks] = [new MemorySink({ autoAck }), new ChunkPool(), [] as number[]];
   const deps = { ip: "10.0.0.1", sink, chunks, clock, logger: recordedLog().log };
@@ -41,13 +41,13 @@ function message(offset: number, text: string, more: Partial<Message<number>> = 
 }
 
 async function recordOf(fields: object, more = RICH) {
-  const { shipper, sink } = bed(fields);
+  const { shipper, sink } = fixture(fields);
   await shipper.ship([message(7, "hello", more)]);
   return JSON.parse(sink.lines()[0] ?? "");
 }
 
 test("MessageShipper.ship() makes one record of each message, whatever its offset", async () => {
-  const { shipper, sink, marks, places } = bed();
+  const { shipper, sink, marks, places } = fixture();
   await shipper.ship([message(5, "a\nb"), message(6, ""), message(2 ** 40, "far"), message(3, "back")]);
   assert.deepEqual(sink.lines(), ["a\nb", "", "far", "back"]);
   assert.deepEqual(places(), ["a:5", "a:6", `a:${2 ** 40}`, "a:3"]);
@@ -56,7 +56,7 @@ test("MessageShipper.ship() makes one record of each message, whatever its offse
 });
 
 test("MessageShipper tells a mark only when all before it is acknowledged", async () => {
-  const { shipper, sink, marks } = bed({ exclude: ["noise"] }, { autoAck: false });
+  const { shipper, sink, marks } = fixture({ exclude: ["noise"] }, { autoAck: false });
   await shipper.ship([message(1, "x"), message(2, "y")]);
   await shipper.ship([message(3, "z")]);
   await shipper.ship([message(4, "noise")]);
@@ -71,7 +71,7 @@ test("MessageShipper tells a mark only when all before it is acknowledged", asyn
 });
 
 test("MessageShipper redacts a long message before it cuts it, and each part has its own pos", async () => {
-  const { shipper, sink, marks, places } = bed(
+  const { shipper, sink, marks, places } = fixture(
     { maxLineBytes: 1024, redact: [{ pattern: "secret" }] },
     { autoAck: false },
   );
@@ -90,14 +90,14 @@ test("MessageShipper redacts a long message before it cuts it, and each part has
 });
 
 test("MessageShipper marks what it or the source has truncated", async () => {
-  const { shipper, sink } = bed({ maxLineBytes: 1024, longLines: "truncate" });
+  const { shipper, sink } = fixture({ maxLineBytes: 1024, longLines: "truncate" });
   await shipper.ship([message(1, "x".repeat(2000)), message(2, "begin", { skippedBytes: 13 })]);
   assert.deepEqual(sink.lines(), [`${"x".repeat(1013)}[truncated]`, "begin[truncated]"]);
   assert.partialDeepStrictEqual(shipper.status(FIGURES), { linesTruncated: 2, bytesTruncated: 1000 });
 });
 
 test("MessageShipper.ship() waits while the agent is short of memory", async () => {
-  const { shipper, sink, chunks } = bed();
+  const { shipper, sink, chunks } = fixture();
   chunks.resize(0);
   const shipped = shipper.ship([message(1, "x")]);
   await new Promise(setImmediate);
@@ -116,13 +116,13 @@ test("MessageShipper.ship() keeps to the rate limit", async () => {
       nowMs += ms;
     },
   };
-  const { shipper, sink } = bed({ rateLimit: { linesPerSecond: 20 } }, { clock });
+  const { shipper, sink } = fixture({ rateLimit: { linesPerSecond: 20 } }, { clock });
   await shipper.ship(Array.from({ length: 60 }, (_, i) => message(i, "x")));
   assert.deepEqual([sink.arrived.length, nowMs], [60, 2000]);
 });
 
 test("MessageShipper.stop() drains what the sink took, and never passes what it did not take", async () => {
-  const { shipper, sink, marks } = bed({}, { autoAck: false });
+  const { shipper, sink, marks } = fixture({}, { autoAck: false });
   await shipper.ship([message(1, "taken")]);
   sink.closeTopic("t");
   const waiting = assert.rejects(shipper.ship([message(2, "not taken")]), /stops/);
@@ -138,7 +138,7 @@ test("MessageShipper.stop() drains what the sink took, and never passes what it 
 /** The rules fail on the second of its three messages, for as long as `bug.isThere`. */
 async function stuck() {
   const clock = new ManualClock();
-  const parts = bed({ exclude: ["noise"], key: "field:host" }, { clock });
+  const parts = fixture({ exclude: ["noise"], key: "field:host" }, { clock });
   const bug = { isThere: true };
   const attributes = {
     get host() {
@@ -172,7 +172,7 @@ test("MessageShipper.stop() does not pass a message on which its rules fail", as
 
 test("MessageShipper delivers again what the sink has failed on, and counts it once", async () => {
   const clock = { ...systemClock, sleep: async () => undefined };
-  const { shipper, sink, marks } = bed({ exclude: ["noise"] }, { clock, autoAck: false });
+  const { shipper, sink, marks } = fixture({ exclude: ["noise"] }, { clock, autoAck: false });
   await shipper.ship([message(1, "x")]);
   const deliver = sink.deliver;
   sink.deliver = async () => {
@@ -187,7 +187,7 @@ test("MessageShipper delivers again what the sink has failed on, and counts it o
 });
 
 test("MessageShipper goes on behind a refused record, and shows it", async () => {
-  const { shipper, sink, marks } = bed();
+  const { shipper, sink, marks } = fixture();
   sink.deliver = async ({ file, spans }) =>
     file.rejected(spans.from, spans.to, spans.count, { code: "MESSAGE_TOO_LARGE", message: "too large" });
   await shipper.ship([message(1, "x")]);
@@ -199,7 +199,7 @@ test("MessageShipper goes on behind a refused record, and shows it", async () =>
 });
 
 test("MessageShipper takes a key from an attribute", async () => {
-  const { shipper, sink } = bed({ key: "field:host" });
+  const { shipper, sink } = fixture({ key: "field:host" });
   let keys: unknown;
   sink.deliver = async ({ spans }) => {
     keys = spans.keys;

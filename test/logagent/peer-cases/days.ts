@@ -1,6 +1,6 @@
 import type { BigIntStats, Stats } from "node:fs";
 import { watchFs } from "../../model/watched-fs.ts";
-import type { SourceBed } from "../../support/source-bed.ts";
+import type { SourceFixture } from "../../support/source-fixture.ts";
 
 const DAY_MS = 24 * 3600 * 1000;
 const NS_PER_MS = 1_000_000n;
@@ -11,8 +11,8 @@ export class Days implements Disposable {
   /** When one passed, in milliseconds since the Unix epoch. */
   readonly #passedAtMs: number[] = [];
 
-  constructor(bed: SourceBed) {
-    bed.clock.wallMs = () => Date.now() + this.#daysBefore(Date.now()) * DAY_MS;
+  constructor(fixture: SourceFixture) {
+    fixture.clock.wallMs = () => Date.now() + this.#daysBefore(Date.now()) * DAY_MS;
     watchFs({ looked: (stats) => this.#show(stats) });
   }
 

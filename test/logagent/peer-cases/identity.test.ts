@@ -26,137 +26,137 @@ function writeOnInode(path: string, ino: number, content: string): boolean {
 
 suite("an inode that is used again", () => {
   test("by a longer file of the same name is read from its start", async () => {
-    await using bed = await openCase();
-    writeFileSync(bed.path("app.csv"), "a;b\n1;2\n");
-    let running = bed.start({ path: bed.path("*.csv") });
-    await bed.step(running);
-    running = await whileDown(bed, running, () => {
-      const { ino } = statSync(bed.path("app.csv"));
-      unlinkSync(bed.path("app.csv"));
-      writeOnInode(bed.path("app.csv"), ino, "a;b\n3;4\n5;6\n7;8\n");
+    await using fixture = await openCase();
+    writeFileSync(fixture.path("app.csv"), "a;b\n1;2\n");
+    let running = fixture.start({ path: fixture.path("*.csv") });
+    await fixture.step(running);
+    running = await whileDown(fixture, running, () => {
+      const { ino } = statSync(fixture.path("app.csv"));
+      unlinkSync(fixture.path("app.csv"));
+      writeOnInode(fixture.path("app.csv"), ino, "a;b\n3;4\n5;6\n7;8\n");
     });
-    await bed.run(running, SETTLED_MS);
-    assert.deepEqual(linesAt(bed, "app.csv"), ["a;b", "1;2", "a;b", "3;4", "5;6", "7;8"]);
-    await bed.stop(running);
+    await fixture.run(running, SETTLED_MS);
+    assert.deepEqual(linesAt(fixture, "app.csv"), ["a;b", "1;2", "a;b", "3;4", "5;6", "7;8"]);
+    await fixture.stop(running);
   });
 
   test("by a file of another name, in a folder where files come and go, is read from its start", async () => {
-    await using bed = await openCase();
-    writeFileSync(bed.path("0940.data"), text(numbered("0940", 0, 50)));
-    const running = bed.start({ path: bed.path("*.data") });
-    await bed.step(running);
+    await using fixture = await openCase();
+    writeFileSync(fixture.path("0940.data"), text(numbered("0940", 0, 50)));
+    const running = fixture.start({ path: fixture.path("*.data") });
+    await fixture.step(running);
     // Held open it keeps its inode; let go, and the next file gets it.
-    unlinkSync(bed.path("0940.data"));
-    await bed.run(running, 90_000);
+    unlinkSync(fixture.path("0940.data"));
+    await fixture.run(running, 90_000);
     assert.equal(running.source.openFiles, 0);
-    writeFileSync(bed.path("1400.data"), text(numbered("1400", 0, 80)));
-    await bed.run(running, SETTLED_MS);
-    assert.deepEqual(linesAt(bed, "1400.data"), numbered("1400", 0, 80));
-    await bed.stop(running);
+    writeFileSync(fixture.path("1400.data"), text(numbered("1400", 0, 80)));
+    await fixture.run(running, SETTLED_MS);
+    assert.deepEqual(linesAt(fixture, "1400.data"), numbered("1400", 0, 80));
+    await fixture.stop(running);
   });
 
   test("by the live file, of a generation that rotation deleted", async () => {
-    await using bed = await openCase();
-    writeFileSync(bed.path("app.log"), "banner\n0\n");
-    const running = bed.start({ path: bed.path("app.log*") });
-    await bed.step(running);
+    await using fixture = await openCase();
+    writeFileSync(fixture.path("app.log"), "banner\n0\n");
+    const running = fixture.start({ path: fixture.path("app.log*") });
+    await fixture.step(running);
     const expected = ["banner", "0"];
     for (let turn = 1; turn <= 6; turn++) {
-      renameSync(bed.path("app.log"), bed.path("app.log.1"));
-      await bed.run(running, 90_000);
-      unlinkSync(bed.path("app.log.1"));
-      await bed.run(running, 90_000);
-      writeFileSync(bed.path("app.log"), `banner\n${turn}\n`);
+      renameSync(fixture.path("app.log"), fixture.path("app.log.1"));
+      await fixture.run(running, 90_000);
+      unlinkSync(fixture.path("app.log.1"));
+      await fixture.run(running, 90_000);
+      writeFileSync(fixture.path("app.log"), `banner\n${turn}\n`);
       expected.push("banner", String(turn));
-      await bed.run(running, SETTLED_MS);
+      await fixture.run(running, SETTLED_MS);
     }
-    assert.deepEqual(bed.sink.lines(), expected);
-    await bed.stop(running);
+    assert.deepEqual(fixture.sink.lines(), expected);
+    await fixture.stop(running);
   });
 });
 
 suite("files that look like each other", () => {
   test("begin with the same four kilobytes: both are read", async () => {
-    await using bed = await openCase();
+    await using fixture = await openCase();
     const banner = text(numbered("license", 0, 300));
-    writeFileSync(bed.path("a.log"), `${banner}a\n`);
-    writeFileSync(bed.path("b.log"), `${banner}b\n`);
-    const running = bed.start({ path: bed.path("*.log") });
-    await bed.step(running);
-    appendFileSync(bed.path("a.log"), "a2\n");
-    appendFileSync(bed.path("b.log"), "b2\n");
-    await bed.run(running, 1000);
-    assert.deepEqual(linesAt(bed, "a.log").slice(300), ["a", "a2"]);
-    assert.deepEqual(linesAt(bed, "b.log").slice(300), ["b", "b2"]);
-    await bed.stop(running);
+    writeFileSync(fixture.path("a.log"), `${banner}a\n`);
+    writeFileSync(fixture.path("b.log"), `${banner}b\n`);
+    const running = fixture.start({ path: fixture.path("*.log") });
+    await fixture.step(running);
+    appendFileSync(fixture.path("a.log"), "a2\n");
+    appendFileSync(fixture.path("b.log"), "b2\n");
+    await fixture.run(running, 1000);
+    assert.deepEqual(linesAt(fixture, "a.log").slice(300), ["a", "a2"]);
+    assert.deepEqual(linesAt(fixture, "b.log").slice(300), ["b", "b2"]);
+    await fixture.stop(running);
   });
 
   test("are the same, byte for byte: both are read", async () => {
-    await using bed = await openCase();
-    for (const name of ["a.log", "b.log"]) writeFileSync(bed.path(name), "job done\n");
-    let running = bed.start({ path: bed.path("*.log") });
-    await bed.step(running);
-    running = await whileDown(bed, running, () => writeFileSync(bed.path("c.log"), "job done\n"));
-    await bed.run(running, 1000);
+    await using fixture = await openCase();
+    for (const name of ["a.log", "b.log"]) writeFileSync(fixture.path(name), "job done\n");
+    let running = fixture.start({ path: fixture.path("*.log") });
+    await fixture.step(running);
+    running = await whileDown(fixture, running, () => writeFileSync(fixture.path("c.log"), "job done\n"));
+    await fixture.run(running, 1000);
     assert.deepEqual(
-      bed.sink.arrived.map(({ path }) => path).sort(),
-      ["a.log", "b.log", "c.log"].map((name) => bed.path(name)),
+      fixture.sink.arrived.map(({ path }) => path).sort(),
+      ["a.log", "b.log", "c.log"].map((name) => fixture.path(name)),
     );
-    await bed.stop(running);
+    await fixture.stop(running);
   });
 
   test("are empty at first: each is read when it is written to", async () => {
-    await using bed = await openCase();
+    await using fixture = await openCase();
     const names = ["a.log", "b.log", "c.log"];
-    for (const name of names) writeFileSync(bed.path(name), "");
-    const running = bed.start({ path: bed.path("*.log") });
-    await bed.run(running, SETTLED_MS);
-    for (const name of names) appendFileSync(bed.path(name), `${name}\n`);
-    await bed.run(running, 1000);
-    assert.deepEqual(bed.sink.lines().sort(), names);
-    await bed.stop(running);
+    for (const name of names) writeFileSync(fixture.path(name), "");
+    const running = fixture.start({ path: fixture.path("*.log") });
+    await fixture.run(running, SETTLED_MS);
+    for (const name of names) appendFileSync(fixture.path(name), `${name}\n`);
+    await fixture.run(running, 1000);
+    assert.deepEqual(fixture.sink.lines().sort(), names);
+    await fixture.stop(running);
   });
 
   test("are one line long, or one byte: they are read at once, no size is waited for", async () => {
-    await using bed = await openCase();
-    writeFileSync(bed.path("a.log"), "\n");
-    writeFileSync(bed.path("b.log"), "x\n");
-    const running = bed.start({ path: bed.path("*.log") });
-    await bed.step(running);
-    assert.deepEqual(bed.sink.lines().sort(), ["", "x"]);
-    await bed.stop(running);
+    await using fixture = await openCase();
+    writeFileSync(fixture.path("a.log"), "\n");
+    writeFileSync(fixture.path("b.log"), "x\n");
+    const running = fixture.start({ path: fixture.path("*.log") });
+    await fixture.step(running);
+    assert.deepEqual(fixture.sink.lines().sort(), ["", "x"]);
+    await fixture.stop(running);
   });
 });
 
 suite("one file", () => {
   test("with two names, hard links, is read once", async () => {
-    await using bed = await openCase();
-    writeFileSync(bed.path("a.log"), "1\n");
-    linkSync(bed.path("a.log"), bed.path("b.log"));
-    const running = bed.start({ path: bed.path("*.log") });
-    await bed.step(running);
-    appendFileSync(bed.path("b.log"), "2\n");
-    unlinkSync(bed.path("a.log"));
-    await bed.run(running, SETTLED_MS);
-    appendFileSync(bed.path("b.log"), "3\n");
-    await bed.run(running, SETTLED_MS);
-    assert.deepEqual(bed.sink.lines(), ["1", "2", "3"]);
-    await bed.stop(running);
+    await using fixture = await openCase();
+    writeFileSync(fixture.path("a.log"), "1\n");
+    linkSync(fixture.path("a.log"), fixture.path("b.log"));
+    const running = fixture.start({ path: fixture.path("*.log") });
+    await fixture.step(running);
+    appendFileSync(fixture.path("b.log"), "2\n");
+    unlinkSync(fixture.path("a.log"));
+    await fixture.run(running, SETTLED_MS);
+    appendFileSync(fixture.path("b.log"), "3\n");
+    await fixture.run(running, SETTLED_MS);
+    assert.deepEqual(fixture.sink.lines(), ["1", "2", "3"]);
+    await fixture.stop(running);
   });
 
   test("that is touched, or whose mode is changed, is not read again", async () => {
-    await using bed = await openCase();
-    writeFileSync(bed.path("app.log"), "1\n");
-    let running = bed.start({ path: bed.path("app.log") });
-    await bed.step(running);
+    await using fixture = await openCase();
+    writeFileSync(fixture.path("app.log"), "1\n");
+    let running = fixture.start({ path: fixture.path("app.log") });
+    await fixture.step(running);
     for (const mode of [0o600, 0o644]) {
-      utimesSync(bed.path("app.log"), mode, mode);
-      chmodSync(bed.path("app.log"), mode);
-      await bed.run(running, 1000);
+      utimesSync(fixture.path("app.log"), mode, mode);
+      chmodSync(fixture.path("app.log"), mode);
+      await fixture.run(running, 1000);
     }
-    running = await whileDown(bed, running, () => utimesSync(bed.path("app.log"), 1, 1));
-    await bed.run(running, 1000);
-    assert.deepEqual(bed.sink.lines(), ["1"]);
-    await bed.stop(running);
+    running = await whileDown(fixture, running, () => utimesSync(fixture.path("app.log"), 1, 1));
+    await fixture.run(running, 1000);
+    assert.deepEqual(fixture.sink.lines(), ["1"]);
+    await fixture.stop(running);
   });
 });

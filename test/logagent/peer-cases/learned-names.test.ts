@@ -104,8 +104,8 @@ suite("a link that is switched from day to day during a stop loses no day", () =
             `${dirname(fileOf(day))}/access-8080.log`,
           ])
             await story.writeForeign(other);
-        rmSync(story.bed.path(link), { force: true });
-        symlinkSync(link === "latest" ? dirname(fileOf(day)) : fileOf(day), story.bed.path(link));
+        rmSync(story.fixture.path(link), { force: true });
+        symlinkSync(link === "latest" ? dirname(fileOf(day)) : fileOf(day), story.fixture.path(link));
       };
       await beginDay(20);
       await story.start(pattern);
@@ -133,7 +133,7 @@ test("a writer that counts on behind the extension, and compresses each full fil
     for (const part of [2, 3]) await begin(part);
   });
   await story.assertShipped();
-  assert.equal(story.bed.sink.arrived.at(-1)?.path, story.bed.path(nameOf(3)));
+  assert.equal(story.fixture.sink.arrived.at(-1)?.path, story.fixture.path(nameOf(3)));
 });
 
 suite("a learned name makes no stranger a generation", () => {
@@ -163,9 +163,9 @@ test("a shipped day that is copied beside the moved ones does not come again", a
   await story.start("*.log");
   await story.whileDown(async () => {
     await story.move("e-2026-12-18.log", "old/e-2026-12-18.log");
-    copyFileSync(story.bed.path("e-2026-12-19.log"), story.bed.path("old/copy"));
+    copyFileSync(story.fixture.path("e-2026-12-19.log"), story.fixture.path("old/copy"));
     await story.move("old/copy", "old/e-2026-12-19.log");
-    rmSync(story.bed.path("e-2026-12-19.log"));
+    rmSync(story.fixture.path("e-2026-12-19.log"));
     await story.write("e-2026-12-20.log");
   });
   // The file was deleted while no agent ran, and a copy does not prove that it had no more.

@@ -5,43 +5,43 @@ import { copyTruncate, losses, openCase, SETTLED_MS, whileDown } from "./tail-ca
 
 suite("what cannot be had any more is said", () => {
   test("lines written behind the last look, and truncated away", async () => {
-    await using bed = await openCase();
-    writeFileSync(bed.path("app.log"), "1\n");
-    const running = bed.start({ path: bed.path("app.log") });
-    await bed.step(running);
-    appendFileSync(bed.path("app.log"), "nobody saw it\n");
-    copyTruncate(bed.path("app.log"), bed.path("copy.txt"));
-    await bed.run(running, 1000);
-    assert.deepEqual(losses(bed), [[2, "unknown", "truncated below what was read"]]);
-    await bed.stop(running);
+    await using fixture = await openCase();
+    writeFileSync(fixture.path("app.log"), "1\n");
+    const running = fixture.start({ path: fixture.path("app.log") });
+    await fixture.step(running);
+    appendFileSync(fixture.path("app.log"), "nobody saw it\n");
+    copyTruncate(fixture.path("app.log"), fixture.path("copy.txt"));
+    await fixture.run(running, 1000);
+    assert.deepEqual(losses(fixture), [[2, "unknown", "truncated below what was read"]]);
+    await fixture.stop(running);
   });
 
   test("the rest of a file that moved, while the agent was down, to where nobody looks", async () => {
-    await using bed = await openCase();
-    mkdirSync(bed.path("live"));
-    mkdirSync(bed.path("archive/2026/11"), { recursive: true });
-    writeFileSync(bed.path("live/app.log"), "1\n");
-    let running = bed.start({ path: bed.path("live/*.log") });
-    await bed.step(running);
-    running = await whileDown(bed, running, () => {
-      appendFileSync(bed.path("live/app.log"), "2\n");
-      renameSync(bed.path("live/app.log"), bed.path("archive/2026/11/app.log"));
+    await using fixture = await openCase();
+    mkdirSync(fixture.path("live"));
+    mkdirSync(fixture.path("archive/2026/11"), { recursive: true });
+    writeFileSync(fixture.path("live/app.log"), "1\n");
+    let running = fixture.start({ path: fixture.path("live/*.log") });
+    await fixture.step(running);
+    running = await whileDown(fixture, running, () => {
+      appendFileSync(fixture.path("live/app.log"), "2\n");
+      renameSync(fixture.path("live/app.log"), fixture.path("archive/2026/11/app.log"));
     });
-    await bed.run(running, 2 * SETTLED_MS);
-    assert.deepEqual(bed.sink.lines(), ["1"]);
-    assert.deepEqual(losses(bed), [[2, "unknown", "gone while nobody held it"]]);
-    await bed.stop(running);
+    await fixture.run(running, 2 * SETTLED_MS);
+    assert.deepEqual(fixture.sink.lines(), ["1"]);
+    assert.deepEqual(losses(fixture), [[2, "unknown", "gone while nobody held it"]]);
+    await fixture.stop(running);
   });
 
   test("the beginning of a line, of a file that was deleted while the agent was down", async () => {
-    await using bed = await openCase();
-    writeFileSync(bed.path("app.log"), "1\n2\npart");
-    let running = bed.start({ path: bed.path("app.log") });
-    await bed.run(running, 1000);
-    running = await whileDown(bed, running, () => unlinkSync(bed.path("app.log")));
-    await bed.run(running, SETTLED_MS);
-    assert.deepEqual(bed.sink.lines(), ["1", "2"]);
-    assert.deepEqual(losses(bed)[0], [4, 8, "gone while nobody held it"]);
-    await bed.stop(running);
+    await using fixture = await openCase();
+    writeFileSync(fixture.path("app.log"), "1\n2\npart");
+    let running = fixture.start({ path: fixture.path("app.log") });
+    await fixture.run(running, 1000);
+    running = await whileDown(fixture, running, () => unlinkSync(fixture.path("app.log")));
+    await fixture.run(running, SETTLED_MS);
+    assert.deepEqual(fixture.sink.lines(), ["1", "2"]);
+    assert.deepEqual(losses(fixture)[0], [4, 8, "gone while nobody held it"]);
+    await fixture.stop(running);
   });
 });

@@ -14,7 +14,7 @@ import { messagesOf } from "../../../conf/problems.ts";
 import { SEARCH_MS } from "../../../logagent/inputs/file/context/scan-timing.ts";
 import { Origins } from "../../../logagent/inputs/file/copies/origins.ts";
 import { Relatives } from "../../../logagent/inputs/file/finding/relatives.ts";
-import type { Running, SourceBed } from "../../support/source-bed.ts";
+import type { Running, SourceFixture } from "../../support/source-fixture.ts";
 import {
   compress,
   copyTruncate,
@@ -30,105 +30,108 @@ import {
 
 for (const keepsTime of [true, false]) {
   test(`equal nights are each shipped after a stop, if the compressor ${keepsTime ? "keeps" : "drops"} their times`, async () => {
-    await using bed = await openCase();
+    await using fixture = await openCase();
     const night = async (day: number) => {
-      const path = await endDay(bed, day, create);
+      const path = await endDay(fixture, day, create);
       if (!keepsTime) utimesSync(path, new Date(), new Date());
-      await write(bed, "job ok");
+      await write(fixture, "job ok");
     };
-    let running = await start(bed, "job ok");
+    let running = await start(fixture, "job ok");
     await night(1);
-    await bed.run(running, SETTLED_MS);
-    running = await whileDown(bed, running, async () => {
+    await fixture.run(running, SETTLED_MS);
+    running = await whileDown(fixture, running, async () => {
       for (const day of [2, 3, 4]) await night(day);
     });
-    assert.deepEqual(await finish(bed, running), Array(5).fill("job ok"));
-    assert.deepEqual(losses(bed), []);
+    assert.deepEqual(await finish(fixture, running), Array(5).fill("job ok"));
+    assert.deepEqual(losses(fixture), []);
   });
 }
 
 for (const rotate of [create, copyTruncate]) {
   for (const deleted of [[], [1, 2]]) {
     test(`${rotate.name} after a stop at an empty file has a loss record only if days are gone: [${deleted}]`, async () => {
-      await using bed = await openCase();
-      let running = await start(bed, "day 1");
-      await endDay(bed, 1, rotate);
-      await bed.run(running, SETTLED_MS);
-      running = await whileDown(bed, running, async () => {
+      await using fixture = await openCase();
+      let running = await start(fixture, "day 1");
+      await endDay(fixture, 1, rotate);
+      await fixture.run(running, SETTLED_MS);
+      running = await whileDown(fixture, running, async () => {
         for (const day of [2, 3, 4]) {
-          await write(bed, `day ${day}`);
-          await endDay(bed, day, rotate);
+          await write(fixture, `day ${day}`);
+          await endDay(fixture, day, rotate);
         }
-        for (const day of deleted) unlinkSync(`${dayPath(bed, day)}.gz`);
+        for (const day of deleted) unlinkSync(`${dayPath(fixture, day)}.gz`);
       });
       const days = deleted.length === 0 ? [1, 2, 3, 4] : [1, 3, 4];
       assert.deepEqual(
-        await finish(bed, running),
+        await finish(fixture, running),
         days.map((day) => `day ${day}`),
       );
       assert.deepEqual(
-        losses(bed).map(([, to]) => to),
+        losses(fixture).map(([, to]) => to),
         deleted.length === 0 ? [] : ["unknown"],
       );
     });
   }
 }
 
-const STRANGERS: Readonly<Record<string, (bed: SourceBed) => void>> = {
-  "the compressed log of the same name in a folder below": (bed) => {
-    mkdirSync(bed.path("tenant"));
-    writeFileSync(bed.path("tenant/app.log-20260101"), "secret\n");
-    compress(bed.path("tenant/app.log-20260101"), "gz");
+const STRANGERS: Readonly<Record<string, (fixture: SourceFixture) => void>> = {
+  "the compressed log of the same name in a folder below": (fixture) => {
+    mkdirSync(fixture.path("tenant"));
+    writeFileSync(fixture.path("tenant/app.log-20260101"), "secret\n");
+    compress(fixture.path("tenant/app.log-20260101"), "gz");
   },
-  "a numbered log beside dated generations": (bed) => writeFileSync(bed.path("app.log.2"), "secret\n"),
+  "a numbered log beside dated generations": (fixture) =>
+    writeFileSync(fixture.path("app.log.2"), "secret\n"),
 };
 for (const [name, make] of Object.entries(STRANGERS)) {
   test(`${name} gets a note, and is not shipped`, async () => {
-    await using bed = await openCase();
-    const running = await whileDown(bed, await start(bed, "one"), async () => {
-      await endDay(bed, 1, create);
-      make(bed);
-      await write(bed, "two");
+    await using fixture = await openCase();
+    const running = await whileDown(fixture, await start(fixture, "one"), async () => {
+      await endDay(fixture, 1, create);
+      make(fixture);
+      await write(fixture, "two");
     });
-    assert.deepEqual(await finish(bed, running), ["one", "two"]);
+    assert.deepEqual(await finish(fixture, running), ["one", "two"]);
     assert.match(messagesOf(running.context.problems.list()).join(), /or another program's log/);
   });
 }
 
 test("a generation that is unpacked by hand is not shipped again", async () => {
-  await using bed = await openCase();
-  const running = await start(bed, "one");
-  const { mtime } = statSync(await endDay(bed, 1, create));
-  await bed.run(running, SETTLED_MS);
-  writeFileSync(dayPath(bed, 1), "one\n");
-  utimesSync(dayPath(bed, 1), mtime, mtime);
-  await write(bed, "two");
-  assert.deepEqual(await finish(bed, running), ["one", "two"]);
+  await using fixture = await openCase();
+  const running = await start(fixture, "one");
+  const { mtime } = statSync(await endDay(fixture, 1, create));
+  await fixture.run(running, SETTLED_MS);
+  writeFileSync(dayPath(fixture, 1), "one\n");
+  utimesSync(dayPath(fixture, 1), mtime, mtime);
+  await write(fixture, "two");
+  assert.deepEqual(await finish(fixture, running), ["one", "two"]);
 });
 
 test("a generation that was there at the first start does not take the later ones from their log", async () => {
-  await using bed = await openCase();
-  writeFileSync(bed.path("app.0.log"), "old\n");
-  let running = await start(bed, "app line 0", "*.log");
-  running = await whileDown(bed, running, () => rotateAgain(bed, (age) => `app.${age - 1}.log`, 4, 1));
-  await finish(bed, running);
-  assert.deepEqual(linesAt(bed, "app.log"), numbered("app", 0, 51));
+  await using fixture = await openCase();
+  writeFileSync(fixture.path("app.0.log"), "old\n");
+  let running = await start(fixture, "app line 0", "*.log");
+  running = await whileDown(fixture, running, () =>
+    rotateAgain(fixture, (age) => `app.${age - 1}.log`, 4, 1),
+  );
+  await finish(fixture, running);
+  assert.deepEqual(linesAt(fixture, "app.log"), numbered("app", 0, 51));
 });
 
 test("a copy is no new generation if the truncation comes in the middle of the search", async ({ mock }) => {
-  await using bed = await openCase();
-  const running = await whileDown(bed, await start(bed, "one"), async () => {
-    await write(bed, "two");
-    copyFileSync(bed.path("app.log"), bed.path("app.log.1"));
+  await using fixture = await openCase();
+  const running = await whileDown(fixture, await start(fixture, "one"), async () => {
+    await write(fixture, "two");
+    copyFileSync(fixture.path("app.log"), fixture.path("app.log.1"));
   });
   // The search asks for orphans before it checks the live file, and again right before it judges the copy.
   const truncate = () => {
-    writeFileSync(bed.path("app.log"), "three\n");
+    writeFileSync(fixture.path("app.log"), "three\n");
     return [];
   };
   mock.method(Origins.prototype, "orphansAt").mock.mockImplementationOnce(truncate, 1);
-  assert.deepEqual(await finish(bed, running), ["one", "two", "three"]);
-  assert.deepEqual(losses(bed), []);
+  assert.deepEqual(await finish(fixture, running), ["one", "two", "three"]);
+  assert.deepEqual(losses(fixture), []);
 });
 
 for (const [moment, call, next] of [
@@ -139,17 +142,17 @@ for (const [moment, call, next] of [
   test(`a closed file that was empty loses nothing to a copytruncate ${moment} the search, and then has ${next.length} bytes`, async ({
     mock,
   }) => {
-    await using bed = await openCase();
-    let running = await start(bed, "one");
-    copyTruncate(bed.path("app.log"), bed.path("app.log-20260101"));
-    await bed.run(running, SETTLED_MS);
-    running = await whileDown(bed, running, () => write(bed, "two, a long line"));
+    await using fixture = await openCase();
+    let running = await start(fixture, "one");
+    copyTruncate(fixture.path("app.log"), fixture.path("app.log-20260101"));
+    await fixture.run(running, SETTLED_MS);
+    running = await whileDown(fixture, running, () => write(fixture, "two, a long line"));
     const { findNamedAfter } = Relatives.prototype;
     const rotate = async (now: number) => {
       if (now !== call) return;
       await kernelTick();
-      copyTruncate(bed.path("app.log"), bed.path("app.log-20260102"));
-      await write(bed, next);
+      copyTruncate(fixture.path("app.log"), fixture.path("app.log-20260102"));
+      await write(fixture, next);
     };
     mock.method(Relatives.prototype, "findNamedAfter").mock.mockImplementationOnce(async function (
       this: Relatives,
@@ -159,41 +162,41 @@ for (const [moment, call, next] of [
       await findNamedAfter.apply(this, args);
       await rotate(1);
     });
-    assert.deepEqual(await finish(bed, running), ["one", "two, a long line", next]);
-    assert.deepEqual(losses(bed), []);
+    assert.deepEqual(await finish(fixture, running), ["one", "two, a long line", next]);
+    assert.deepEqual(losses(fixture), []);
   });
 }
 
-async function start(bed: SourceBed, line: string, pattern = "app.log"): Promise<Running> {
-  await write(bed, line);
-  const running = bed.start({ path: bed.path(pattern) });
-  await bed.step(running);
+async function start(fixture: SourceFixture, line: string, pattern = "app.log"): Promise<Running> {
+  await write(fixture, line);
+  const running = fixture.start({ path: fixture.path(pattern) });
+  await fixture.step(running);
   return running;
 }
 
-async function finish(bed: SourceBed, running: Running): Promise<readonly string[]> {
-  await bed.run(running, 3 * SEARCH_MS);
-  await bed.stop(running);
-  return bed.sink.lines();
+async function finish(fixture: SourceFixture, running: Running): Promise<readonly string[]> {
+  await fixture.run(running, 3 * SEARCH_MS);
+  await fixture.stop(running);
+  return fixture.sink.lines();
 }
 
-async function write(bed: SourceBed, line: string): Promise<void> {
+async function write(fixture: SourceFixture, line: string): Promise<void> {
   await kernelTick();
-  appendFileSync(bed.path("app.log"), `${line}\n`);
+  appendFileSync(fixture.path("app.log"), `${line}\n`);
   await kernelTick();
 }
 
 /** Gives the path of the compressed file. */
-async function endDay(bed: SourceBed, day: number, rotate: typeof create): Promise<string> {
-  rotate(bed.path("app.log"), dayPath(bed, day));
+async function endDay(fixture: SourceFixture, day: number, rotate: typeof create): Promise<string> {
+  rotate(fixture.path("app.log"), dayPath(fixture, day));
   await kernelTick();
-  compress(dayPath(bed, day), "gz");
+  compress(dayPath(fixture, day), "gz");
   await kernelTick();
-  return `${dayPath(bed, day)}.gz`;
+  return `${dayPath(fixture, day)}.gz`;
 }
 
-function dayPath(bed: SourceBed, day: number): string {
-  return bed.path(`app.log-2026010${day}`);
+function dayPath(fixture: SourceFixture, day: number): string {
+  return fixture.path(`app.log-2026010${day}`);
 }
 
 function create(path: string, rotated: string): void {

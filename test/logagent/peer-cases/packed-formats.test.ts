@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { appendFileSync, readFileSync, statSync, unlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { gzipSync, zstdCompressSync } from "node:zlib";
-import type { SourceBed } from "../../support/source-bed.ts";
+import type { SourceFixture } from "../../support/source-fixture.ts";
 import { WRITTEN_BY } from "./packed-bytes.ts";
 import {
   kernelTick,
@@ -38,8 +38,8 @@ function partsOf(path: string, parts: number): Buffer[] {
 }
 
 /** Of files whose own bytes count as lines. */
-function shippedPaths(bed: SourceBed): string[] {
-  return [...bed.checkpoints.records()].map(({ path }) => path);
+function shippedPaths(fixture: SourceFixture): string[] {
+  return [...fixture.checkpoints.records()].map(({ path }) => path);
 }
 
 const OF_SEVERAL_PARTS: Readonly<Record<string, { ending: string; pack: (parts: Buffer[]) => Buffer[] }>> = {
@@ -58,69 +58,69 @@ const OF_SEVERAL_PARTS: Readonly<Record<string, { ending: string; pack: (parts: 
 suite("a compressed file", () => {
   for (const [what, { ending, pack }] of Object.entries(OF_SEVERAL_PARTS)) {
     test(`of several ${what}: all of them are read`, async () => {
-      await using bed = await openCase();
-      writeFileSync(bed.path("app.log"), text(numbered("app", 0, 100)));
-      let running = bed.start({ path: bed.path("app.log") });
-      await bed.step(running);
-      running = await whileDown(bed, running, async () => {
-        appendFileSync(bed.path("app.log"), text(numbered("app", 100, 900)));
-        rotate(bed, "app.log", 1);
+      await using fixture = await openCase();
+      writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 100)));
+      let running = fixture.start({ path: fixture.path("app.log") });
+      await fixture.step(running);
+      running = await whileDown(fixture, running, async () => {
+        appendFileSync(fixture.path("app.log"), text(numbered("app", 100, 900)));
+        rotate(fixture, "app.log", 1);
         await kernelTick();
-        const rotated = bed.path("app.log.1");
+        const rotated = fixture.path("app.log.1");
         replaceBy(rotated, `${rotated}.${ending}`, Buffer.concat(pack(partsOf(rotated, 3))));
         // And one that nobody saw before it was compressed.
-        writeFileSync(bed.path("app.log"), text(numbered("app", 1000, 900)));
+        writeFileSync(fixture.path("app.log"), text(numbered("app", 1000, 900)));
         await kernelTick();
-        rotateTo(bed, (generation) => `app.log.${generation}`);
+        rotateTo(fixture, (generation) => `app.log.${generation}`);
         replaceBy(rotated, `${rotated}.${ending}`, Buffer.concat(pack(partsOf(rotated, 3))));
-        writeFileSync(bed.path("app.log"), text(numbered("app", 1900, 10)));
+        writeFileSync(fixture.path("app.log"), text(numbered("app", 1900, 10)));
       });
-      await bed.run(running, 4 * SETTLED_MS);
-      assert.deepEqual(bed.sink.lines(), numbered("app", 0, 1910));
-      assert.deepEqual(losses(bed), []);
-      await bed.stop(running);
+      await fixture.run(running, 4 * SETTLED_MS);
+      assert.deepEqual(fixture.sink.lines(), numbered("app", 0, 1910));
+      assert.deepEqual(losses(fixture), []);
+      await fixture.stop(running);
     });
   }
 
   for (const [program, hex] of Object.entries(WRITTEN_BY)) {
     test(`that ${program} has written is not shipped as lines, whatever it is called`, async () => {
-      await using bed = await openCase();
+      await using fixture = await openCase();
       for (const name of ["app.log.1", `app.log.2.${program}`])
-        writeFileSync(bed.path(name), Buffer.from(hex, "hex"));
-      writeFileSync(bed.path("app.log"), "a line\n");
-      const running = bed.start({ path: bed.path("app.log*") });
-      await bed.run(running, SETTLED_MS);
-      assert.deepEqual(bed.sink.lines(), ["a line"]);
-      assert.deepEqual(shippedPaths(bed), [bed.path("app.log")]);
-      await bed.stop(running);
+        writeFileSync(fixture.path(name), Buffer.from(hex, "hex"));
+      writeFileSync(fixture.path("app.log"), "a line\n");
+      const running = fixture.start({ path: fixture.path("app.log*") });
+      await fixture.run(running, SETTLED_MS);
+      assert.deepEqual(fixture.sink.lines(), ["a line"]);
+      assert.deepEqual(shippedPaths(fixture), [fixture.path("app.log")]);
+      await fixture.stop(running);
     });
   }
 
   test("that is still empty when it is found is not shipped as lines later", async () => {
-    await using bed = await openCase();
+    await using fixture = await openCase();
     const packed = gzipSync(randomBytes(10_000));
-    writeFileSync(bed.path("app.log"), "a line\n");
-    const running = bed.start({ path: bed.path("app.log*") });
-    await bed.step(running);
-    writeFileSync(bed.path("app.log.1.gz"), "");
-    await bed.run(running, 2_000);
-    appendFileSync(bed.path("app.log.1.gz"), packed.subarray(0, 1));
-    await bed.run(running, 2_000);
-    appendFileSync(bed.path("app.log.1.gz"), packed.subarray(1));
-    await bed.run(running, SETTLED_MS);
-    assert.deepEqual(bed.sink.lines(), ["a line"]);
-    assert.deepEqual(shippedPaths(bed), [bed.path("app.log")]);
-    await bed.stop(running);
+    writeFileSync(fixture.path("app.log"), "a line\n");
+    const running = fixture.start({ path: fixture.path("app.log*") });
+    await fixture.step(running);
+    writeFileSync(fixture.path("app.log.1.gz"), "");
+    await fixture.run(running, 2_000);
+    appendFileSync(fixture.path("app.log.1.gz"), packed.subarray(0, 1));
+    await fixture.run(running, 2_000);
+    appendFileSync(fixture.path("app.log.1.gz"), packed.subarray(1));
+    await fixture.run(running, SETTLED_MS);
+    assert.deepEqual(fixture.sink.lines(), ["a line"]);
+    assert.deepEqual(shippedPaths(fixture), [fixture.path("app.log")]);
+    await fixture.stop(running);
   });
 
   test("is told by what is in it: text under the name of one is shipped", async () => {
-    await using bed = await openCase();
-    writeFileSync(bed.path("app.gz"), "");
-    const running = bed.start({ path: bed.path("app*") });
-    await bed.step(running);
-    appendFileSync(bed.path("app.gz"), "a line\n");
-    await bed.run(running, SETTLED_MS);
-    assert.deepEqual(bed.sink.lines(), ["a line"]);
-    await bed.stop(running);
+    await using fixture = await openCase();
+    writeFileSync(fixture.path("app.gz"), "");
+    const running = fixture.start({ path: fixture.path("app*") });
+    await fixture.step(running);
+    appendFileSync(fixture.path("app.gz"), "a line\n");
+    await fixture.run(running, SETTLED_MS);
+    assert.deepEqual(fixture.sink.lines(), ["a line"]);
+    await fixture.stop(running);
   });
 });

@@ -11,7 +11,7 @@ import {
 } from "node:fs";
 import { suite, test } from "node:test";
 import { ZEROS_PER_LOOK_BYTES } from "../../../logagent/inputs/file/identity/written-end.ts";
-import type { SourceBed } from "../../support/source-bed.ts";
+import type { SourceFixture } from "../../support/source-fixture.ts";
 import {
   compress,
   copyTruncate,
@@ -65,93 +65,93 @@ class Mapping {
   }
 }
 
-function assertWhole(bed: SourceBed, count: number): void {
-  assert.deepEqual(bed.sink.lines(), numbered("app", 0, count));
-  assert.deepEqual(losses(bed), []);
+function assertWhole(fixture: SourceFixture, count: number): void {
+  assert.deepEqual(fixture.sink.lines(), numbered("app", 0, count));
+  assert.deepEqual(losses(fixture), []);
 }
 
 suite("a file with a region of zeros at its end", () => {
   test("ships each line once, whatever its region was, and loses nothing when it is cut to its length", async () => {
-    await using bed = await openCase();
+    await using fixture = await openCase();
     for (const [i, regionBytes] of [4096, 16_384, REGION_BYTES].entries()) {
       const name = `app${i}.log`;
-      const mapping = new Mapping(bed.path(name), regionBytes);
-      const running = bed.start({ path: bed.path(name) });
+      const mapping = new Mapping(fixture.path(name), regionBytes);
+      const running = fixture.start({ path: fixture.path(name) });
       for (let from = 0; from < 1000; from += 50) {
         mapping.write(numbered("app", from, 50));
-        await bed.step(running, 250);
+        await fixture.step(running, 250);
       }
       mapping.close();
-      await bed.run(running, SETTLED_MS);
-      assert.deepEqual(linesAt(bed, name), numbered("app", 0, 1000));
-      assert.deepEqual(losses(bed), []);
-      await bed.stop(running);
+      await fixture.run(running, SETTLED_MS);
+      assert.deepEqual(linesAt(fixture, name), numbered("app", 0, 1000));
+      assert.deepEqual(losses(fixture), []);
+      await fixture.stop(running);
     }
   });
 
   test("that goes on behind its region after a crash: what stands behind megabytes of zeros is found", async () => {
-    await using bed = await openCase();
+    await using fixture = await openCase();
     const regionBytes = 4 * ZEROS_PER_LOOK_BYTES;
-    const mapping = new Mapping(bed.path("app.log"), regionBytes);
+    const mapping = new Mapping(fixture.path("app.log"), regionBytes);
     mapping.write(numbered("app", 0, 10));
-    const running = bed.start({ path: bed.path("app.log") });
-    await bed.run(running, 1000);
-    truncateSync(bed.path("app.log"), 2 * regionBytes);
-    const next = openSync(bed.path("app.log"), "r+");
+    const running = fixture.start({ path: fixture.path("app.log") });
+    await fixture.run(running, 1000);
+    truncateSync(fixture.path("app.log"), 2 * regionBytes);
+    const next = openSync(fixture.path("app.log"), "r+");
     writeSync(next, text(numbered("app", 10, 10)), regionBytes);
     closeSync(next);
-    await bed.run(running, SETTLED_MS);
-    const lines = bed.sink
+    await fixture.run(running, SETTLED_MS);
+    const lines = fixture.sink
       .lines()
       .map((line) => line.replaceAll("\0", ""))
       .filter((line) => line !== "");
     assert.deepEqual(lines, numbered("app", 0, 20));
-    assert.deepEqual(losses(bed), []);
-    await bed.stop(running);
+    assert.deepEqual(losses(fixture), []);
+    await fixture.stop(running);
   });
 
   test("in which threads fill their places in any order: a line waits for the one before it", async () => {
-    await using bed = await openCase();
-    const mapping = new Mapping(bed.path("app.log"));
+    await using fixture = await openCase();
+    const mapping = new Mapping(fixture.path("app.log"));
     mapping.write(numbered("app", 0, 10));
-    const running = bed.start({ path: bed.path("app.log") });
-    await bed.run(running, 1000);
+    const running = fixture.start({ path: fixture.path("app.log") });
+    await fixture.run(running, 1000);
     const at = mapping.reserve("app line 10\n".length);
     mapping.write(["app line 11"]);
-    await bed.step(running, 250);
+    await fixture.step(running, 250);
     mapping.fill(at, "app line 10");
-    await bed.run(running, 1000);
-    assertWhole(bed, 12);
-    await bed.stop(running);
+    await fixture.run(running, 1000);
+    assertWhole(fixture, 12);
+    await fixture.stop(running);
   });
 
   test("goes on where it was after a restart, and when it was cut to its length meanwhile", async () => {
-    await using bed = await openCase();
-    const mapping = new Mapping(bed.path("app.log"));
+    await using fixture = await openCase();
+    const mapping = new Mapping(fixture.path("app.log"));
     mapping.write(numbered("app", 0, 10));
-    const first = bed.start({ path: bed.path("app.log") });
-    await bed.run(first, 1000);
-    assertWhole(bed, 10);
-    const second = await whileDown(bed, first, () => mapping.write(numbered("app", 10, 10)));
-    await bed.run(second, 1000);
-    assertWhole(bed, 20);
-    const third = await whileDown(bed, second, () => {
+    const first = fixture.start({ path: fixture.path("app.log") });
+    await fixture.run(first, 1000);
+    assertWhole(fixture, 10);
+    const second = await whileDown(fixture, first, () => mapping.write(numbered("app", 10, 10)));
+    await fixture.run(second, 1000);
+    assertWhole(fixture, 20);
+    const third = await whileDown(fixture, second, () => {
       mapping.write(numbered("app", 20, 10));
       mapping.close();
     });
-    await bed.run(third, 1000);
-    assertWhole(bed, 30);
-    await bed.stop(third);
+    await fixture.run(third, 1000);
+    assertWhole(fixture, 30);
+    await fixture.stop(third);
   });
 
   test("counts as seen only what is written", async () => {
-    await using bed = await openCase();
-    const mapping = new Mapping(bed.path("app.log"));
+    await using fixture = await openCase();
+    const mapping = new Mapping(fixture.path("app.log"));
     mapping.write(numbered("app", 0, 10));
-    const running = bed.start({ path: bed.path("app.log") });
-    await bed.run(running, 1000);
-    await bed.stop(running);
-    const records = [...bed.checkpoints.records()];
+    const running = fixture.start({ path: fixture.path("app.log") });
+    await fixture.run(running, 1000);
+    await fixture.stop(running);
+    const records = [...fixture.checkpoints.records()];
     assert.deepEqual(
       records.map(({ offset, seen, account }) => [offset, seen, account.seen]),
       [
@@ -165,19 +165,22 @@ suite("a file with a region of zeros at its end", () => {
   });
 
   test("in UTF-16 keeps the zero that ends its last line", async () => {
-    await using bed = await openCase();
+    await using fixture = await openCase();
     const inUtf16 = (from: number) => Buffer.from(text(numbered("app", from, 5)), "utf16le");
-    const mapping = new Mapping(bed.path("app.log"));
+    const mapping = new Mapping(fixture.path("app.log"));
     mapping.write(inUtf16(0));
-    writeFileSync(bed.path("plain.log"), inUtf16(0));
-    const running = bed.start({ path: bed.path("*.log"), encoding: "utf-16le" });
-    await bed.run(running, 1000);
+    writeFileSync(fixture.path("plain.log"), inUtf16(0));
+    const running = fixture.start({ path: fixture.path("*.log"), encoding: "utf-16le" });
+    await fixture.run(running, 1000);
     mapping.write(inUtf16(5));
-    appendFileSync(bed.path("plain.log"), inUtf16(5));
-    await bed.run(running, 1000);
-    assert.deepEqual(bed.sink.lines().sort(), [...numbered("app", 0, 10), ...numbered("app", 0, 10)].sort());
-    assert.deepEqual(losses(bed), []);
-    await bed.stop(running);
+    appendFileSync(fixture.path("plain.log"), inUtf16(5));
+    await fixture.run(running, 1000);
+    assert.deepEqual(
+      fixture.sink.lines().sort(),
+      [...numbered("app", 0, 10), ...numbered("app", 0, 10)].sort(),
+    );
+    assert.deepEqual(losses(fixture), []);
+    await fixture.stop(running);
   });
 });
 
@@ -193,25 +196,25 @@ suite("the zeros at the end of a copy are no bytes of the log", () => {
   };
   for (const [name, rotate] of Object.entries(rotations)) {
     test(`${name}, twice while no agent runs`, async () => {
-      await using bed = await openCase();
-      let mapping = new Mapping(bed.path("app.log"), 256 * 1024);
+      await using fixture = await openCase();
+      let mapping = new Mapping(fixture.path("app.log"), 256 * 1024);
       mapping.write(numbered("app", 0, 3));
-      let running = bed.start({ path: bed.path("app.log") });
-      await bed.run(running, SETTLED_MS);
-      running = await whileDown(bed, running, async () => {
+      let running = fixture.start({ path: fixture.path("app.log") });
+      await fixture.run(running, SETTLED_MS);
+      running = await whileDown(fixture, running, async () => {
         mapping.write(numbered("app", 3, 3));
         for (const day of [2, 3]) {
           await kernelTick();
-          rotate(bed.path("app.log"), bed.path(`app.log-2026010${day}`));
+          rotate(fixture.path("app.log"), fixture.path(`app.log-2026010${day}`));
           await kernelTick();
-          mapping = new Mapping(bed.path("app.log"), 256 * 1024);
+          mapping = new Mapping(fixture.path("app.log"), 256 * 1024);
           mapping.write(numbered("app", 3 * day, 3));
         }
       });
-      await bed.run(running, 6 * SETTLED_MS);
-      assertWhole(bed, 12);
-      assert.ok([...bed.checkpoints.records()].every(({ seen, offset }) => seen === offset));
-      await bed.stop(running);
+      await fixture.run(running, 6 * SETTLED_MS);
+      assertWhole(fixture, 12);
+      assert.ok([...fixture.checkpoints.records()].every(({ seen, offset }) => seen === offset));
+      await fixture.stop(running);
     });
   }
 });

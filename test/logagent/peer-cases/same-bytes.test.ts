@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { LINGER_MS } from "../../../logagent/inputs/file/held/rotation-times.ts";
 import { real } from "../../model/watched-fs.ts";
-import type { SourceBed } from "../../support/source-bed.ts";
+import type { SourceFixture } from "../../support/source-fixture.ts";
 import { Days } from "./days.ts";
 import {
   kernelTick,
@@ -40,56 +40,56 @@ const COMPRESSORS: Readonly<Record<string, (path: string) => void>> = {
 };
 
 /** The log of last night makes room. */
-async function rotateOut(bed: SourceBed, pack: (path: string) => void): Promise<void> {
+async function rotateOut(fixture: SourceFixture, pack: (path: string) => void): Promise<void> {
   await kernelTick();
-  rotateTo(bed, (generation) => `app.log.${generation}`);
+  rotateTo(fixture, (generation) => `app.log.${generation}`);
   await kernelTick();
-  pack(bed.path("app.log.1"));
+  pack(fixture.path("app.log.1"));
   await kernelTick();
 }
 
 suite("a job that prints the same each night", () => {
   for (const [who, pack] of Object.entries(COMPRESSORS)) {
     test(`compressed by ${who}: the nights while the agent is down are all shipped`, async () => {
-      await using bed = await openCase();
-      using days = new Days(bed);
-      writeFileSync(bed.path("app.log"), text(REPORT));
-      let running = bed.start({ path: bed.path("app.log") });
-      await bed.run(running, SETTLED_MS);
-      running = await whileDown(bed, running, async () => {
+      await using fixture = await openCase();
+      using days = new Days(fixture);
+      writeFileSync(fixture.path("app.log"), text(REPORT));
+      let running = fixture.start({ path: fixture.path("app.log") });
+      await fixture.run(running, SETTLED_MS);
+      running = await whileDown(fixture, running, async () => {
         for (let night = 0; night < 3; night += 1) {
           await kernelTick();
           days.pass();
-          await rotateOut(bed, pack);
-          writeFileSync(bed.path("app.log"), text(REPORT));
+          await rotateOut(fixture, pack);
+          writeFileSync(fixture.path("app.log"), text(REPORT));
         }
       });
-      await bed.run(running, 4 * SETTLED_MS);
-      assert.deepEqual(bed.sink.lines(), [...REPORT, ...REPORT, ...REPORT, ...REPORT]);
-      running = await whileDown(bed, running);
-      await bed.run(running, 4 * SETTLED_MS);
-      assert.deepEqual(bed.sink.lines(), [...REPORT, ...REPORT, ...REPORT, ...REPORT]);
-      assert.deepEqual(losses(bed), []);
-      await bed.stop(running);
+      await fixture.run(running, 4 * SETTLED_MS);
+      assert.deepEqual(fixture.sink.lines(), [...REPORT, ...REPORT, ...REPORT, ...REPORT]);
+      running = await whileDown(fixture, running);
+      await fixture.run(running, 4 * SETTLED_MS);
+      assert.deepEqual(fixture.sink.lines(), [...REPORT, ...REPORT, ...REPORT, ...REPORT]);
+      assert.deepEqual(losses(fixture), []);
+      await fixture.stop(running);
     });
 
     test(`compressed by ${who}, at once: a night that nobody saw is shipped`, async () => {
-      await using bed = await openCase();
-      using days = new Days(bed);
-      writeFileSync(bed.path("app.log"), text(REPORT));
-      const running = bed.start({ path: bed.path("app.log") });
-      await bed.run(running, SETTLED_MS);
-      await rotateOut(bed, pack);
-      await bed.run(running, LINGER_MS + 4 * SETTLED_MS);
+      await using fixture = await openCase();
+      using days = new Days(fixture);
+      writeFileSync(fixture.path("app.log"), text(REPORT));
+      const running = fixture.start({ path: fixture.path("app.log") });
+      await fixture.run(running, SETTLED_MS);
+      await rotateOut(fixture, pack);
+      await fixture.run(running, LINGER_MS + 4 * SETTLED_MS);
       days.pass();
       // The kernel's clock is a little behind.
       await kernelTick();
-      writeFileSync(bed.path("app.log"), text(REPORT));
-      await rotateOut(bed, pack);
-      await bed.run(running, LINGER_MS + 4 * SETTLED_MS);
-      assert.deepEqual(bed.sink.lines(), [...REPORT, ...REPORT]);
-      assert.deepEqual(losses(bed), []);
-      await bed.stop(running);
+      writeFileSync(fixture.path("app.log"), text(REPORT));
+      await rotateOut(fixture, pack);
+      await fixture.run(running, LINGER_MS + 4 * SETTLED_MS);
+      assert.deepEqual(fixture.sink.lines(), [...REPORT, ...REPORT]);
+      assert.deepEqual(losses(fixture), []);
+      await fixture.stop(running);
     });
   }
 });

@@ -16,7 +16,7 @@ suite("a log with the same header is no copy of a truncated file", () => {
         await story.writeForeign(stranger, HEADER);
         await story.writeForeign(stranger);
         await story.write("db.log");
-        copyTruncate(story.bed.path("db.log"), story.bed.path("db.log.1"));
+        copyTruncate(story.fixture.path("db.log"), story.fixture.path("db.log.1"));
         await story.write("db.log");
       });
       await story.settle();
@@ -31,7 +31,7 @@ suite("a log with the same header is no copy of a truncated file", () => {
     await story.start("db.log");
     await story.writeForeign("db2.log", HEADER);
     await story.writeForeign("db2.log");
-    truncateSync(story.bed.path("db.log"));
+    truncateSync(story.fixture.path("db.log"));
     await story.write("db.log");
     await story.assertShipped({ lossRecords: 1 });
     assert.match(story.notes.join(), /^Not shipped: db2.log may be a rotated db.log/);
@@ -58,7 +58,7 @@ suite("a log with the same header is no copy of a truncated file", () => {
     await story.start("db.log");
     await story.whileDown(async () => {
       await story.write("db.log");
-      copyTruncate(story.bed.path("db.log"), story.bed.path("db2.log"));
+      copyTruncate(story.fixture.path("db.log"), story.fixture.path("db2.log"));
       await story.write("db.log");
     });
     await story.assertShipped();

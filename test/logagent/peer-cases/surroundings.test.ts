@@ -21,57 +21,57 @@ import {
 } from "./tail-case.ts";
 
 test("a name that is no UTF-8 does not stall the next rotation of another log", async () => {
-  await using bed = await openCase();
-  writeFileSync(Buffer.from(bed.path("m\u00fcller.log"), "latin1"), "");
-  writeFileSync(bed.path("app.log"), "1\n");
-  const running = bed.start({ path: bed.path("*.log") });
-  await bed.step(running);
-  rotate(bed, "app.log", 1);
-  appendFileSync(bed.path("app.log"), "2\n");
-  await bed.run(running, SETTLED_MS);
-  assert.deepEqual(bed.sink.lines(), ["1", "2"]);
-  await bed.stop(running);
+  await using fixture = await openCase();
+  writeFileSync(Buffer.from(fixture.path("m\u00fcller.log"), "latin1"), "");
+  writeFileSync(fixture.path("app.log"), "1\n");
+  const running = fixture.start({ path: fixture.path("*.log") });
+  await fixture.step(running);
+  rotate(fixture, "app.log", 1);
+  appendFileSync(fixture.path("app.log"), "2\n");
+  await fixture.run(running, SETTLED_MS);
+  assert.deepEqual(fixture.sink.lines(), ["1", "2"]);
+  await fixture.stop(running);
 });
 
 test("a folder below that can't be read whole does not hide a loss", async () => {
-  await using bed = await openCase();
-  mkdirSync(bed.path("lost+found"));
-  symlinkSync("loop", bed.path("lost+found/loop"));
-  writeFileSync(bed.path("app.log"), "1\n");
-  let running = bed.start({ path: bed.path("app.log") });
-  await bed.step(running);
-  running = await whileDown(bed, running, () => unlinkSync(bed.path("app.log")));
-  await bed.run(running, SETTLED_MS);
-  assert.deepEqual(losses(bed), [[2, "unknown", "gone while nobody held it"]]);
-  await bed.stop(running);
+  await using fixture = await openCase();
+  mkdirSync(fixture.path("lost+found"));
+  symlinkSync("loop", fixture.path("lost+found/loop"));
+  writeFileSync(fixture.path("app.log"), "1\n");
+  let running = fixture.start({ path: fixture.path("app.log") });
+  await fixture.step(running);
+  running = await whileDown(fixture, running, () => unlinkSync(fixture.path("app.log")));
+  await fixture.run(running, SETTLED_MS);
+  assert.deepEqual(losses(fixture), [[2, "unknown", "gone while nobody held it"]]);
+  await fixture.stop(running);
 });
 
 test("links to the numbered logs of workers ship their own targets, and no other", async () => {
-  await using bed = await openCase();
-  mkdirSync(bed.path("d"));
-  const running = bed.start({ path: bed.path("*.log") });
-  await bed.step(running);
+  await using fixture = await openCase();
+  mkdirSync(fixture.path("d"));
+  const running = fixture.start({ path: fixture.path("*.log") });
+  await fixture.step(running);
   for (const worker of [1, 2, 3]) {
     await kernelTick();
-    writeFileSync(bed.path(`d/w-${worker}.log`), `worker ${worker}\n`);
-    if (worker > 1) symlinkSync(`d/w-${worker}.log`, bed.path(`s${worker}x.log`));
+    writeFileSync(fixture.path(`d/w-${worker}.log`), `worker ${worker}\n`);
+    if (worker > 1) symlinkSync(`d/w-${worker}.log`, fixture.path(`s${worker}x.log`));
   }
-  await bed.run(running, SETTLED_MS);
-  assert.deepEqual([linesAt(bed, "s2x.log"), linesAt(bed, "s3x.log")], [["worker 2"], ["worker 3"]]);
-  await bed.stop(running);
+  await fixture.run(running, SETTLED_MS);
+  assert.deepEqual([linesAt(fixture, "s2x.log"), linesAt(fixture, "s3x.log")], [["worker 2"], ["worker 3"]]);
+  await fixture.stop(running);
 });
 
 test("a deleted log is read for as long as its program writes to it", async () => {
-  await using bed = await openCase();
-  const fd = openSync(bed.path("app.log"), "a");
-  const running = bed.start({ path: bed.path("app.log") });
-  await bed.step(running);
-  unlinkSync(bed.path("app.log"));
+  await using fixture = await openCase();
+  const fd = openSync(fixture.path("app.log"), "a");
+  const running = fixture.start({ path: fixture.path("app.log") });
+  await fixture.step(running);
+  unlinkSync(fixture.path("app.log"));
   for (const line of numbered("app", 0, 20)) {
     appendFileSync(fd, `${line}\n`);
-    await bed.run(running, 10_000);
+    await fixture.run(running, 10_000);
   }
   closeSync(fd);
-  assert.deepEqual(bed.sink.lines(), numbered("app", 0, 20));
-  await bed.stop(running);
+  assert.deepEqual(fixture.sink.lines(), numbered("app", 0, 20));
+  await fixture.stop(running);
 });

@@ -14,16 +14,16 @@ import {
 import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync, zstdCompressSync } from "node:zlib";
-import { type BedOptions, type Running, SourceBed } from "../../support/source-bed.ts";
+import { type FixtureOptions, type Running, SourceFixture } from "../../support/source-fixture.ts";
 
 /** The kernel's clock, by which files are born, goes on by no more than this at a time. */
 const KERNEL_TICK_MS = 25;
 
 /** Real files, the real source; the agent's wall clock agrees with the one by which files are born. */
-export async function openCase(options?: BedOptions): Promise<SourceBed> {
-  const bed = await SourceBed.open(options);
-  bed.clock.wallMs = Date.now;
-  return bed;
+export async function openCase(options?: FixtureOptions): Promise<SourceFixture> {
+  const fixture = await SourceFixture.open(options);
+  fixture.clock.wallMs = Date.now;
+  return fixture;
 }
 
 /** Files that are made after it are younger than those before, also by the kernel's clock. */
@@ -44,16 +44,16 @@ export function text(lines: readonly string[]): string {
 }
 
 /** logrotate's `create`: the oldest is deleted, each generation moves on by one, an empty file takes the place. */
-export function rotate(bed: SourceBed, name: string, generations: number): void {
+export function rotate(fixture: SourceFixture, name: string, generations: number): void {
   for (let i = generations; i > 0; i--) {
-    const older = bed.path(i === 1 ? name : `${name}.${i - 1}`);
+    const older = fixture.path(i === 1 ? name : `${name}.${i - 1}`);
     try {
-      renameSync(older, bed.path(`${name}.${i}`));
+      renameSync(older, fixture.path(`${name}.${i}`));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
     }
   }
-  writeFileSync(bed.path(name), "");
+  writeFileSync(fixture.path(name), "");
 }
 
 /** What a way to rotate calls the generations of `app.log`, the youngest first, in the folder of `app.log`. */
@@ -65,15 +65,15 @@ const GENERATIONS_MAX = 100;
 export type Packing = "gz" | "zst";
 
 /** One rotation: each generation moves on by one, however it is compressed. */
-export function rotateTo(bed: SourceBed, names: Names): void {
-  mkdirSync(dirname(bed.path(names(1))), { recursive: true });
+export function rotateTo(fixture: SourceFixture, names: Names): void {
+  mkdirSync(dirname(fixture.path(names(1))), { recursive: true });
   for (let generation = GENERATIONS_MAX; generation >= 1; generation -= 1) {
     for (const pack of ["", ".gz", ".zst"]) {
-      const from = bed.path(names(generation)) + pack;
-      if (existsSync(from)) renameSync(from, bed.path(names(generation + 1)) + pack);
+      const from = fixture.path(names(generation)) + pack;
+      if (existsSync(from)) renameSync(from, fixture.path(names(generation + 1)) + pack);
     }
   }
-  renameSync(bed.path("app.log"), bed.path(names(1)));
+  renameSync(fixture.path("app.log"), fixture.path(names(1)));
 }
 
 /** What gzip and zstd do: the compressed file has the times of the other, and takes its place. */
@@ -87,21 +87,21 @@ export function compress(path: string, pack: Packing): void {
 
 /** Writes ten lines, rotates, and begins the next file; so many times. */
 export async function rotateAgain(
-  bed: SourceBed,
+  fixture: SourceFixture,
   names: Names,
   times: number,
   from: number,
   pack?: Packing,
 ): Promise<void> {
   for (let turn = 0; turn < times; turn += 1) {
-    appendFileSync(bed.path("app.log"), text(numbered("app", from + 10 * turn, 10)));
+    appendFileSync(fixture.path("app.log"), text(numbered("app", from + 10 * turn, 10)));
     await kernelTick();
-    rotateTo(bed, names);
-    writeFileSync(bed.path("app.log"), "");
+    rotateTo(fixture, names);
+    writeFileSync(fixture.path("app.log"), "");
     await kernelTick();
-    if (pack !== undefined) compress(bed.path(names(1)), pack);
+    if (pack !== undefined) compress(fixture.path(names(1)), pack);
   }
-  appendFileSync(bed.path("app.log"), text(numbered("app", from + 10 * times, 10)));
+  appendFileSync(fixture.path("app.log"), text(numbered("app", from + 10 * times, 10)));
 }
 
 /** logrotate's `copytruncate`. */
@@ -112,36 +112,36 @@ export function copyTruncate(path: string, copy: string): void {
 
 /** The agent stops, something happens, the agent starts again on the checkpoints that are on disk. */
 export async function whileDown(
-  bed: SourceBed,
+  fixture: SourceFixture,
   running: Running,
   happens?: () => void | Promise<void>,
 ): Promise<Running> {
-  await bed.stop(running);
-  await bed.checkpoints.close();
+  await fixture.stop(running);
+  await fixture.checkpoints.close();
   await happens?.();
-  bed.sink.forget();
-  await bed.openCheckpoints();
-  return bed.start(running.context.entry);
+  fixture.sink.forget();
+  await fixture.openCheckpoints();
+  return fixture.start(running.context.entry);
 }
 
 /** As `whileDown`, of an agent that is killed: the next one knows what was on disk by then. */
 export async function afterKill(
-  bed: SourceBed,
+  fixture: SourceFixture,
   running: Running,
   happens?: () => void | Promise<void>,
 ): Promise<Running> {
-  await bed.checkpoints.persisted();
-  await bed.stop(running);
+  await fixture.checkpoints.persisted();
+  await fixture.stop(running);
   await happens?.();
-  bed.sink.forget();
-  await bed.openCheckpoints();
-  return bed.start(running.context.entry);
+  fixture.sink.forget();
+  await fixture.openCheckpoints();
+  return fixture.start(running.context.entry);
 }
 
 /** Lines in the order of arrival, those of one path. */
-export function linesAt(bed: SourceBed, name: string): string[] {
-  return bed.sink.arrived
-    .filter((line) => line.path === bed.path(name))
+export function linesAt(fixture: SourceFixture, name: string): string[] {
+  return fixture.sink.arrived
+    .filter((line) => line.path === fixture.path(name))
     .map((line) => line.value.toString("latin1"));
 }
 
@@ -152,8 +152,8 @@ interface Loss {
 }
 
 /** Every loss record in the log so far, as `[from, to, reason]`. */
-export function losses(bed: SourceBed): [number, number | "unknown", string][] {
-  return bed.logged
+export function losses(fixture: SourceFixture): [number, number | "unknown", string][] {
+  return fixture.logged
     .flatMap((line) => (line.loss as Loss | undefined) ?? [])
     .map(({ from, to, reason }) => [from, to, reason]);
 }

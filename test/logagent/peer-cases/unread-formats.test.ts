@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { appendFileSync, renameSync, statSync, unlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import type { SourceBed } from "../../support/source-bed.ts";
+import type { SourceFixture } from "../../support/source-fixture.ts";
 import { WRITTEN_BY } from "./packed-bytes.ts";
 import { Story } from "./story.ts";
 import {
@@ -19,10 +19,10 @@ import {
 const ENDINGS = { bzip2: "bz2", lz4: "lz4", lzma: "lzma", xz: "xz" } as const;
 
 /** Rotates on a day of December, and compresses as the program does. */
-async function rotateOut(bed: SourceBed, program: keyof typeof ENDINGS, day: number): Promise<void> {
+async function rotateOut(fixture: SourceFixture, program: keyof typeof ENDINGS, day: number): Promise<void> {
   await kernelTick();
-  const path = bed.path(`app.log-202612${day}`);
-  renameSync(bed.path("app.log"), path);
+  const path = fixture.path(`app.log-202612${day}`);
+  renameSync(fixture.path("app.log"), path);
   const { atime, mtime } = statSync(path);
   await kernelTick();
   writeFileSync(`${path}.${ENDINGS[program]}`, Buffer.from(WRITTEN_BY[program], "hex"));
@@ -36,43 +36,43 @@ suite("a generation that is compressed in a format that cannot be read", () => {
     const reason = `compressed as ${program}, which is not read`;
 
     test(`${program}, and nobody saw it before: it is lost, which is said once`, async () => {
-      await using bed = await openCase();
-      writeFileSync(bed.path("app.log"), text(numbered("app", 0, 10)));
-      let running = bed.start({ path: bed.path("app.log") });
-      await bed.run(running, SETTLED_MS);
-      running = await whileDown(bed, running, async () => {
+      await using fixture = await openCase();
+      writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
+      let running = fixture.start({ path: fixture.path("app.log") });
+      await fixture.run(running, SETTLED_MS);
+      running = await whileDown(fixture, running, async () => {
         await kernelTick();
         // The rest of the one that was seen is in the first, and the second is of nobody.
-        appendFileSync(bed.path("app.log"), text(numbered("app", 10, 10)));
+        appendFileSync(fixture.path("app.log"), text(numbered("app", 10, 10)));
         for (const from of [20, 30]) {
-          await rotateOut(bed, program, from);
-          writeFileSync(bed.path("app.log"), text(numbered("app", from, 10)));
+          await rotateOut(fixture, program, from);
+          writeFileSync(fixture.path("app.log"), text(numbered("app", from, 10)));
         }
       });
-      await bed.run(running, 4 * SETTLED_MS);
-      running = await whileDown(bed, running);
-      await bed.run(running, 4 * SETTLED_MS);
-      assert.deepEqual(bed.sink.lines(), [...numbered("app", 0, 10), ...numbered("app", 30, 10)]);
+      await fixture.run(running, 4 * SETTLED_MS);
+      running = await whileDown(fixture, running);
+      await fixture.run(running, 4 * SETTLED_MS);
+      assert.deepEqual(fixture.sink.lines(), [...numbered("app", 0, 10), ...numbered("app", 30, 10)]);
       const size = text(numbered("app", 0, 10)).length;
-      assert.deepEqual(losses(bed), [
+      assert.deepEqual(losses(fixture), [
         [size, "unknown", reason],
         [0, "unknown", reason],
       ]);
-      await bed.stop(running);
+      await fixture.stop(running);
     });
 
     test(`${program}, after it was shipped: nothing is said`, async () => {
-      await using bed = await openCase();
-      writeFileSync(bed.path("app.log"), text(numbered("app", 0, 10)));
-      const running = bed.start({ path: bed.path("app.log") });
-      await bed.run(running, SETTLED_MS);
-      await rotateOut(bed, program, 20);
-      await bed.run(running, 20 * SETTLED_MS);
-      writeFileSync(bed.path("app.log"), text(numbered("app", 10, 10)));
-      await bed.run(running, 4 * SETTLED_MS);
-      assert.deepEqual(bed.sink.lines(), numbered("app", 0, 20));
-      assert.deepEqual(losses(bed), []);
-      await bed.stop(running);
+      await using fixture = await openCase();
+      writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
+      const running = fixture.start({ path: fixture.path("app.log") });
+      await fixture.run(running, SETTLED_MS);
+      await rotateOut(fixture, program, 20);
+      await fixture.run(running, 20 * SETTLED_MS);
+      writeFileSync(fixture.path("app.log"), text(numbered("app", 10, 10)));
+      await fixture.run(running, 4 * SETTLED_MS);
+      assert.deepEqual(fixture.sink.lines(), numbered("app", 0, 20));
+      assert.deepEqual(losses(fixture), []);
+      await fixture.stop(running);
     });
   }
 });
@@ -97,11 +97,11 @@ suite("an archive is not shipped as lines, and its unshipped lines have a loss r
       await story.whileDown(async () => {
         await story.writeForeign("app.log", "a lost line");
         await story.move("app.log", "app.log.1");
-        pack(story.bed.path("app.log.1"));
+        pack(story.fixture.path("app.log.1"));
         await story.write("app.log");
       });
       await story.assertShipped({ lossRecords: 1 });
-      if (reason !== undefined) assert.equal(losses(story.bed)[0]?.[2], reason);
+      if (reason !== undefined) assert.equal(losses(story.fixture)[0]?.[2], reason);
     });
   }
 });

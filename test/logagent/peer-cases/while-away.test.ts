@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { suite, test } from "node:test";
 import { messagesOf } from "../../../conf/problems.ts";
-import type { SourceBed } from "../../support/source-bed.ts";
+import type { SourceFixture } from "../../support/source-fixture.ts";
 import {
   compress,
   copyTruncate,
@@ -25,47 +25,47 @@ import {
 
 /** Starts an agent on ten lines in `first`, lets something happen while it is down, and runs it again, twice. */
 async function away(
-  bed: SourceBed,
+  fixture: SourceFixture,
   { entry, first }: { entry: string; first: string },
   happens: () => Promise<void>,
 ): Promise<readonly string[]> {
-  write(bed, first, 0);
-  let running = bed.start({ path: bed.path(entry) });
-  await bed.run(running, 1_000);
+  write(fixture, first, 0);
+  let running = fixture.start({ path: fixture.path(entry) });
+  await fixture.run(running, 1_000);
   for (const during of [happens, undefined]) {
     await kernelTick();
-    running = await whileDown(bed, running, during);
-    await bed.run(running, 3 * SETTLED_MS);
+    running = await whileDown(fixture, running, during);
+    await fixture.run(running, 3 * SETTLED_MS);
   }
   const problems = messagesOf(running.context.problems.list());
-  await bed.stop(running);
+  await fixture.stop(running);
   return problems;
 }
 
-function write(bed: SourceBed, name: string, turn: number): void {
-  appendFileSync(bed.path(name), text(numbered("app", 10 * turn, 10)));
+function write(fixture: SourceFixture, name: string, turn: number): void {
+  appendFileSync(fixture.path(name), text(numbered("app", 10 * turn, 10)));
 }
 
-function assertWhole(bed: SourceBed, turns: number): void {
-  assert.deepEqual(bed.sink.lines(), numbered("app", 0, 10 * turns));
-  assert.deepEqual(losses(bed), []);
+function assertWhole(fixture: SourceFixture, turns: number): void {
+  assert.deepEqual(fixture.sink.lines(), numbered("app", 0, 10 * turns));
+  assert.deepEqual(losses(fixture), []);
 }
 
 suite("while no agent runs", () => {
   for (const entry of ["app.log", "app.log*"]) {
     for (const pack of [undefined, "gz"] as const) {
       test(`${entry} is copied and truncated three times, ${pack ?? "plain"}: each line comes once, in order`, async () => {
-        await using bed = await openCase();
-        await away(bed, { entry, first: "app.log" }, async () => {
+        await using fixture = await openCase();
+        await away(fixture, { entry, first: "app.log" }, async () => {
           for (const turn of [1, 2, 3]) {
-            write(bed, "app.log", turn);
-            copyTruncate(bed.path("app.log"), bed.path(`app.log-2026120${turn}`));
+            write(fixture, "app.log", turn);
+            copyTruncate(fixture.path("app.log"), fixture.path(`app.log-2026120${turn}`));
             await kernelTick();
-            if (pack !== undefined) compress(bed.path(`app.log-2026120${turn}`), pack);
+            if (pack !== undefined) compress(fixture.path(`app.log-2026120${turn}`), pack);
           }
-          write(bed, "app.log", 4);
+          write(fixture, "app.log", 4);
         });
-        assertWhole(bed, 5);
+        assertWhole(fixture, 5);
       });
     }
   }
@@ -76,104 +76,104 @@ suite("while no agent runs", () => {
       (turn: number) => `app__2026-12-0${turn}_00-00-00.log`,
     ]) {
       test(`${entry} is copied to names like ${copyName(1)}, and truncated`, async () => {
-        await using bed = await openCase();
-        await away(bed, { entry, first: "app.log" }, async () => {
+        await using fixture = await openCase();
+        await away(fixture, { entry, first: "app.log" }, async () => {
           for (const turn of [1, 2, 3]) {
-            write(bed, "app.log", turn);
-            copyTruncate(bed.path("app.log"), bed.path(copyName(turn)));
+            write(fixture, "app.log", turn);
+            copyTruncate(fixture.path("app.log"), fixture.path(copyName(turn)));
             await kernelTick();
           }
         });
-        assertWhole(bed, 4);
+        assertWhole(fixture, 4);
       });
     }
   }
 
   test("a log with only its header is filled, copied and begun again: the copy comes, and a backup does not", async () => {
-    await using bed = await openCase();
-    await away(bed, { entry: "app.log", first: "app.log" }, async () => {
-      write(bed, "app.log", 1);
-      copyTruncate(bed.path("app.log"), bed.path("app.log.1"));
-      for (const turn of [0, 2]) write(bed, "app.log", turn);
+    await using fixture = await openCase();
+    await away(fixture, { entry: "app.log", first: "app.log" }, async () => {
+      write(fixture, "app.log", 1);
+      copyTruncate(fixture.path("app.log"), fixture.path("app.log.1"));
+      for (const turn of [0, 2]) write(fixture, "app.log", turn);
       for (const name of ["app.log.20261201", "app.log.20261202"])
-        copyFileSync(bed.path("app.log"), bed.path(name));
-      compress(bed.path("app.log.20261202"), "gz");
+        copyFileSync(fixture.path("app.log"), fixture.path(name));
+      compress(fixture.path("app.log.20261202"), "gz");
     });
-    assert.deepEqual(bed.sink.lines(), [...numbered("app", 0, 10), ...numbered("app", 0, 30)]);
+    assert.deepEqual(fixture.sink.lines(), [...numbered("app", 0, 10), ...numbered("app", 0, 30)]);
   });
 
   test("the target of a link is rotated three times, as the kubelet does it", async () => {
-    await using bed = await openCase();
-    for (const folder of ["containers", "pods"]) mkdirSync(bed.path(folder));
-    symlinkSync("../pods/0.log", bed.path("containers/app.log"));
-    await away(bed, { entry: "containers/*.log", first: "pods/0.log" }, async () => {
+    await using fixture = await openCase();
+    for (const folder of ["containers", "pods"]) mkdirSync(fixture.path(folder));
+    symlinkSync("../pods/0.log", fixture.path("containers/app.log"));
+    await away(fixture, { entry: "containers/*.log", first: "pods/0.log" }, async () => {
       for (const turn of [1, 2, 3]) {
         await kernelTick();
-        renameSync(bed.path("pods/0.log"), bed.path(`pods/0.log.2026120${turn}-100000`));
-        write(bed, "pods/0.log", turn);
+        renameSync(fixture.path("pods/0.log"), fixture.path(`pods/0.log.2026120${turn}-100000`));
+        write(fixture, "pods/0.log", turn);
       }
     });
-    assertWhole(bed, 4);
+    assertWhole(fixture, 4);
   });
 
   test("a link is switched to the next day: the log of another node is not shipped", async () => {
-    await using bed = await openCase();
-    symlinkSync("node1-2026-12-01.log", bed.path("app.log"));
-    await away(bed, { entry: "app.log", first: "app.log" }, async () => {
-      writeFileSync(bed.path("node2-2026-12-02.log"), "secret\n");
-      unlinkSync(bed.path("app.log"));
-      symlinkSync("node1-2026-12-02.log", bed.path("app.log"));
-      write(bed, "app.log", 1);
+    await using fixture = await openCase();
+    symlinkSync("node1-2026-12-01.log", fixture.path("app.log"));
+    await away(fixture, { entry: "app.log", first: "app.log" }, async () => {
+      writeFileSync(fixture.path("node2-2026-12-02.log"), "secret\n");
+      unlinkSync(fixture.path("app.log"));
+      symlinkSync("node1-2026-12-02.log", fixture.path("app.log"));
+      write(fixture, "app.log", 1);
     });
-    assertWhole(bed, 2);
+    assertWhole(fixture, 2);
   });
 
   test("a link is switched three times: the targets in between come too", async () => {
-    await using bed = await openCase();
-    symlinkSync("app.0.log", bed.path("current.log"));
-    await away(bed, { entry: "current.log", first: "app.0.log" }, async () => {
+    await using fixture = await openCase();
+    symlinkSync("app.0.log", fixture.path("current.log"));
+    await away(fixture, { entry: "current.log", first: "app.0.log" }, async () => {
       for (const turn of [1, 2, 3]) {
         await kernelTick();
-        unlinkSync(bed.path("current.log"));
-        symlinkSync(`app.${turn}.log`, bed.path("current.log"));
-        write(bed, "current.log", turn);
+        unlinkSync(fixture.path("current.log"));
+        symlinkSync(`app.${turn}.log`, fixture.path("current.log"));
+        write(fixture, "current.log", turn);
       }
     });
-    assertWhole(bed, 4);
+    assertWhole(fixture, 4);
   });
 
   test("logs with a date in their name are written and compressed: the days come in order", async () => {
-    await using bed = await openCase();
-    await away(bed, { entry: "app-*.log", first: "app-2026-12-10.log" }, async () => {
+    await using fixture = await openCase();
+    await away(fixture, { entry: "app-*.log", first: "app-2026-12-10.log" }, async () => {
       for (const turn of [1, 2, 3]) {
         await kernelTick();
-        compress(bed.path(`app-2026-12-1${turn - 1}.log`), "gz");
-        write(bed, `app-2026-12-1${turn}.log`, turn);
+        compress(fixture.path(`app-2026-12-1${turn - 1}.log`), "gz");
+        write(fixture, `app-2026-12-1${turn}.log`, turn);
       }
     });
-    assertWhole(bed, 4);
+    assertWhole(fixture, 4);
   });
 
   test("a writer counts its files up: 9 comes before 10", async () => {
-    await using bed = await openCase();
-    await away(bed, { entry: "*.log", first: "app.8.log" }, async () => {
+    await using fixture = await openCase();
+    await away(fixture, { entry: "*.log", first: "app.8.log" }, async () => {
       for (const turn of [1, 2, 3]) {
         await kernelTick();
-        write(bed, `app.${8 + turn}.log`, turn);
+        write(fixture, `app.${8 + turn}.log`, turn);
       }
     });
-    assertWhole(bed, 4);
+    assertWhole(fixture, 4);
   });
 
   test("a second instance starts, named like the rotated files: it is not shipped, and the note outlasts a restart", async () => {
-    await using bed = await openCase();
-    const problems = await away(bed, { entry: "app.log", first: "app.log" }, async () => {
-      writeFileSync(bed.path("app-8081.log"), "secret\n");
+    await using fixture = await openCase();
+    const problems = await away(fixture, { entry: "app.log", first: "app.log" }, async () => {
+      writeFileSync(fixture.path("app-8081.log"), "secret\n");
       await kernelTick();
-      renameSync(bed.path("app.log"), bed.path("app-1.log"));
-      write(bed, "app.log", 1);
+      renameSync(fixture.path("app.log"), fixture.path("app-1.log"));
+      write(fixture, "app.log", 1);
     });
-    assertWhole(bed, 2);
+    assertWhole(fixture, 2);
     assert.match(
       problems.join("\n"),
       /^Not shipped: \S+app-8081.log may be a rotated .* add \{"path":"\S+app-8081.log"[^\n]*$/,

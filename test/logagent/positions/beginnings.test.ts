@@ -19,38 +19,39 @@ import { messagesOf } from "../../../conf/problems.ts";
 import { BEGINNINGS_FILE } from "../../../logagent/exactly-once-on-demand.ts";
 import { DeliveryError } from "../../../logagent/outputs/destination.ts";
 import { eventually } from "../../support/process.ts";
-import { type Agent, ExactlyOnceBed } from "./exactly-once-bed.ts";
+import { type Agent, ExactlyOnceFixture } from "./exactly-once-fixture.ts";
 
-const fileOf = (bed: ExactlyOnceBed) => join(bed.folder, "data", "checkpoints", BEGINNINGS_FILE);
-const hasLogged = (bed: ExactlyOnceBed, message: RegExp) => bed.logged.some(({ msg }) => message.test(msg));
+const fileOf = (fixture: ExactlyOnceFixture) => join(fixture.folder, "data", "checkpoints", BEGINNINGS_FILE);
+const hasLogged = (fixture: ExactlyOnceFixture, message: RegExp) =>
+  fixture.logged.some(({ msg }) => message.test(msg));
 const problemsOf = ({ supervisor }: Agent) =>
   supervisor.statuses.flatMap(({ problems }) => messagesOf(problems)).join();
 
 /** Resolves when the entry has begun, and waits for the brokers. */
 async function startCutOff(
-  bed: ExactlyOnceBed,
+  fixture: ExactlyOnceFixture,
   fields: Partial<FileEntry> = {},
   disk: Disk = nodeDisk,
 ): Promise<Agent> {
-  bed.broker.hooks.fence = () => {
+  fixture.broker.hooks.fence = () => {
     throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "again" });
   };
-  const agent = await bed.start(fields, { disk });
+  const agent = await fixture.start(fields, { disk });
   await eventually(() => assert.match(problemsOf(agent), /Cannot reach the broker/));
   return agent;
 }
 
 /** Leaves the data folder as it is at this moment. */
-async function kill(bed: ExactlyOnceBed, agent: Agent): Promise<void> {
-  bed.setFolder("killed", "data");
+async function kill(fixture: ExactlyOnceFixture, agent: Agent): Promise<void> {
+  fixture.setFolder("killed", "data");
   await agent.abort();
-  bed.setFolder("data", "killed");
+  fixture.setFolder("data", "killed");
 }
 
-function rotate(bed: ExactlyOnceBed, to: string): void {
-  bed.write();
-  renameSync(bed.path(), bed.path(to));
-  bed.write();
+function rotate(fixture: ExactlyOnceFixture, to: string): void {
+  fixture.write();
+  renameSync(fixture.path(), fixture.path(to));
+  fixture.write();
 }
 
 /** The disk is full for the files that the test names. */
@@ -68,122 +69,122 @@ suite("A new exactly-once entry that restarts before the brokers answer", { conc
   for (const from of ["beginning", "end"] as const) {
     for (const [name, end] of Object.entries({
       kill,
-      stop: (_: ExactlyOnceBed, agent: Agent) => agent.stop(),
+      stop: (_: ExactlyOnceFixture, agent: Agent) => agent.stop(),
     })) {
       test(`ships the files that were rotated meanwhile, with from: ${from} and a ${name}`, async () => {
-        await using bed = new ExactlyOnceBed();
-        bed.write();
-        const first = await startCutOff(bed, { from });
-        rotate(bed, "app.log-20300101");
-        await end(bed, first);
-        rotate(bed, "app.log-20300102");
-        await end(bed, await startCutOff(bed, { from }));
-        bed.broker.hooks = {};
-        await bed.start({ from });
-        await bed.arrived(bed.written.slice(from === "end" ? 3 : 0));
-        await eventually(() => assert.ok(!existsSync(fileOf(bed))));
+        await using fixture = new ExactlyOnceFixture();
+        fixture.write();
+        const first = await startCutOff(fixture, { from });
+        rotate(fixture, "app.log-20300101");
+        await end(fixture, first);
+        rotate(fixture, "app.log-20300102");
+        await end(fixture, await startCutOff(fixture, { from }));
+        fixture.broker.hooks = {};
+        await fixture.start({ from });
+        await fixture.arrived(fixture.written.slice(from === "end" ? 3 : 0));
+        await eventually(() => assert.ok(!existsSync(fileOf(fixture))));
       });
     }
   }
 
   test("ships the copy of a copytruncate", async () => {
-    await using bed = new ExactlyOnceBed();
-    bed.write();
-    await kill(bed, await startCutOff(bed));
-    copyFileSync(bed.path(), bed.path("app.log.1"));
-    truncateSync(bed.path());
-    bed.write();
-    bed.broker.hooks = {};
-    await bed.start();
-    await bed.arrived();
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
+    await kill(fixture, await startCutOff(fixture));
+    copyFileSync(fixture.path(), fixture.path("app.log.1"));
+    truncateSync(fixture.path());
+    fixture.write();
+    fixture.broker.hooks = {};
+    await fixture.start();
+    await fixture.arrived();
   });
 
   test("reports a file that was deleted meanwhile", async () => {
-    await using bed = new ExactlyOnceBed();
-    bed.write();
-    const { length } = readFileSync(bed.path());
-    await kill(bed, await startCutOff(bed));
-    rmSync(bed.path());
-    bed.broker.hooks = {};
-    const { checkpoints } = await bed.start();
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
+    const { length } = readFileSync(fixture.path());
+    await kill(fixture, await startCutOff(fixture));
+    rmSync(fixture.path());
+    fixture.broker.hooks = {};
+    const { checkpoints } = await fixture.start();
     await eventually(() =>
       assert.ok(checkpoints.newestLosses.some(({ from, to }) => from === 0 && to === length)),
     );
   });
 
   test("repeats nothing if it only seemed new, because its data folder was lost", async () => {
-    await using bed = new ExactlyOnceBed();
-    bed.write();
-    const first = await bed.start();
-    await bed.arrived();
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
+    const first = await fixture.start();
+    await fixture.arrived();
     await first.stop();
-    bed.setFolder("data");
-    await kill(bed, await startCutOff(bed));
-    rotate(bed, "app.log.1");
-    bed.broker.hooks = {};
-    await bed.start();
-    await bed.arrived();
+    fixture.setFolder("data");
+    await kill(fixture, await startCutOff(fixture));
+    rotate(fixture, "app.log.1");
+    fixture.broker.hooks = {};
+    await fixture.start();
+    await fixture.arrived();
   });
 });
 
 suite("The file of the beginnings", { concurrency: true }, () => {
   test("goes with its entry, also while the agent is down", async () => {
-    await using bed = new ExactlyOnceBed();
-    const isGone = () => eventually(() => assert.ok(!existsSync(fileOf(bed))));
-    const agent = await startCutOff(bed);
-    assert.ok(existsSync(fileOf(bed)));
+    await using fixture = new ExactlyOnceFixture();
+    const isGone = () => eventually(() => assert.ok(!existsSync(fileOf(fixture))));
+    const agent = await startCutOff(fixture);
+    assert.ok(existsSync(fileOf(fixture)));
     agent.apply();
     await isGone();
     await agent.stop();
-    await (await startCutOff(bed)).stop();
-    assert.ok(existsSync(fileOf(bed)));
-    await bed.start({ delivery: "at-least-once" });
+    await (await startCutOff(fixture)).stop();
+    assert.ok(existsSync(fileOf(fixture)));
+    await fixture.start({ delivery: "at-least-once" });
     await isGone();
   });
 
   test("stays while the checkpoints cannot be written", async () => {
-    await using bed = new ExactlyOnceBed();
-    bed.write();
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
     const disk = fillingDisk((path) => !path.includes(BEGINNINGS_FILE));
-    const agent = await bed.start({}, { disk });
-    await bed.arrived();
-    await eventually(() => assert.ok(agent.checkpoints.wasApplied(bed.path())));
+    const agent = await fixture.start({}, { disk });
+    await fixture.arrived();
+    await eventually(() => assert.ok(agent.checkpoints.wasApplied(fixture.path())));
     await agent.stop();
-    assert.ok(existsSync(fileOf(bed)));
+    assert.ok(existsSync(fileOf(fixture)));
   });
 
   test("is written when a full disk has room again", async () => {
-    await using bed = new ExactlyOnceBed();
+    await using fixture = new ExactlyOnceFixture();
     let isFull = true;
     await startCutOff(
-      bed,
+      fixture,
       {},
       fillingDisk(() => isFull),
     );
-    assert.ok(hasLogged(bed, /beginnings .* cannot be written/));
+    assert.ok(hasLogged(fixture, /beginnings .* cannot be written/));
     isFull = false;
-    await eventually(() => assert.ok(existsSync(fileOf(bed))));
+    await eventually(() => assert.ok(existsSync(fileOf(fixture))));
   });
 
   test("is reported and replaced if it is damaged", async () => {
-    await using bed = new ExactlyOnceBed();
-    bed.write();
-    await (await startCutOff(bed)).stop();
-    truncateSync(fileOf(bed), 40);
-    bed.broker.hooks = {};
-    await bed.start();
-    await bed.arrived();
-    assert.ok(hasLogged(bed, /entries begin anew/));
-    await eventually(() => assert.ok(!existsSync(fileOf(bed))));
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
+    await (await startCutOff(fixture)).stop();
+    truncateSync(fileOf(fixture), 40);
+    fixture.broker.hooks = {};
+    await fixture.start();
+    await fixture.arrived();
+    assert.ok(hasLogged(fixture, /entries begin anew/));
+    await eventually(() => assert.ok(!existsSync(fileOf(fixture))));
   });
 
   test("is left alone if a newer agent wrote it, and a new entry says so", async () => {
-    await using bed = new ExactlyOnceBed();
-    mkdirSync(dirname(fileOf(bed)), { recursive: true });
-    writeFileSync(fileOf(bed), '{"version":2}');
-    const agent = await bed.start();
+    await using fixture = new ExactlyOnceFixture();
+    mkdirSync(dirname(fileOf(fixture)), { recursive: true });
+    writeFileSync(fileOf(fixture), '{"version":2}');
+    const agent = await fixture.start();
     await eventually(() => assert.match(problemsOf(agent), /format version 2, expected 1 or less/));
     await agent.stop();
-    assert.equal(readFileSync(fileOf(bed), "utf8"), '{"version":2}');
+    assert.equal(readFileSync(fileOf(fixture), "utf8"), '{"version":2}');
   });
 });

@@ -14,38 +14,42 @@ import type { FileEntry } from "../../../conf/collect-config.ts";
 import { messagesOf } from "../../../conf/problems.ts";
 import { DeliveryError } from "../../../logagent/outputs/destination.ts";
 import { eventually } from "../../../test/support/process.ts";
-import { type Agent, ExactlyOnceBed, IDENTITY } from "./exactly-once-bed.ts";
+import { type Agent, ExactlyOnceFixture, IDENTITY } from "./exactly-once-fixture.ts";
 
-const ROTATIONS: Record<string, (bed: ExactlyOnceBed, to: string) => void> = {
-  rename: (bed, to) => renameSync(bed.path(), bed.path(to)),
-  copytruncate(bed, to) {
-    copyFileSync(bed.path(), bed.path(to));
-    truncateSync(bed.path());
+const ROTATIONS: Record<string, (fixture: ExactlyOnceFixture, to: string) => void> = {
+  rename: (fixture, to) => renameSync(fixture.path(), fixture.path(to)),
+  copytruncate(fixture, to) {
+    copyFileSync(fixture.path(), fixture.path(to));
+    truncateSync(fixture.path());
   },
-  compression(bed, to) {
-    writeFileSync(bed.path(`${to}.gz`), gzipSync(readFileSync(bed.path())));
-    rmSync(bed.path());
+  compression(fixture, to) {
+    writeFileSync(fixture.path(`${to}.gz`), gzipSync(readFileSync(fixture.path())));
+    rmSync(fixture.path());
   },
 };
 
 /** Writes more lines. They arrive behind all earlier ones, so a repeat would show. Then the accounts must add up. */
-async function finish(bed: ExactlyOnceBed, agent: Agent, expected = () => bed.written): Promise<void> {
-  bed.write();
-  await bed.arrived(expected());
+async function finish(
+  fixture: ExactlyOnceFixture,
+  agent: Agent,
+  expected = () => fixture.written,
+): Promise<void> {
+  fixture.write();
+  await fixture.arrived(expected());
   await agent.stop();
-  assert.deepEqual(bed.broker.lines("t"), expected());
-  const { problems, totals } = await bed.audit();
+  assert.deepEqual(fixture.broker.lines("t"), expected());
+  const { problems, totals } = await fixture.audit();
   assert.deepEqual({ problems, lost: totals.lost }, { problems: [], lost: 0 });
 }
 
-async function shipSome(bed: ExactlyOnceBed, fields = {}): Promise<Agent> {
-  bed.write();
-  const agent = await bed.start(fields);
-  await bed.arrived();
+async function shipSome(fixture: ExactlyOnceFixture, fields = {}): Promise<Agent> {
+  fixture.write();
+  const agent = await fixture.start(fields);
+  await fixture.arrived();
   return agent;
 }
 
-function fileKeys({ broker }: ExactlyOnceBed): readonly string[] {
+function fileKeys({ broker }: ExactlyOnceFixture): readonly string[] {
   return [...broker.positions.keys()].filter((key) => key.includes("/file/"));
 }
 
@@ -60,295 +64,298 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
       ["stale", "backup"],
     ] as const) {
       test(`ships each line once with a ${state} data folder, and a ${name} before and during the stop`, async () => {
-        await using bed = new ExactlyOnceBed();
-        const first = await shipSome(bed);
+        await using fixture = new ExactlyOnceFixture();
+        const first = await shipSome(fixture);
         await first.checkpoints.persisted();
         await first.stop();
-        bed.setFolder("backup", "data");
-        bed.write();
-        rotate(bed, "app.log-20300101");
-        const second = await shipSome(bed);
+        fixture.setFolder("backup", "data");
+        fixture.write();
+        rotate(fixture, "app.log-20300101");
+        const second = await shipSome(fixture);
         await second.stop();
-        bed.write();
-        rotate(bed, "app.log-20300102");
-        bed.setFolder("data", from);
-        await finish(bed, await shipSome(bed));
+        fixture.write();
+        rotate(fixture, "app.log-20300102");
+        fixture.setFolder("data", from);
+        await finish(fixture, await shipSome(fixture));
       });
     }
   }
 
   test("skips nothing more for from: end when its data folder is lost", async () => {
-    await using bed = new ExactlyOnceBed();
-    const fields = { path: bed.path("*.log"), from: "end" } as const;
-    bed.write();
-    const first = await bed.start(fields);
-    await eventually(() => assert.ok(bed.broker.positions.has(`${IDENTITY}/entry/${fields.path}`)));
+    await using fixture = new ExactlyOnceFixture();
+    const fields = { path: fixture.path("*.log"), from: "end" } as const;
+    fixture.write();
+    const first = await fixture.start(fields);
+    await eventually(() => assert.ok(fixture.broker.positions.has(`${IDENTITY}/entry/${fields.path}`)));
     await first.stop();
-    bed.setFolder("data");
-    bed.write(3, "new.log");
-    const second = await bed.start(fields);
-    await bed.arrived(bed.written.slice(3));
-    await finish(bed, second, () => bed.written.slice(3));
+    fixture.setFolder("data");
+    fixture.write(3, "new.log");
+    const second = await fixture.start(fields);
+    await fixture.arrived(fixture.written.slice(3));
+    await finish(fixture, second, () => fixture.written.slice(3));
   });
 
   test("goes on within a line whose first part is committed", async () => {
-    await using bed = new ExactlyOnceBed();
-    writeFileSync(bed.path(), "the first half");
-    const first = await bed.start({ partialLineTimeoutMs: 100 });
-    await bed.arrived(["the first half"]);
+    await using fixture = new ExactlyOnceFixture();
+    writeFileSync(fixture.path(), "the first half");
+    const first = await fixture.start({ partialLineTimeoutMs: 100 });
+    await fixture.arrived(["the first half"]);
     await first.stop();
-    bed.setFolder("data");
-    appendFileSync(bed.path(), ", and the rest\n");
-    const second = await bed.start();
-    await finish(bed, second, () => ["the first half", ", and the rest", ...bed.written]);
+    fixture.setFolder("data");
+    appendFileSync(fixture.path(), ", and the rest\n");
+    const second = await fixture.start();
+    await finish(fixture, second, () => ["the first half", ", and the rest", ...fixture.written]);
   });
 
   test("ships nothing of a copy that has less than was committed", async () => {
-    await using bed = new ExactlyOnceBed();
-    const first = await shipSome(bed);
-    bed.write(100);
-    copyFileSync(bed.path(), bed.path("app.log.1"));
-    bed.write();
-    await bed.arrived();
+    await using fixture = new ExactlyOnceFixture();
+    const first = await shipSome(fixture);
+    fixture.write(100);
+    copyFileSync(fixture.path(), fixture.path("app.log.1"));
+    fixture.write();
+    await fixture.arrived();
     await first.stop();
-    truncateSync(bed.path());
-    bed.setFolder("data");
-    await finish(bed, await shipSome(bed));
+    truncateSync(fixture.path());
+    fixture.setFolder("data");
+    await finish(fixture, await shipSome(fixture));
   });
 
   test("takes a file that has lost its end for another file, as the manual says", async () => {
-    await using bed = new ExactlyOnceBed();
-    bed.write(100);
-    const size = readFileSync(bed.path()).length;
-    await (await shipSome(bed)).stop();
-    truncateSync(bed.path(), size);
-    await bed.start();
-    await bed.arrived([...bed.written, ...bed.written.slice(0, 100)]);
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write(100);
+    const size = readFileSync(fixture.path()).length;
+    await (await shipSome(fixture)).stop();
+    truncateSync(fixture.path(), size);
+    await fixture.start();
+    await fixture.arrived([...fixture.written, ...fixture.written.slice(0, 100)]);
   });
 
   test("goes on in a container's log whose other stream is in the middle of a line", async () => {
-    await using bed = new ExactlyOnceBed();
-    const row = (text: string) => appendFileSync(bed.path(), `2030-01-01T00:00:00.000000000Z ${text}\n`);
+    await using fixture = new ExactlyOnceFixture();
+    const row = (text: string) => appendFileSync(fixture.path(), `2030-01-01T00:00:00.000000000Z ${text}\n`);
     const fields = { container: "cri", format: "raw", partialLineTimeoutMs: 100 } as const;
     row("stdout P a");
     row("stderr F b");
-    const first = await bed.start(fields);
-    await eventually(() => assert.deepEqual(bed.broker.lines("t").toSorted(), ["a", "b"]));
-    const before = bed.broker.lines("t");
+    const first = await fixture.start(fields);
+    await eventually(() => assert.deepEqual(fixture.broker.lines("t").toSorted(), ["a", "b"]));
+    const before = fixture.broker.lines("t");
     await first.stop();
-    bed.setFolder("data");
+    fixture.setFolder("data");
     row("stdout F c");
-    await bed.start(fields);
-    await bed.arrived([...before, "c"]);
+    await fixture.start(fields);
+    await fixture.arrived([...before, "c"]);
   });
 
   test("does not ship a group of lines again that has grown since its commit", async () => {
-    await using bed = new ExactlyOnceBed();
+    await using fixture = new ExactlyOnceFixture();
     const fields = { multiline: { continuation: "^ ", timeoutMs: 100 } } as Partial<FileEntry>;
-    writeFileSync(bed.path(), "head\n");
-    const first = await bed.start(fields);
-    await bed.arrived(["head"]);
+    writeFileSync(fixture.path(), "head\n");
+    const first = await fixture.start(fields);
+    await fixture.arrived(["head"]);
     await first.stop();
-    bed.setFolder("data");
-    appendFileSync(bed.path(), " late\n");
-    await finish(bed, await bed.start(fields), () => ["head", " late", ...bed.written]);
+    fixture.setFolder("data");
+    appendFileSync(fixture.path(), " late\n");
+    await finish(fixture, await fixture.start(fields), () => ["head", " late", ...fixture.written]);
   });
 
   test("does not ship lines that an earlier filter has left out", async () => {
-    await using bed = new ExactlyOnceBed();
-    bed.write();
-    const first = await bed.start({ exclude: ["line"] });
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
+    const first = await fixture.start({ exclude: ["line"] });
     await eventually(() => assert.ok((first.supervisor.statuses[0]?.bytesAcked ?? 0) > 0));
     await first.stop();
-    bed.setFolder("data");
-    await finish(bed, await bed.start(), () => bed.written.slice(3));
+    fixture.setFolder("data");
+    await finish(fixture, await fixture.start(), () => fixture.written.slice(3));
   });
 
   test("takes over the files of an entry with another path, also without a data folder", async () => {
-    await using bed = new ExactlyOnceBed();
-    await (await shipSome(bed)).stop();
-    bed.setFolder("data");
-    await finish(bed, await bed.start({ path: bed.path("*.log") }));
+    await using fixture = new ExactlyOnceFixture();
+    await (await shipSome(fixture)).stop();
+    fixture.setFolder("data");
+    await finish(fixture, await fixture.start({ path: fixture.path("*.log") }));
   });
 
   test("says that its positions have vanished, and goes by its checkpoints", async () => {
-    await using bed = new ExactlyOnceBed();
-    await (await shipSome(bed)).stop();
-    bed.broker.positions.clear();
-    const agent = await shipSome(bed);
+    await using fixture = new ExactlyOnceFixture();
+    await (await shipSome(fixture)).stop();
+    fixture.broker.positions.clear();
+    const agent = await shipSome(fixture);
     assert.deepEqual(
       agent.exactlyOnce.conditions.map(({ code }) => code),
       ["positions-vanished"],
     );
-    await finish(bed, agent);
+    await finish(fixture, agent);
   });
 
   test("waits at a position of a newer format, and says so", async () => {
-    await using bed = new ExactlyOnceBed();
-    bed.write();
-    bed.broker.positions.set(`${IDENTITY}/file/x`, Buffer.from('{"version": 2}'));
-    const agent = await bed.start();
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
+    fixture.broker.positions.set(`${IDENTITY}/file/x`, Buffer.from('{"version": 2}'));
+    const agent = await fixture.start();
     await eventually(() => assert.match(problemsOf(agent), /format version 2, expected 1 or less/));
     assert.deepEqual([...agent.checkpoints.records()], []);
-    bed.broker.positions.clear();
+    fixture.broker.positions.clear();
     agent.world.isAlone = true;
-    await finish(bed, agent);
+    await finish(fixture, agent);
   });
 
   test("makes no record until it has its positions, while another entry runs", async () => {
-    await using bed = new ExactlyOnceBed();
-    bed.broker.hooks.fence = () => {
+    await using fixture = new ExactlyOnceFixture();
+    fixture.broker.hooks.fence = () => {
       throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "again" });
     };
-    bed.write();
-    writeFileSync(bed.path("other.log"), "other\n");
-    const agent = await bed.start();
-    agent.apply({}, { path: bed.path("other.log"), delivery: "at-least-once" });
-    await eventually(() => assert.deepEqual(bed.plain.lines(), ["other"]));
+    fixture.write();
+    writeFileSync(fixture.path("other.log"), "other\n");
+    const agent = await fixture.start();
+    agent.apply({}, { path: fixture.path("other.log"), delivery: "at-least-once" });
+    await eventually(() => assert.deepEqual(fixture.plain.lines(), ["other"]));
     await eventually(() => assert.match(problemsOf(agent), /Cannot reach the broker/));
-    assert.deepEqual([...agent.checkpoints.recordsOf(bed.path())], []);
-    bed.broker.hooks = {};
-    await finish(bed, agent);
+    assert.deepEqual([...agent.checkpoints.recordsOf(fixture.path())], []);
+    fixture.broker.hooks = {};
+    await finish(fixture, agent);
   });
 });
 
 suite("An exactly-once entry, while its agent runs", { concurrency: true }, () => {
   test("keeps one key for a growing file, and deletes it with its record", async () => {
-    await using bed = new ExactlyOnceBed();
-    const agent = await shipSome(bed);
-    const before = fileKeys(bed);
-    bed.write(100);
-    await bed.arrived();
-    assert.equal(fileKeys(bed).length, 1);
-    assert.notDeepEqual(fileKeys(bed), before);
+    await using fixture = new ExactlyOnceFixture();
+    const agent = await shipSome(fixture);
+    const before = fileKeys(fixture);
+    fixture.write(100);
+    await fixture.arrived();
+    assert.equal(fileKeys(fixture).length, 1);
+    assert.notDeepEqual(fileKeys(fixture), before);
     agent.apply();
     await agent.supervisor.settled();
     for (const record of agent.checkpoints.records()) agent.checkpoints.remove(record);
-    await eventually(() => assert.deepEqual(fileKeys(bed), []));
+    await eventually(() => assert.deepEqual(fileKeys(fixture), []));
   });
 
   test("writes nothing for a record that is touched and has not changed", async () => {
-    await using bed = new ExactlyOnceBed();
-    const { checkpoints, exactlyOnce } = await shipSome(bed);
+    await using fixture = new ExactlyOnceFixture();
+    const { checkpoints, exactlyOnce } = await shipSome(fixture);
     const flush = async () => {
       await checkpoints.persisted();
       await exactlyOnce.sink?.flush({ signal: new AbortController().signal });
     };
-    await eventually(() => assert.ok(bed.broker.positions.has(`${IDENTITY}/entry/${bed.path()}`)));
+    await eventually(() => assert.ok(fixture.broker.positions.has(`${IDENTITY}/entry/${fixture.path()}`)));
     await flush();
-    const { commits } = bed.broker;
+    const { commits } = fixture.broker;
     for (const record of checkpoints.records()) {
       checkpoints.note(record, { kind: "seen", atMs: Date.now() + 1 });
       checkpoints.touch(record);
     }
     await flush();
-    assert.equal(bed.broker.commits, commits);
+    assert.equal(fixture.broker.commits, commits);
   });
 
   test("changes its mode both ways, and its topic, and comes back after its removal", async () => {
-    await using bed = new ExactlyOnceBed();
-    const agent = await shipSome(bed);
+    await using fixture = new ExactlyOnceFixture();
+    const agent = await shipSome(fixture);
     const change = async (...entries: readonly Partial<FileEntry>[]) => {
       agent.apply(...entries);
       await agent.supervisor.settled();
-      bed.write();
+      fixture.write();
     };
     await change({ delivery: "at-least-once" });
-    await eventually(() => assert.deepEqual(bed.plain.lines(), bed.written.slice(3)));
+    await eventually(() => assert.deepEqual(fixture.plain.lines(), fixture.written.slice(3)));
     await change({ topic: "u" });
-    await eventually(() => assert.deepEqual(bed.broker.lines("u"), bed.written.slice(6)));
+    await eventually(() => assert.deepEqual(fixture.broker.lines("u"), fixture.written.slice(6)));
     await change();
     agent.apply({});
-    await finish(bed, agent, () => bed.written.toSpliced(3, 6));
+    await finish(fixture, agent, () => fixture.written.toSpliced(3, 6));
   });
 
   test("does not go back to an old position after a run at least once", async () => {
-    await using bed = new ExactlyOnceBed();
-    await (await shipSome(bed)).stop();
-    bed.setFolder("data");
-    bed.write();
-    const plain = await bed.start({ delivery: "at-least-once" });
-    await eventually(() => assert.deepEqual(bed.plain.lines(), bed.written));
+    await using fixture = new ExactlyOnceFixture();
+    await (await shipSome(fixture)).stop();
+    fixture.setFolder("data");
+    fixture.write();
+    const plain = await fixture.start({ delivery: "at-least-once" });
+    await eventually(() => assert.deepEqual(fixture.plain.lines(), fixture.written));
     await plain.stop();
-    await finish(bed, await bed.start(), () => bed.written.toSpliced(3, 3));
-    assert.equal(fileKeys(bed).length, 1);
+    await finish(fixture, await fixture.start(), () => fixture.written.toSpliced(3, 3));
+    assert.equal(fileKeys(fixture).length, 1);
   });
 
   test("is replaced while the answer to a commit is missing", async () => {
-    await using bed = new ExactlyOnceBed();
-    bed.write();
-    const agent = await bed.start({}, { drainMs: 1 });
-    await bed.arrived();
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
+    const agent = await fixture.start({}, { drainMs: 1 });
+    await fixture.arrived();
     const answer = Promise.withResolvers<void>();
-    bed.broker.hooks.afterCommit = () => (bed.broker.lines("t").length > 3 ? answer.promise : undefined);
-    bed.write();
-    await bed.arrived();
+    fixture.broker.hooks.afterCommit = () =>
+      fixture.broker.lines("t").length > 3 ? answer.promise : undefined;
+    fixture.write();
+    await fixture.arrived();
     agent.apply({ headers: false });
     await agent.supervisor.settled();
     answer.resolve();
-    await finish(bed, agent);
-    assert.equal(bed.broker.fences, 2);
+    await finish(fixture, agent);
+    assert.equal(fixture.broker.fences, 2);
   });
 
   test("hands its file to another entry that comes first", async () => {
-    await using bed = new ExactlyOnceBed();
-    const agent = await shipSome(bed);
-    agent.apply({ path: bed.path("*.log") }, {});
-    bed.write();
+    await using fixture = new ExactlyOnceFixture();
+    const agent = await shipSome(fixture);
+    agent.apply({ path: fixture.path("*.log") }, {});
+    fixture.write();
     await eventually(() => assert.equal(agent.supervisor.statuses[1]?.openFiles, 1));
-    await finish(bed, agent);
+    await finish(fixture, agent);
   });
 
   test("goes on under another identity", async () => {
-    await using bed = new ExactlyOnceBed();
-    const agent = await shipSome(bed);
+    await using fixture = new ExactlyOnceFixture();
+    const agent = await shipSome(fixture);
     agent.world.sender = { ip: "10.0.0.2", partitionBy: IDENTITY };
     agent.apply({});
-    await eventually(() => assert.ok(fileKeys(bed).some((key) => key.startsWith("10.0.0.2/"))));
+    await eventually(() => assert.ok(fileKeys(fixture).some((key) => key.startsWith("10.0.0.2/"))));
     assert.deepEqual(agent.exactlyOnce.conditions, []);
-    await finish(bed, agent);
+    await finish(fixture, agent);
   });
 
   test("repeats nothing when it comes back to its first identity after a rotation", async () => {
-    await using bed = new ExactlyOnceBed();
-    const agent = await shipSome(bed);
+    await using fixture = new ExactlyOnceFixture();
+    const agent = await shipSome(fixture);
     agent.world.sender = { ip: "10.0.0.2", partitionBy: IDENTITY };
     agent.apply({});
-    await eventually(() => assert.ok(fileKeys(bed).some((key) => key.startsWith("10.0.0.2/"))));
-    ROTATIONS.rename?.(bed, "app.log.1");
-    bed.write();
-    await bed.arrived();
+    await eventually(() => assert.ok(fileKeys(fixture).some((key) => key.startsWith("10.0.0.2/"))));
+    ROTATIONS.rename?.(fixture, "app.log.1");
+    fixture.write();
+    await fixture.arrived();
     agent.world.sender = { ip: IDENTITY, partitionBy: IDENTITY };
     agent.apply({});
-    await eventually(() => assert.equal(fileKeys(bed).filter((key) => key.startsWith(IDENTITY)).length, 2));
-    await finish(bed, agent);
+    await eventually(() =>
+      assert.equal(fileKeys(fixture).filter((key) => key.startsWith(IDENTITY)).length, 2),
+    );
+    await finish(fixture, agent);
   });
 
   test("stands back for a successor, and goes on where that one has ended", async () => {
-    await using bed = new ExactlyOnceBed();
-    const first = await shipSome(bed);
-    const second = await bed.start({}, { data: "other" });
+    await using fixture = new ExactlyOnceFixture();
+    const first = await shipSome(fixture);
+    const second = await fixture.start({}, { data: "other" });
     await eventually(() => assert.equal(second.supervisor.statuses[0]?.state, "running"));
-    bed.write();
-    await bed.arrived();
+    fixture.write();
+    await fixture.arrived();
     await eventually(() => assert.match(problemsOf(first), /another agent has taken over/));
-    ROTATIONS.rename?.(bed, "app.log.1");
-    bed.write();
-    await bed.arrived();
+    ROTATIONS.rename?.(fixture, "app.log.1");
+    fixture.write();
+    await fixture.arrived();
     await second.stop();
-    assert.equal(bed.broker.fences, 2);
+    assert.equal(fixture.broker.fences, 2);
     first.world.isAlone = true;
-    await finish(bed, first);
+    await finish(fixture, first);
   });
 
   test("shows its lines to the live tail", async () => {
-    await using bed = new ExactlyOnceBed();
-    const agent = await shipSome(bed);
+    await using fixture = new ExactlyOnceFixture();
+    const agent = await shipSome(fixture);
     let tapped = 0;
-    using _ = agent.taps.add(bed.path(), ({ spans }) => {
+    using _ = agent.taps.add(fixture.path(), ({ spans }) => {
       tapped += spans.count;
     });
-    await finish(bed, agent);
+    await finish(fixture, agent);
     assert.equal(tapped, 3);
   });
 });

@@ -5,7 +5,7 @@ import { messagesOf } from "../../../conf/problems.ts";
 import { DeliveryError } from "../../../logagent/outputs/destination.ts";
 import { eventually } from "../../../test/support/process.ts";
 import { compress } from "../peer-cases/tail-case.ts";
-import { type Agent, ExactlyOnceBed, IDENTITY } from "./exactly-once-bed.ts";
+import { type Agent, ExactlyOnceFixture, IDENTITY } from "./exactly-once-fixture.ts";
 
 const PLAIN = { delivery: "at-least-once" } as const;
 
@@ -15,39 +15,39 @@ function saying({ supervisor }: Agent, problem: RegExp): Promise<void> {
   );
 }
 
-async function startCutOff(bed: ExactlyOnceBed, fields = {}): Promise<Agent> {
-  bed.broker.hooks.fence = () => {
+async function startCutOff(fixture: ExactlyOnceFixture, fields = {}): Promise<Agent> {
+  fixture.broker.hooks.fence = () => {
     throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "again" });
   };
-  const agent = await bed.start(fields);
+  const agent = await fixture.start(fields);
   await saying(agent, /Cannot reach the broker/);
   return agent;
 }
 
-async function shipAndStop(bed: ExactlyOnceBed, fields = {}): Promise<void> {
-  const agent = await bed.start(fields);
-  await bed.arrived();
+async function shipAndStop(fixture: ExactlyOnceFixture, fields = {}): Promise<void> {
+  const agent = await fixture.start(fields);
+  await fixture.arrived();
   await agent.stop();
 }
 
-function copytruncate(bed: ExactlyOnceBed): void {
-  copyFileSync(bed.path(), bed.path("app.log.1"));
-  truncateSync(bed.path());
+function copytruncate(fixture: ExactlyOnceFixture): void {
+  copyFileSync(fixture.path(), fixture.path("app.log.1"));
+  truncateSync(fixture.path());
 }
 
 suite("A new exactly-once entry that waits for the brokers", { concurrency: true }, () => {
-  const rename = (bed: ExactlyOnceBed) => renameSync(bed.path(), bed.path("app.log.1"));
+  const rename = (fixture: ExactlyOnceFixture) => renameSync(fixture.path(), fixture.path("app.log.1"));
   for (const from of ["beginning", "end"] as const) {
     for (const rotate of [rename, copytruncate]) {
       test(`counts from when it was applied, with from: ${from} and a ${rotate.name}`, async () => {
-        await using bed = new ExactlyOnceBed();
-        bed.write();
-        await startCutOff(bed, { from });
-        bed.write();
-        rotate(bed);
-        bed.write();
-        bed.broker.hooks = {};
-        await bed.arrived(bed.written.slice(from === "end" ? 3 : 0));
+        await using fixture = new ExactlyOnceFixture();
+        fixture.write();
+        await startCutOff(fixture, { from });
+        fixture.write();
+        rotate(fixture);
+        fixture.write();
+        fixture.broker.hooks = {};
+        await fixture.arrived(fixture.written.slice(from === "end" ? 3 : 0));
       });
     }
   }
@@ -55,51 +55,51 @@ suite("A new exactly-once entry that waits for the brokers", { concurrency: true
   for (const pattern of ["app.log", "app.log*"]) {
     for (const isCompressed of [false, true]) {
       test(`ships the ${isCompressed ? "compressed " : ""}copy of an idle log first, with the pattern ${pattern}`, async () => {
-        await using bed = new ExactlyOnceBed();
-        bed.write();
+        await using fixture = new ExactlyOnceFixture();
+        fixture.write();
         const writtenAtSeconds = Math.floor(Date.now() / 1000) - 60;
-        utimesSync(bed.path(), writtenAtSeconds, writtenAtSeconds);
-        await startCutOff(bed, { path: bed.path(pattern) });
-        copytruncate(bed);
+        utimesSync(fixture.path(), writtenAtSeconds, writtenAtSeconds);
+        await startCutOff(fixture, { path: fixture.path(pattern) });
+        copytruncate(fixture);
         if (isCompressed) {
-          compress(bed.path("app.log.1"), "gz");
-          utimesSync(bed.path("app.log.1.gz"), writtenAtSeconds, writtenAtSeconds);
+          compress(fixture.path("app.log.1"), "gz");
+          utimesSync(fixture.path("app.log.1.gz"), writtenAtSeconds, writtenAtSeconds);
         }
-        bed.write();
-        bed.broker.hooks = {};
-        await bed.arrived();
+        fixture.write();
+        fixture.broker.hooks = {};
+        await fixture.arrived();
       });
     }
   }
 
   test("reports the lines of a file that was truncated meanwhile", async () => {
-    await using bed = new ExactlyOnceBed();
-    bed.write();
-    const { checkpoints } = await startCutOff(bed);
-    truncateSync(bed.path());
-    bed.broker.hooks = {};
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
+    const { checkpoints } = await startCutOff(fixture);
+    truncateSync(fixture.path());
+    fixture.broker.hooks = {};
     await eventually(() =>
       assert.ok(checkpoints.newestLosses.some(({ from, to }) => from === 0 && to === 48)),
     );
   });
 
   test("reports a file that was deleted meanwhile", async () => {
-    await using bed = new ExactlyOnceBed();
-    bed.write();
-    const { checkpoints } = await startCutOff(bed);
-    rmSync(bed.path());
-    bed.broker.hooks = {};
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
+    const { checkpoints } = await startCutOff(fixture);
+    rmSync(fixture.path());
+    fixture.broker.hooks = {};
     await eventually(() => assert.equal(checkpoints.newestLosses[0]?.reason, "gone while nobody held it"));
   });
 });
 
 suite("The merge of positions", { concurrency: true }, () => {
   test("keeps the unread bytes of a removed at-least-once entry", async () => {
-    await using bed = new ExactlyOnceBed();
-    bed.write();
-    await shipAndStop(bed);
-    bed.setFolder("data");
-    const agent = await bed.start({ ...PLAIN, path: bed.path("other.log") });
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
+    await shipAndStop(fixture);
+    fixture.setFolder("data");
+    const agent = await fixture.start({ ...PLAIN, path: fixture.path("other.log") });
     const bytes = { length: 0, hash: "" };
     const file = {
       dev: 1n,
@@ -112,46 +112,46 @@ suite("The merge of positions", { concurrency: true }, () => {
     const progress = { fingerprint: bytes, tail: bytes, offset: 0, seen: 9, seenAtMs: Date.now() };
     const { id } = agent.checkpoints.mint({ ...file, ...progress });
     agent.apply({});
-    bed.write();
-    await bed.arrived();
+    fixture.write();
+    await fixture.arrived();
     assert.equal(agent.checkpoints.get(id)?.seen, 9);
   });
 
   test("waits for a task that still drains", async () => {
-    await using bed = new ExactlyOnceBed();
-    const agent = await bed.start({ ...PLAIN, path: bed.path("other.log") });
+    await using fixture = new ExactlyOnceFixture();
+    const agent = await fixture.start({ ...PLAIN, path: fixture.path("other.log") });
     const drained = Promise.withResolvers<void>();
     const [task] = agent.supervisor.tasks;
     assert.ok(task !== undefined);
     const stop = task.stop.bind(task);
     task.stop = (options) => drained.promise.then(() => stop(options));
     try {
-      agent.apply({ path: bed.path("other.log") }, {});
+      agent.apply({ path: fixture.path("other.log") }, {});
       await eventually(() => assert.equal(agent.exactlyOnce.sink?.state.kind, "open"));
       assert.equal(agent.checkpoints.onChange, undefined);
     } finally {
       drained.resolve();
     }
-    bed.write();
-    await bed.arrived();
+    fixture.write();
+    await fixture.arrived();
   });
 
   for (const damage of ["missing", "unreadable"]) {
     test(`goes by the checkpoint of an idle file whose position is ${damage}`, async () => {
-      await using bed = new ExactlyOnceBed();
-      const fields = { path: bed.path("*.log") };
-      const { positions } = bed.broker;
-      bed.write(3, "idle.log");
-      await shipAndStop(bed, fields);
+      await using fixture = new ExactlyOnceFixture();
+      const fields = { path: fixture.path("*.log") };
+      const { positions } = fixture.broker;
+      fixture.write(3, "idle.log");
+      await shipAndStop(fixture, fields);
       const key = positions.keys().find((one) => one.includes("/file/")) ?? "";
-      bed.write();
-      await shipAndStop(bed, fields);
+      fixture.write();
+      await shipAndStop(fixture, fields);
       const stray = `${IDENTITY}/file/1/2/3/stray`;
       if (damage === "missing") positions.delete(key);
       else for (const one of [key, stray]) positions.set(one, Buffer.from("?"));
-      bed.write(3, "idle.log");
-      const agent = await bed.start(fields);
-      await bed.arrived();
+      fixture.write(3, "idle.log");
+      const agent = await fixture.start(fields);
+      await fixture.arrived();
       assert.equal(agent.exactlyOnce.conditions[0]?.code, "positions-vanished");
       await eventually(() => assert.ok(!positions.has(stray)));
     });
@@ -159,44 +159,44 @@ suite("The merge of positions", { concurrency: true }, () => {
 
   for (const data of ["kept", "lost"]) {
     test(`does not go back to a content that was shipped at least once and cut, with a ${data} data folder`, async () => {
-      await using bed = new ExactlyOnceBed();
-      bed.write();
-      await shipAndStop(bed);
-      if (data === "lost") bed.setFolder("data");
-      bed.write();
-      const plain = await bed.start(PLAIN);
-      await eventually(() => assert.equal(bed.plain.lines().at(-1), bed.written.at(-1)));
-      copytruncate(bed);
+      await using fixture = new ExactlyOnceFixture();
+      fixture.write();
+      await shipAndStop(fixture);
+      if (data === "lost") fixture.setFolder("data");
+      fixture.write();
+      const plain = await fixture.start(PLAIN);
+      await eventually(() => assert.equal(fixture.plain.lines().at(-1), fixture.written.at(-1)));
+      copytruncate(fixture);
       await eventually(() => assert.ok([...plain.checkpoints.records()].some(({ seen }) => seen === 0)));
       await plain.stop();
-      bed.write();
-      await bed.start();
-      await bed.arrived(bed.written.toSpliced(3, 3));
+      fixture.write();
+      await fixture.start();
+      await fixture.arrived(fixture.written.toSpliced(3, 3));
     });
   }
 
   test("does not go back to an old position after the ids were renewed", async () => {
-    await using bed = new ExactlyOnceBed();
-    bed.write();
-    await shipAndStop(bed);
-    bed.write();
-    const agent = await bed.start(PLAIN);
-    await eventually(() => assert.equal(bed.plain.lines().length, 3));
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
+    await shipAndStop(fixture);
+    fixture.write();
+    const agent = await fixture.start(PLAIN);
+    await eventually(() => assert.equal(fixture.plain.lines().length, 3));
     agent.apply();
     await agent.supervisor.settled();
     agent.checkpoints.renewIds();
-    bed.write();
+    fixture.write();
     agent.apply({});
-    await bed.arrived(bed.written.toSpliced(3, 3));
+    await fixture.arrived(fixture.written.toSpliced(3, 3));
   });
 
   test("fences a newer agent only once, until it is gone", async () => {
-    await using bed = new ExactlyOnceBed();
-    bed.broker.positions.set(`${IDENTITY}/file/x`, Buffer.from('{"version": 2}'));
-    const agent = await bed.start();
+    await using fixture = new ExactlyOnceFixture();
+    fixture.broker.positions.set(`${IDENTITY}/file/x`, Buffer.from('{"version": 2}'));
+    const agent = await fixture.start();
     let looks = 0;
     Object.defineProperty(agent.world, "isAlone", { get: () => ++looks < 0 });
-    await eventually(() => assert.ok(looks > 40 || bed.broker.fences > 1));
-    assert.equal(bed.broker.fences, 1);
+    await eventually(() => assert.ok(looks > 40 || fixture.broker.fences > 1));
+    assert.equal(fixture.broker.fences, 1);
   });
 });

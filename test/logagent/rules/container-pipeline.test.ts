@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { FINAL_FLUSH, NO_FLUSH } from "../../../logagent/pipeline/framing/types.ts";
 import { LinePipeline } from "../../../logagent/pipeline/rules/line-pipeline.ts";
 import { runtimeLog } from "../container/runtime-log.ts";
-import { entryOf, ORIGIN, ship, values } from "./pipeline-bed.ts";
+import { entryOf, ORIGIN, ship, values } from "./pipeline-fixture.ts";
 
 const START_MS = Date.parse(ORIGIN.readAt);
 const TIME = "2030-01-02T03:04:05.000123456Z";

@@ -5,7 +5,7 @@ import { flushDue, timeoutsOfFile } from "../../../logagent/pipeline/rules/flush
 import { isIgnoredByAge } from "../../../logagent/pipeline/rules/ignored-by-age.ts";
 import { RateLimit } from "../../../logagent/pipeline/rules/rate-limit.ts";
 import { TokenBucket } from "../../../logagent/pipeline/rules/token-bucket.ts";
-import { entryOf } from "./pipeline-bed.ts";
+import { entryOf } from "./pipeline-fixture.ts";
 
 suite("TokenBucket", () => {
   test("allowance() starts with a second's worth, and says when there is more", () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FINAL_FLUSH } from "../../../logagent/pipeline/framing/types.ts";
-import { entryOf, ship } from "./pipeline-bed.ts";
+import { entryOf, ship } from "./pipeline-fixture.ts";
 
 test("field:<name> is the field with the whole name, before that of one within another", () => {
   const lines = [

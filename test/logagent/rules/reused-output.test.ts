@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { entrySchema } from "../../../conf/collect-config.ts";
 import { NO_FLUSH } from "../../../logagent/pipeline/framing/types.ts";
 import { LinePipeline } from "../../../logagent/pipeline/rules/line-pipeline.ts";
-import { ORIGIN } from "./pipeline-bed.ts";
+import { ORIGIN } from "./pipeline-fixture.ts";
 
 const pipeline = new LinePipeline(entrySchema.parse({ path: "/a.log", topic: "t", format: "json" }));
 const newRoom = () => ({ starts: new Uint32Array(8), ends: new Uint32Array(8) });

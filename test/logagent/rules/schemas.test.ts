@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { entrySchema } from "../../../conf/collect-config.ts";
 import { jsonEnvelopes } from "../../../logagent/pipeline/rules/json-envelope.ts";
-import { entryOf, ORIGIN, ship, values } from "./pipeline-bed.ts";
+import { entryOf, ORIGIN, ship, values } from "./pipeline-fixture.ts";
 
 const TIME = "2026-12-01T09:04:05.123Z";
 const OBJECT = `{"time":"${TIME}", "msg":"paid","id":9007199254740993,"sum":1.50,"huge":[123456789012345678901,null]}`;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
 import { FINAL_FLUSH } from "../../../logagent/pipeline/framing/types.ts";
-import { entryOf, type ShippedRecord, ship, smallEntry, utf8, values } from "./pipeline-bed.ts";
+import { entryOf, type ShippedRecord, ship, smallEntry, utf8, values } from "./pipeline-fixture.ts";
 
 type Character = readonly [text: string, bytes: Buffer];
 

@@ -14,7 +14,7 @@ export interface ArrivedLine {
 }
 
 /** A destination to hold a driver to the contract with. */
-export interface ContractBed extends AsyncDisposable {
+export interface ContractFixture extends AsyncDisposable {
   /** What the status says of a topic that is missing, until `createTopic`; undefined where any can be written to. */
   readonly missingReason?: RegExp;
   /** What becomes of a line of `oversizedBytes`. */
@@ -38,17 +38,17 @@ const never = new AbortController().signal;
 const within = (ms: number) => AbortSignal.timeout(ms);
 
 /** Holds a driver to what port.ts says of every sink. */
-export function sinkContract(name: string, newBed: () => Promise<ContractBed>): void {
+export function sinkContract(name: string, newFixture: () => Promise<ContractFixture>): void {
   describe(name, () => {
-    let bed: ContractBed;
+    let fixture: ContractFixture;
     before(async () => {
-      bed = await newBed();
+      fixture = await newFixture();
     });
-    after(() => bed[Symbol.asyncDispose]());
+    after(() => fixture[Symbol.asyncDispose]());
 
     it("deliver() keeps the order of each file and acknowledges each byte once", async () => {
-      const topic = await bed.newTopic({ partitions: 3 });
-      await using sink = bed.open();
+      const topic = await fixture.newTopic({ partitions: 3 });
+      await using sink = fixture.open();
       const files = [0, 1, 2, 3, 4].map((i) => new RecordedFile(`order-${topic}-${i}`));
       const sent = new Map<RecordedFile, string[]>(files.map((file) => [file, []]));
       for (let round = 0; round < 40; round++) {
@@ -61,7 +61,7 @@ export function sinkContract(name: string, newBed: () => Promise<ContractBed>): 
         await sink.deliver(file.next(topic, lines), { signal: within(30_000) });
       }
       await sink.flush({ signal: within(30_000) });
-      const arrived = await bed.arrived(topic);
+      const arrived = await fixture.arrived(topic);
       for (const file of files) {
         file.assertComplete();
         assert.equal(file.settledLines, sent.get(file)?.length);
@@ -75,8 +75,8 @@ export function sinkContract(name: string, newBed: () => Promise<ContractBed>): 
     });
 
     it("deliver() carries every byte as it is", async () => {
-      const topic = await bed.newTopic();
-      await using sink = bed.open();
+      const topic = await fixture.newTopic();
+      await using sink = fixture.open();
       const file = new RecordedFile(`bytes-${topic}`);
       const lines = [
         Buffer.from(""),
@@ -92,7 +92,7 @@ export function sinkContract(name: string, newBed: () => Promise<ContractBed>): 
       ];
       await sink.deliver(file.next(topic, lines), { signal: within(30_000) });
       await sink.flush({ signal: within(30_000) });
-      const arrived = await bed.arrived(topic);
+      const arrived = await fixture.arrived(topic);
       assert.deepEqual(
         arrived.map(({ value }) => value.toString("latin1")),
         lines.map((line) => line.toString("latin1")),
@@ -107,14 +107,14 @@ export function sinkContract(name: string, newBed: () => Promise<ContractBed>): 
     });
 
     it("deliver() has taken the bytes when it resolves", async () => {
-      const topic = await bed.newTopic();
-      await using sink = bed.open();
+      const topic = await fixture.newTopic();
+      await using sink = fixture.open();
       const file = new RecordedFile(`taken-${topic}`);
       const delivery = file.next(topic, ["before", "the chunk", "is read over"]);
       await sink.deliver(delivery, { signal: within(30_000) });
       delivery.spans.bytes.fill("#");
       await sink.flush({ signal: within(30_000) });
-      const arrived = await bed.arrived(topic);
+      const arrived = await fixture.arrived(topic);
       assert.deepEqual(
         arrived.map(({ value }) => value.toString()),
         ["before", "the chunk", "is read over"],
@@ -122,8 +122,8 @@ export function sinkContract(name: string, newBed: () => Promise<ContractBed>): 
     });
 
     it("flush() settles everything accepted before, and at once when there is nothing", async () => {
-      const topic = await bed.newTopic();
-      await using sink = bed.open();
+      const topic = await fixture.newTopic();
+      await using sink = fixture.open();
       await sink.flush({ signal: within(1_000) });
       const file = new RecordedFile(`flush-${topic}`);
       const delivery = file.next(topic, ["a", "bc"]);
@@ -137,8 +137,8 @@ export function sinkContract(name: string, newBed: () => Promise<ContractBed>): 
     });
 
     it("deliver() acknowledges bytes without a line", async () => {
-      const topic = await bed.newTopic();
-      await using sink = bed.open();
+      const topic = await fixture.newTopic();
+      await using sink = fixture.open();
       const file = new RecordedFile(`empty-${topic}`);
       const none = file.next(topic, []);
       await sink.deliver({ ...none, spans: { ...none.spans, to: 12 } }, { signal: within(30_000) });
@@ -147,36 +147,36 @@ export function sinkContract(name: string, newBed: () => Promise<ContractBed>): 
     });
 
     it("deliver() of many small files needs few round trips", async () => {
-      const topic = await bed.newTopic();
-      await using sink = bed.open();
+      const topic = await fixture.newTopic();
+      await using sink = fixture.open();
       const files = Array.from({ length: 10_000 }, (_, i) => new RecordedFile(`small-${topic}-${i}`));
-      const before = bed.roundTrips?.();
+      const before = fixture.roundTrips?.();
       for (const file of files) {
         await sink.deliver(file.next(topic, [`only line of ${file.id}`]), { signal: within(30_000) });
       }
       await sink.flush({ signal: within(30_000) });
       for (const file of files) file.assertComplete();
-      const arrived = await bed.arrived(topic);
+      const arrived = await fixture.arrived(topic);
       assert.equal(arrived.length, files.length);
       if (before !== undefined)
-        assert.ok((bed.roundTrips?.() ?? 0) - before < 200, "fewer than 200 round trips");
+        assert.ok((fixture.roundTrips?.() ?? 0) - before < 200, "fewer than 200 round trips");
     });
 
     it("deliver() of an oversized line keeps its neighbours", async () => {
-      const topic = await bed.newTopic();
-      await using sink = bed.open();
+      const topic = await fixture.newTopic();
+      await using sink = fixture.open();
       const file = new RecordedFile(`oversized-${topic}`);
       const lines = [
         Buffer.from("before"),
-        randomText(bed.oversized.bytes),
+        randomText(fixture.oversized.bytes),
         Buffer.from("behind"),
         Buffer.from("last"),
       ];
       await sink.deliver(file.next(topic, lines), { signal: within(30_000) });
       await sink.flush({ signal: within(60_000) });
       file.assertComplete();
-      const texts = (await bed.arrived(topic)).map(({ value }) => value.toString("latin1"));
-      if (bed.oversized.outcome === "arrives") {
+      const texts = (await fixture.arrived(topic)).map(({ value }) => value.toString("latin1"));
+      if (fixture.oversized.outcome === "arrives") {
         assert.deepEqual(
           texts,
           lines.map((line) => line.toString("latin1")),
@@ -187,16 +187,16 @@ export function sinkContract(name: string, newBed: () => Promise<ContractBed>): 
         const [rejection, ...others] = file.rejections;
         assert.equal(others.length, 0);
         assert.equal(rejection?.from, 7);
-        assert.equal(rejection?.to, 7 + bed.oversized.bytes + 1);
-        assert.match(rejection?.reason ?? "", bed.oversized.outcome);
+        assert.equal(rejection?.to, 7 + fixture.oversized.bytes + 1);
+        assert.match(rejection?.reason ?? "", fixture.oversized.outcome);
       }
     });
 
     it("deliver() to a missing topic waits with a reason and stops no other topic", async () => {
-      if (bed.missingReason === undefined) return await assertAnyTopicIsThere(bed);
-      const missing = bed.unusedTopic();
-      const topic = await bed.newTopic();
-      await using sink = bed.open();
+      if (fixture.missingReason === undefined) return await assertAnyTopicIsThere(fixture);
+      const missing = fixture.unusedTopic();
+      const topic = await fixture.newTopic();
+      await using sink = fixture.open();
       const lost = new RecordedFile(`missing-${missing}`);
       const fine = new RecordedFile(`fine-${topic}`);
       const waiting = sink.deliver(lost.next(missing, ["for later"]), { signal: never });
@@ -207,22 +207,22 @@ export function sinkContract(name: string, newBed: () => Promise<ContractBed>): 
       await until(() => sink.topic(missing).kind === "waiting");
       const status = sink.topic(missing);
       assert.ok(status.kind === "waiting");
-      assert.match(status.problem.message, bed.missingReason);
+      assert.match(status.problem.message, fixture.missingReason);
       assert.ok(Math.abs(status.sinceMs - Date.now()) < 60_000);
       assert.equal(sink.inFlightBytes, 0);
-      await bed.createTopic(missing);
+      await fixture.createTopic(missing);
       await waiting;
       await sink.flush({ signal: within(30_000) });
       lost.assertComplete();
-      const [arrived, ...others] = await bed.arrived(missing);
+      const [arrived, ...others] = await fixture.arrived(missing);
       assert.equal(arrived?.value.toString(), "for later");
       assert.equal(others.length, 0);
     });
 
     it("deliver() waits within its limit while the destination is away, and goes on when it is back", async () => {
-      const topic = await bed.newTopic();
+      const topic = await fixture.newTopic();
       const maxInFlightBytes = 256 * 1024;
-      await using sink = bed.open({ maxInFlightBytes });
+      await using sink = fixture.open({ maxInFlightBytes });
       const file = new RecordedFile(`away-${topic}`);
       const sent: string[] = [];
       const next = () => {
@@ -234,7 +234,7 @@ export function sinkContract(name: string, newBed: () => Promise<ContractBed>): 
       await sink.deliver(first.delivery, { signal: within(30_000) });
       await sink.flush({ signal: within(30_000) });
       const ackedBefore = file.settledBytes;
-      await bed.away();
+      await fixture.away();
       let refused = 0;
       for (let i = 0; i < 100 && refused === 0; i++) {
         const { lines, delivery } = next();
@@ -251,7 +251,7 @@ export function sinkContract(name: string, newBed: () => Promise<ContractBed>): 
       assert.equal(refused, 1, "it did not take everything");
       assert.equal(file.settledBytes, ackedBefore, "nothing is acknowledged before it is durable");
       await assert.rejects(sink.flush({ signal: within(50) }), { name: "TimeoutError" });
-      await bed.back();
+      await fixture.back();
       for (let i = 0; i < 5; i++) {
         const { lines, delivery } = next();
         await sink.deliver(delivery, { signal: within(60_000) });
@@ -260,17 +260,17 @@ export function sinkContract(name: string, newBed: () => Promise<ContractBed>): 
       await sink.flush({ signal: within(60_000) });
       file.assertComplete();
       assert.equal(sink.topic(topic).kind, "ready");
-      const arrived = (await bed.arrived(topic)).map(({ value }) => value.toString());
+      const arrived = (await fixture.arrived(topic)).map(({ value }) => value.toString());
       assert.deepEqual(withoutRepeats(arrived), sent);
     });
 
     it("close() leaves unacknowledged what is not, at once and again", async () => {
-      const topic = await bed.newTopic();
-      const sink = bed.open();
+      const topic = await fixture.newTopic();
+      const sink = fixture.open();
       const file = new RecordedFile(`close-${topic}`);
       await sink.deliver(file.next(topic, ["acknowledged"]), { signal: within(30_000) });
       await sink.flush({ signal: within(30_000) });
-      await bed.away();
+      await fixture.away();
       try {
         await sink.deliver(file.next(topic, ["not acknowledged"]), { signal: within(30_000) });
         await sleep(50);
@@ -281,20 +281,20 @@ export function sinkContract(name: string, newBed: () => Promise<ContractBed>): 
         });
         assert.deepEqual(file.settled, [{ from: 0, to: 13, lines: 1 }]);
       } finally {
-        await bed.back();
+        await fixture.back();
       }
     });
   });
 }
 
 /** Where no topic can be missing, one that nobody made is ready after the first line. */
-async function assertAnyTopicIsThere(bed: ContractBed): Promise<void> {
-  const topic = bed.unusedTopic();
-  await using sink = bed.open();
+async function assertAnyTopicIsThere(fixture: ContractFixture): Promise<void> {
+  const topic = fixture.unusedTopic();
+  await using sink = fixture.open();
   await sink.deliver(new RecordedFile(topic).next(topic, ["x"]), { signal: within(10_000) });
   await sink.flush({ signal: within(10_000) });
   assert.equal(sink.topic(topic).kind, "ready");
-  assert.equal((await bed.arrived(topic)).length, 1);
+  assert.equal((await fixture.arrived(topic)).length, 1);
 }
 
 /** Lines may arrive twice where an attempt broke off after it had succeeded, but never out of order. */

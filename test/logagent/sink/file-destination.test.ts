@@ -12,7 +12,7 @@ import { BatchedSink } from "../../../logagent/outputs/batched-sink.ts";
 import { FileDestination } from "../../../logagent/outputs/file-destination.ts";
 import { LineBatch } from "../../../logagent/outputs/line-batch.ts";
 import { temporaryFolder } from "../../support/process.ts";
-import { type ContractBed, sinkContract } from "./contract.ts";
+import { type ContractFixture, sinkContract } from "./contract.ts";
 import { RecordedFile, testDeps } from "./recorded-file.ts";
 
 /** A disk that can be full. */
@@ -63,7 +63,9 @@ class FullableDisk implements SharedDisk {
   }
 }
 
-async function newFileBed(): Promise<ContractBed & { readonly folder: string; readonly disk: FullableDisk }> {
+async function newFileFixture(): Promise<
+  ContractFixture & { readonly folder: string; readonly disk: FullableDisk }
+> {
   const folder = await mkdtemp(join(os.tmpdir(), "logagent-file-sink-"));
   const disk = new FullableDisk();
   let topics = 0;
@@ -110,14 +112,14 @@ function linesOf(content: Buffer): { readonly value: Buffer }[] {
   return lines;
 }
 
-sinkContract("file sink", newFileBed);
+sinkContract("file sink", newFileFixture);
 
 describe("FileDestination", () => {
   it("describe() cuts off a torn last line, so that nothing is glued to it", async () => {
-    await using bed = await newFileBed();
-    const path = join(bed.folder, "torn.log");
+    await using fixture = await newFileFixture();
+    const path = join(fixture.folder, "torn.log");
     await writeFile(path, "whole\nalso whole\ntor");
-    await using sink = bed.open();
+    await using sink = fixture.open();
     const file = new RecordedFile("torn");
     await sink.deliver(file.next("torn", ["next"]), { signal: AbortSignal.timeout(10_000) });
     await sink.flush({ signal: AbortSignal.timeout(10_000) });
@@ -125,10 +127,10 @@ describe("FileDestination", () => {
   });
 
   it("describe() empties a file that is one torn line longer than a block", async () => {
-    await using bed = await newFileBed();
-    const path = join(bed.folder, "torn.log");
+    await using fixture = await newFileFixture();
+    const path = join(fixture.folder, "torn.log");
     await writeFile(path, Buffer.alloc(200_000, "t"));
-    await using sink = bed.open();
+    await using sink = fixture.open();
     await sink.deliver(new RecordedFile("torn").next("torn", ["next"]), {
       signal: AbortSignal.timeout(10_000),
     });
@@ -137,36 +139,36 @@ describe("FileDestination", () => {
   });
 
   it("send() names file and reason while the disk is full, and writes each line once", async () => {
-    await using bed = await newFileBed();
-    await using sink = bed.open();
+    await using fixture = await newFileFixture();
+    await using sink = fixture.open();
     const file = new RecordedFile("full");
     await sink.deliver(file.next("full", ["one"]), { signal: AbortSignal.timeout(10_000) });
     await sink.flush({ signal: AbortSignal.timeout(10_000) });
-    await bed.away();
+    await fixture.away();
     await sink.deliver(file.next("full", ["two", "three"]), { signal: AbortSignal.timeout(10_000) });
     await assert.rejects(sink.flush({ signal: AbortSignal.timeout(300) }));
     const status = sink.topic("full");
     assert.ok(status.kind === "waiting");
-    assert.equal(status.problem.message, `Cannot write ${bed.folder}/full.log: no space left on device`);
-    await bed.back();
+    assert.equal(status.problem.message, `Cannot write ${fixture.folder}/full.log: no space left on device`);
+    await fixture.back();
     await sink.flush({ signal: AbortSignal.timeout(10_000) });
-    assert.equal(await readFile(join(bed.folder, "full.log"), "utf8"), "one\ntwo\nthree\n");
+    assert.equal(await readFile(join(fixture.folder, "full.log"), "utf8"), "one\ntwo\nthree\n");
     file.assertComplete();
   });
 
   it("send() acknowledges no line in a file that was removed or replaced while it was written", async () => {
-    await using bed = await newFileBed();
-    await using sink = bed.open();
-    const path = join(bed.folder, "gone.log");
+    await using fixture = await newFileFixture();
+    await using sink = fixture.open();
+    const path = join(fixture.folder, "gone.log");
     const file = new RecordedFile("gone");
     const deliver = async (line: string) => {
       await sink.deliver(file.next("gone", [line]), { signal: AbortSignal.timeout(10_000) });
       await sink.flush({ signal: AbortSignal.timeout(10_000) });
     };
-    bed.disk.afterSync = () => rm(path);
+    fixture.disk.afterSync = () => rm(path);
     await deliver("one");
     assert.equal(await readFile(path, "utf8"), "one\n");
-    bed.disk.afterSync = async () => {
+    fixture.disk.afterSync = async () => {
       await rename(path, `${path}.1`);
       await writeFile(path, "another's\n");
     };
@@ -176,11 +178,11 @@ describe("FileDestination", () => {
   });
 
   it("send() acknowledges no line in a file that was truncated while it was written", async () => {
-    await using bed = await newFileBed();
-    await using sink = bed.open();
-    const path = join(bed.folder, "cut.log");
+    await using fixture = await newFileFixture();
+    await using sink = fixture.open();
+    const path = join(fixture.folder, "cut.log");
     const file = new RecordedFile("cut");
-    bed.disk.afterSync = () => truncate(path);
+    fixture.disk.afterSync = () => truncate(path);
     await sink.deliver(file.next("cut", ["one"]), { signal: AbortSignal.timeout(10_000) });
     await sink.flush({ signal: AbortSignal.timeout(10_000) });
     assert.equal(await readFile(path, "utf8"), "one\n");
@@ -188,9 +190,9 @@ describe("FileDestination", () => {
   });
 
   it("send() writes to a new file after one was removed, renamed or emptied between two batches", async () => {
-    await using bed = await newFileBed();
-    await using sink = bed.open();
-    const path = join(bed.folder, "rotated.log");
+    await using fixture = await newFileFixture();
+    await using sink = fixture.open();
+    const path = join(fixture.folder, "rotated.log");
     const file = new RecordedFile("rotated");
     const deliver = async (line: string) => {
       await sink.deliver(file.next("rotated", [line]), { signal: AbortSignal.timeout(10_000) });
@@ -210,8 +212,8 @@ describe("FileDestination", () => {
   });
 
   it("send() while describe() opens the file overwrites no acknowledged line, and leaves no second handle", async () => {
-    await using bed = await newFileBed();
-    const { disk, folder } = bed;
+    await using fixture = await newFileFixture();
+    const { disk, folder } = fixture;
     const destination = new FileDestination({ folder, disk });
     const file = new RecordedFile("race");
     const send = async (line: string) => {
@@ -231,12 +233,12 @@ describe("FileDestination", () => {
   });
 
   it("send() keeps a topic of any name inside the folder", async () => {
-    await using bed = await newFileBed();
-    await using sink = bed.open();
+    await using fixture = await newFileFixture();
+    await using sink = fixture.open();
     const file = new RecordedFile("name");
     await sink.deliver(file.next("../../a b/*", ["x"]), { signal: AbortSignal.timeout(10_000) });
     await sink.flush({ signal: AbortSignal.timeout(10_000) });
-    assert.equal(await readFile(join(bed.folder, "..%2F..%2Fa%20b%2F%2A.log"), "utf8"), "x\n");
+    assert.equal(await readFile(join(fixture.folder, "..%2F..%2Fa%20b%2F%2A.log"), "utf8"), "x\n");
   });
 });
 

@@ -7,7 +7,7 @@ import { CodedError } from "../../../base/errors.ts";
 import { BatchedSink } from "../../../logagent/outputs/batched-sink.ts";
 import { LineBatch } from "../../../logagent/outputs/line-batch.ts";
 import { StreamDestination } from "../../../logagent/outputs/stream-destination.ts";
-import { type ContractBed, sinkContract } from "./contract.ts";
+import { type ContractFixture, sinkContract } from "./contract.ts";
 import { RecordedFile, testDeps } from "./recorded-file.ts";
 
 /** A stream whose reader can stop reading. */
@@ -33,7 +33,7 @@ class StoppableStream extends Writable {
   }
 }
 
-async function newStdoutBed(): Promise<ContractBed> {
+async function newStdoutFixture(): Promise<ContractFixture> {
   let stream = new StoppableStream();
   let topics = 0;
   return {
@@ -63,7 +63,7 @@ async function newStdoutBed(): Promise<ContractBed> {
   };
 }
 
-sinkContract("stdout sink", newStdoutBed);
+sinkContract("stdout sink", newStdoutFixture);
 
 describe("StreamDestination", () => {
   it("send() waits with a reason once the reader is gone", async () => {

@@ -3,20 +3,20 @@ import { copyFileSync, truncateSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { createMetrics } from "../../../logagent/control/status/metrics.ts";
 import { tailStatus } from "../../../logagent/inputs/file/tail-status.ts";
-import { SourceBed } from "../../support/source-bed.ts";
+import { SourceFixture } from "../../support/source-fixture.ts";
 import { agentView } from "./task-status.ts";
 
 test("the counter that alerts counts a truncation without a copy, and no copytruncate rotation", async () => {
-  await using bed = await SourceBed.open();
-  bed.clock.wallOffsetMs = Date.now();
-  const log = bed.path("app.log");
+  await using fixture = await SourceFixture.open();
+  fixture.clock.wallOffsetMs = Date.now();
+  const log = fixture.path("app.log");
   writeFileSync(log, "first\n");
-  const running = bed.start({ path: log });
+  const running = fixture.start({ path: log });
   const metrics = createMetrics(
     agentView({ tasks: () => [tailStatus("running", running.context, running.source)] }),
   );
   const counters = async () => {
-    await bed.run(running, 15_000);
+    await fixture.run(running, 15_000);
     const text = await metrics.text();
     const names = ["logagent_losses_of_unknown_extent_total", "logagent_host_unknown_loss_records_total"];
     return names.map((name) => Number(new RegExp(`^${name}\\S* (\\d+)$`, "m").exec(text)?.[1]));

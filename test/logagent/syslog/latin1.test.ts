@@ -2,31 +2,31 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromLatin1, toLatin1 } from "../../../logagent/inputs/syslog/wire/latin1.ts";
 import { eventually } from "../../support/process.ts";
-import { SLOW, SyslogBed } from "./syslog-bed.ts";
+import { SLOW, SyslogFixture } from "./syslog-fixture.ts";
 
 const RULES = { exclude: ["Prüfung"], redact: [{ pattern: "Müller" }] };
 
 /** The sink shows each byte as one character of Latin-1. */
-async function lastRecord(bed: SyslogBed, more: object): Promise<string> {
-  await bed.apply(bed.entry("tcp", { ...RULES, ...more }));
-  (await bed.connect()).end("<13>Prüfung\n<13>für Müller\n", "latin1");
+async function lastRecord(fixture: SyslogFixture, more: object): Promise<string> {
+  await fixture.apply(fixture.entry("tcp", { ...RULES, ...more }));
+  (await fixture.connect()).end("<13>Prüfung\n<13>für Müller\n", "latin1");
   const line = await eventually(
-    () => bed.sink.lines().find((one) => /r (M|\*)/.test(one)) ?? assert.fail(),
+    () => fixture.sink.lines().find((one) => /r (M|\*)/.test(one)) ?? assert.fail(),
     SLOW,
   );
-  assert.equal(bed.sink.lines().length, 1);
+  assert.equal(fixture.sink.lines().length, 1);
   return line;
 }
 
 test("patterns see a message in Latin-1 as its JSON record shows it", async () => {
-  await using bed = await SyslogBed.open();
-  const record = Buffer.from(await lastRecord(bed, { format: "json" }), "latin1");
+  await using fixture = await SyslogFixture.open();
+  const record = Buffer.from(await lastRecord(fixture, { format: "json" }), "latin1");
   assert.equal(JSON.parse(record.toString()).line, "für ***");
 });
 
 test("a raw record in Latin-1 is redacted too, and is not made UTF-8", async () => {
-  await using bed = await SyslogBed.open();
-  assert.equal(await lastRecord(bed, {}), "<13>für ***");
+  await using fixture = await SyslogFixture.open();
+  assert.equal(await lastRecord(fixture, {}), "<13>für ***");
 });
 
 test("toLatin1() gives back each byte, and keeps other characters in UTF-8", () => {

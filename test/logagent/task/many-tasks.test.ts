@@ -11,7 +11,7 @@ import { startTailTask } from "../../../logagent/inputs/file/tail-task.ts";
 import { Pulse } from "../../../logagent/runtime/pulse.ts";
 import { Supervisor } from "../../../logagent/runtime/supervisor.ts";
 import { recordedLog } from "../../support/recorded-log.ts";
-import { SourceBed } from "../../support/source-bed.ts";
+import { SourceFixture } from "../../support/source-fixture.ts";
 
 const SENDER = { ip: "10.0.0.1", partitionBy: "10.0.0.1" };
 
@@ -26,15 +26,15 @@ async function until(what: string, isTrue: () => boolean): Promise<void> {
 }
 
 /** The tasks of an agent, as the agent runs them. */
-function supervise(bed: SourceBed): Supervisor {
-  const deps = { ...bed.deps, clock: systemClock };
+function supervise(fixture: SourceFixture): Supervisor {
+  const deps = { ...fixture.deps, clock: systemClock };
   const pulse = new Pulse(deps);
   return new Supervisor({
     startTask: (entry) => {
       assert.ok(isFileEntry(entry));
       return startTailTask(entry, deps, pulse);
     },
-    onConfig: (entries) => void followPaths(entries.filter(isFileEntry), bed.deps),
+    onConfig: (entries) => void followPaths(entries.filter(isFileEntry), fixture.deps),
     onClose: () => deps.leftFiles?.close(),
     onClosed: () => deps.leftFiles?.sayAbandoned(),
     drainMs: 10_000,
@@ -60,22 +60,22 @@ suite("tasks by the thousand", () => {
       renames += 1;
       return nodeDisk.rename(from, to);
     };
-    await using bed = await SourceBed.open({ disk: { ...nodeDisk, rename } });
+    await using fixture = await SourceFixture.open({ disk: { ...nodeDisk, rename } });
     const before = handles();
     const entries: Entry[] = [];
     for (let i = 0; i < 1_000; i++) {
-      const path = bed.path(`${i}.log`);
+      const path = fixture.path(`${i}.log`);
       writeFileSync(path, `first of ${i}\n`);
-      entries.push(bed.entry({ path, topic: `t${i % 10}` }));
+      entries.push(fixture.entry({ path, topic: `t${i % 10}` }));
     }
-    const supervisor = supervise(bed);
+    const supervisor = supervise(fixture);
     supervisor.apply(entries, SENDER);
     assert.equal(supervisor.tasks.length, 1_000);
-    await until("each ships its line", () => bed.sink.arrived.length === 1_000);
-    for (let i = 0; i < 1_000; i++) appendFileSync(bed.path(`${i}.log`), `second of ${i}\n`);
-    await until("each ships what it grows by", () => bed.sink.arrived.length === 2_000);
-    assert.equal(new Set(bed.sink.lines()).size, 2_000);
-    await bed.checkpoints.persisted();
+    await until("each ships its line", () => fixture.sink.arrived.length === 1_000);
+    for (let i = 0; i < 1_000; i++) appendFileSync(fixture.path(`${i}.log`), `second of ${i}\n`);
+    await until("each ships what it grows by", () => fixture.sink.arrived.length === 2_000);
+    assert.equal(new Set(fixture.sink.lines()).size, 2_000);
+    await fixture.checkpoints.persisted();
     renames = 0;
     await supervisor.close({ signal: NEVER });
     assert.equal(supervisor.tasks.length, 0);
@@ -85,38 +85,40 @@ suite("tasks by the thousand", () => {
 
   test(`a config that changes 300 times in a row loses nothing and repeats nothing (seed ${SEED})`, async () => {
     const random = seededRandom(SEED);
-    await using bed = await SourceBed.open();
+    await using fixture = await SourceFixture.open();
     const before = handles();
     const names = Array.from({ length: 20 }, (_, i) => `${i}.log`);
     const written = new Map(names.map((name) => [name, 0]));
     const grow = (name: string) => {
       const line = written.get(name) ?? 0;
-      appendFileSync(bed.path(name), `${name} ${line}\n`);
+      appendFileSync(fixture.path(name), `${name} ${line}\n`);
       written.set(name, line + 1);
     };
     names.forEach(grow);
-    writeFileSync(bed.path("stays"), "");
-    const stays = bed.entry({ path: bed.path("stays"), topic: "stays" });
-    const supervisor = supervise(bed);
+    writeFileSync(fixture.path("stays"), "");
+    const stays = fixture.entry({ path: fixture.path("stays"), topic: "stays" });
+    const supervisor = supervise(fixture);
     supervisor.apply([stays], SENDER);
     const untouched = supervisor.tasks[0];
     for (let change = 0; change < 300; change++) {
       const entries = names
         .filter(() => random.next() < 0.7)
-        .map((name) => bed.entry({ path: bed.path(name), topic: `t${Math.floor(random.next() * 3)}` }));
+        .map((name) =>
+          fixture.entry({ path: fixture.path(name), topic: `t${Math.floor(random.next() * 3)}` }),
+        );
       entries.splice(Math.floor(random.next() * entries.length), 0, stays);
       supervisor.apply(entries, SENDER);
       for (const name of names) if (random.next() < 0.2) grow(name);
-      appendFileSync(bed.path("stays"), `${change}\n`);
+      appendFileSync(fixture.path("stays"), `${change}\n`);
       // Now and then the tasks get somewhere between two changes.
       await pause(change % 5 === 0 ? 20 : 1);
     }
-    supervisor.apply([stays, ...names.map((name) => bed.entry({ path: bed.path(name) }))], SENDER);
+    supervisor.apply([stays, ...names.map((name) => fixture.entry({ path: fixture.path(name) }))], SENDER);
     const total = [...written.values()].reduce((sum, lines) => sum + lines, 300);
-    await until("everything arrives", () => bed.sink.arrived.length >= total);
+    await until("everything arrives", () => fixture.sink.arrived.length >= total);
     await supervisor.settled();
     for (const [name, lines] of written) {
-      const arrived = bed.sink.arrived.filter(({ path }) => path === bed.path(name));
+      const arrived = fixture.sink.arrived.filter(({ path }) => path === fixture.path(name));
       const expected = Array.from({ length: lines }, (_, line) => `${name} ${line}`);
       assert.deepEqual(
         arrived.map(({ value }) => value.toString()),
@@ -125,7 +127,7 @@ suite("tasks by the thousand", () => {
       );
     }
     assert.deepEqual(
-      bed.sink.lines("stays"),
+      fixture.sink.lines("stays"),
       Array.from({ length: 300 }, (_, change) => `${change}`),
     );
     assert.equal(
@@ -133,7 +135,7 @@ suite("tasks by the thousand", () => {
       untouched,
     );
     assert.equal(supervisor.tasks.length, names.length + 1);
-    assert.equal([...bed.checkpoints.records()].length, names.length + 1, "one record a file");
+    assert.equal([...fixture.checkpoints.records()].length, names.length + 1, "one record a file");
     await supervisor.close({ signal: NEVER });
     await until("no handle is left", () => isNoMore(handles(), before));
   });

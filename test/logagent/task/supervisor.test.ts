@@ -44,7 +44,7 @@ class FakeTask implements TailTask {
   }
 }
 
-function bed() {
+function fixture() {
   const clock = new SettlingClock();
   const tasks: FakeTask[] = [];
   const live = new Map<string, string>();
@@ -79,14 +79,14 @@ const at = (tasks: readonly FakeTask[], index: number): FakeTask => {
 
 suite("Supervisor", () => {
   test("apply() starts new tasks before it returns, and sets the order first", () => {
-    const { supervisor, started, orders } = bed();
+    const { supervisor, started, orders } = fixture();
     supervisor.apply([entry("/b"), entry("/a")], SENDER);
     assert.deepEqual(started(), ["/b t", "/a t"]);
     assert.deepEqual(orders, [["/b", "/a"]]);
   });
 
   test("apply() leaves unchanged tasks alone", () => {
-    const { supervisor, tasks } = bed();
+    const { supervisor, tasks } = fixture();
     supervisor.apply([entry("/a"), entry("/b")], SENDER);
     supervisor.apply([entry("/b"), entry("/a"), entry("/c")], SENDER);
     assert.equal(tasks.length, 3);
@@ -97,7 +97,7 @@ suite("Supervisor", () => {
   });
 
   test("apply() starts new tasks while others still drain", async () => {
-    const { supervisor, clock, tasks, started } = bed();
+    const { supervisor, clock, tasks, started } = fixture();
     supervisor.apply([entry("/a")], SENDER);
     supervisor.apply([entry("/b")], SENDER);
     await clock.advance(0);
@@ -113,7 +113,7 @@ suite("Supervisor", () => {
   });
 
   test("a replaced task stops before its successor starts", async () => {
-    const { supervisor, clock, tasks, started } = bed();
+    const { supervisor, clock, tasks, started } = fixture();
     supervisor.apply([entry("/a", "old")], SENDER);
     supervisor.apply([entry("/a", "new")], SENDER);
     await clock.advance(0);
@@ -125,7 +125,7 @@ suite("Supervisor", () => {
   });
 
   test("of configs that come during a drain, the last one counts", async () => {
-    const { supervisor, clock, tasks, started } = bed();
+    const { supervisor, clock, tasks, started } = fixture();
     supervisor.apply([entry("/a", "v1")], SENDER);
     for (const topic of ["v2", "v3", "v4"]) supervisor.apply([entry("/a", topic)], SENDER);
     await clock.advance(0);
@@ -135,7 +135,7 @@ suite("Supervisor", () => {
   });
 
   test("an entry that comes back while it drains is started again", async () => {
-    const { supervisor, tasks, started } = bed();
+    const { supervisor, tasks, started } = fixture();
     supervisor.apply([entry("/a")], SENDER);
     supervisor.apply([], SENDER);
     supervisor.apply([entry("/a")], SENDER);
@@ -145,7 +145,7 @@ suite("Supervisor", () => {
   });
 
   test("a drain that takes too long is cut short, with a WARN", async () => {
-    const { supervisor, clock, tasks, started, lines } = bed();
+    const { supervisor, clock, tasks, started, lines } = fixture();
     supervisor.apply([entry("/a", "old")], SENDER);
     supervisor.apply([entry("/a", "new")], SENDER);
     await clock.advance(DRAIN_MS - 1);
@@ -157,7 +157,7 @@ suite("Supervisor", () => {
   });
 
   test("close() waits for every drain until the signal, and starts nothing more", async () => {
-    const { supervisor, clock, tasks, tasksAtClose } = bed();
+    const { supervisor, clock, tasks, tasksAtClose } = fixture();
     supervisor.apply([entry("/a"), entry("/b")], SENDER);
     const limit = new AbortController();
     let isClosed = false;
@@ -191,7 +191,7 @@ suite("Supervisor", () => {
     );
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 20 }), config, async (steps, last) => {
-        const { supervisor, clock, tasks, live } = bed();
+        const { supervisor, clock, tasks, live } = fixture();
         for (const one of steps) {
           if (one.kind === "config")
             supervisor.apply(

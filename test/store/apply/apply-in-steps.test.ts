@@ -15,8 +15,8 @@ import {
   TxnRequest,
 } from "../../../store/proto/gen/rpc.ts";
 import type { Entry } from "../../../store/raft/types.ts";
-import { Received, specOf } from "../watch/watch-bed.ts";
-import { bytes, type Request, responseOf, StateBed } from "./state-bed.ts";
+import { Received, specOf } from "../watch/watch-fixture.ts";
+import { bytes, type Request, responseOf, StateFixture } from "./state-fixture.ts";
 
 const KEYS = 3000;
 const LEASE = 5n;
@@ -55,26 +55,26 @@ const LARGE: Readonly<Record<string, Request>> = {
 };
 
 /** A state with many keys, all of them of one lease. */
-function filled(): StateBed {
-  const bed = new StateBed();
-  bed.grant(LEASE, 60);
-  for (let i = 0; i < KEYS; i += 1) bed.put(`k${i}`, `value ${i}`, { lease: LEASE });
-  return bed;
+function filled(): StateFixture {
+  const fixture = new StateFixture();
+  fixture.grant(LEASE, 60);
+  for (let i = 0; i < KEYS; i += 1) fixture.put(`k${i}`, `value ${i}`, { lease: LEASE });
+  return fixture;
 }
 
-function entryOf(bed: StateBed, request: Request): Entry {
+function entryOf(fixture: StateFixture, request: Request): Entry {
   const header = { ID: 77n, username: "", authRevision: 0 };
   const data = InternalRaftRequest.encode({ header, request }).finish();
-  return { term: 1, index: bed.log.length + 1, kind: "normal", data };
+  return { term: 1, index: fixture.log.length + 1, kind: "normal", data };
 }
 
 /** Applies the entry step by step, with something done between each two; gives what came of it and the number of steps. */
 function step(
-  bed: StateBed,
+  fixture: StateFixture,
   entry: Entry,
   between: (done: number) => void,
 ): { applied: Applied; steps: number } {
-  const steps = bed.state.apply(entry, bed.configure);
+  const steps = fixture.state.apply(entry, fixture.configure);
   for (let done = 1; ; done += 1) {
     const one = steps.next();
     if (one.done === true) return { applied: one.value, steps: done };
@@ -82,10 +82,10 @@ function step(
   }
 }
 
-function watch(bed: StateBed, startRevision = 0): Received {
+function watch(fixture: StateFixture, startRevision = 0): Received {
   const received = new Received();
   const spec = specOf({ key: "\0", end: "\0", startRevision, prevKv: true });
-  received.watcher = bed.opened.watchHub.watch(spec, received);
+  received.watcher = fixture.opened.watchHub.watch(spec, received);
   return received;
 }
 
@@ -96,37 +96,40 @@ for (const [name, request] of Object.entries(LARGE)) {
       const entry = entryOf(atOnce, request);
       const expected = runAtOnce(atOnce.state.apply(entry, atOnce.configure));
 
-      const bed = filled();
-      const before = { range: bed.range("\0", "\0"), hash: bed.hash() };
-      const { applied, steps } = step(bed, entry, (done) => {
-        assert.equal(bed.state.appliedIndex, entry.index - 1);
+      const fixture = filled();
+      const before = { range: fixture.range("\0", "\0"), hash: fixture.hash() };
+      const { applied, steps } = step(fixture, entry, (done) => {
+        assert.equal(fixture.state.appliedIndex, entry.index - 1);
         // After a write is complete, while watchers are told, it may be read.
-        if (bed.state.revision !== before.range.revision || done % 5 !== 0) return;
-        assert.deepEqual(bed.range("\0", "\0"), before.range);
-        assert.deepEqual(bed.hash(), before.hash);
+        if (fixture.state.revision !== before.range.revision || done % 5 !== 0) return;
+        assert.deepEqual(fixture.range("\0", "\0"), before.range);
+        assert.deepEqual(fixture.hash(), before.hash);
       });
       assert.ok(steps > 3, `${steps} steps`);
       assert.equal(applied.requestId, 77n);
       assert.equal(applied.outcome.revision, expected.outcome.revision);
       assert.deepEqual(responseOf(applied.outcome), responseOf(expected.outcome));
-      assert.deepEqual(bed.hash(), atOnce.hash());
-      assert.equal(bed.state.appliedIndex, entry.index);
+      assert.deepEqual(fixture.hash(), atOnce.hash());
+      assert.equal(fixture.state.appliedIndex, entry.index);
     });
 
     test("is told to watchers once and whole, whenever they came", () => {
-      const bed = filled();
-      const revision = bed.state.revision + 1;
-      const first = watch(bed);
+      const fixture = filled();
+      const revision = fixture.state.revision + 1;
+      const first = watch(fixture);
       const later: { readonly received: Received; readonly from: number }[] = [];
-      step(bed, entryOf(bed, request), (done) => {
-        const from = bed.state.revision + 1;
-        later.push({ received: watch(bed), from }, { received: watch(bed, revision), from: revision });
-        if (done % 2 === 0) bed.opened.watchHub.catchUpStep();
+      step(fixture, entryOf(fixture, request), (done) => {
+        const from = fixture.state.revision + 1;
+        later.push(
+          { received: watch(fixture), from },
+          { received: watch(fixture, revision), from: revision },
+        );
+        if (done % 2 === 0) fixture.opened.watchHub.catchUpStep();
         const isTold = first.outputs.length > 0;
-        assert.equal(first.watcher?.tellProgress(), !isTold && bed.state.revision < revision);
+        assert.equal(first.watcher?.tellProgress(), !isTold && fixture.state.revision < revision);
         first.outputs.splice(0, first.outputs.findLastIndex(({ kind }) => kind === "progress") + 1);
       });
-      while (bed.opened.watchHub.catchUpStep());
+      while (fixture.opened.watchHub.catchUpStep());
       const { texts } = first;
       assert.ok(texts.length >= KEYS);
       for (const { received, from } of later) {
@@ -136,19 +139,19 @@ for (const [name, request] of Object.entries(LARGE)) {
     });
 
     test("is flushed when it has ended, whenever that was asked for; a crash before leaves nothing of it", async () => {
-      const bed = filled();
-      await bed.state.flush();
-      const before = bed.state.appliedIndex;
-      const revision = bed.state.revision;
-      const entry = entryOf(bed, request);
+      const fixture = filled();
+      await fixture.state.flush();
+      const before = fixture.state.appliedIndex;
+      const revision = fixture.state.revision;
+      const entry = entryOf(fixture, request);
       const flushes: Promise<void>[] = [];
-      const steps = bed.state.apply(entry, bed.configure);
+      const steps = fixture.state.apply(entry, fixture.configure);
       while (steps.next().done !== true) {
-        flushes.push(bed.state.flush());
+        flushes.push(fixture.state.flush());
         await new Promise((resolve) => setImmediate(resolve));
-        assert.equal(bed.state.flushedIndex, before);
+        assert.equal(fixture.state.flushedIndex, before);
         const crashed = openStateMachine({
-          backend: new MemBackend({ file: bed.file }),
+          backend: new MemBackend({ file: fixture.file }),
           quotaBytes: -1,
           minLeaseTtlSeconds: 2,
         });
@@ -156,40 +159,43 @@ for (const [name, request] of Object.entries(LARGE)) {
       }
       assert.ok(flushes.length > 3);
       await Promise.all(flushes);
-      assert.equal(bed.state.flushedIndex, entry.index);
+      assert.equal(fixture.state.flushedIndex, entry.index);
     });
 
     test("goes on beside a compaction, which changes nothing of it", () => {
-      const bed = filled();
+      const fixture = filled();
       const other = filled();
-      for (const one of [bed, other]) {
+      for (const one of [fixture, other]) {
         for (let i = 0; i < KEYS; i += 1) one.put(`k${i}`, "newer", { lease: LEASE });
         one.compact(one.state.revision - 10);
       }
-      const entry = entryOf(bed, request);
-      step(bed, entry, () => bed.state.compactStep());
-      while (bed.state.compactStep());
+      const entry = entryOf(fixture, request);
+      step(fixture, entry, () => fixture.state.compactStep());
+      while (fixture.state.compactStep());
       runAtOnce(other.state.apply(entry, other.configure));
       while (other.state.compactStep());
-      assert.deepEqual(bed.hash(), other.hash());
-      assert.deepEqual(bed.range("\0", "\0"), other.range("\0", "\0"));
+      assert.deepEqual(fixture.hash(), other.hash());
+      assert.deepEqual(fixture.range("\0", "\0"), other.range("\0", "\0"));
     });
   });
 }
 
 test("StateMachine.apply() that is given up leaves a state that is never flushed", async () => {
-  const bed = filled();
-  await bed.state.flush();
-  const before = bed.range("\0", "\0");
-  const steps = bed.state.apply(entryOf(bed, { $case: "deleteRange", value: deletion }), bed.configure);
+  const fixture = filled();
+  await fixture.state.flush();
+  const before = fixture.range("\0", "\0");
+  const steps = fixture.state.apply(
+    entryOf(fixture, { $case: "deleteRange", value: deletion }),
+    fixture.configure,
+  );
   for (let i = 0; i < 4; i += 1) steps.next();
-  const waiting = assert.rejects(bed.state.flush(), (error) => errorCode(error) === "EHALFENTRY");
+  const waiting = assert.rejects(fixture.state.flush(), (error) => errorCode(error) === "EHALFENTRY");
   steps.return(undefined as never);
   await waiting;
-  await assert.rejects(bed.state.flush(), (error) => errorCode(error) === "EHALFENTRY");
-  await bed.backend.close();
+  await assert.rejects(fixture.state.flush(), (error) => errorCode(error) === "EHALFENTRY");
+  await fixture.backend.close();
   const again = openStateMachine({
-    backend: new MemBackend({ file: bed.file }),
+    backend: new MemBackend({ file: fixture.file }),
     quotaBytes: -1,
     minLeaseTtlSeconds: 2,
   });

@@ -8,7 +8,7 @@ import type { Entry } from "../../../store/raft/types.ts";
 import { encodeRaftRequestOf, type RaftRequestKind } from "../../../store/server/raft-request.ts";
 import { keys, method } from "../auth/methods.ts";
 import { configurer } from "../membership/configurer.ts";
-import { countedSteps, MemberBed } from "./install-bed.ts";
+import { countedSteps, MemberFixture } from "./install-fixture.ts";
 
 const METHOD_OF: Partial<Record<RaftRequestKind, string>> = {
   compaction: "Compact",
@@ -19,7 +19,7 @@ const HASH = Buffer.from("hash").toString("base64");
 const value = Buffer.from("v");
 
 /** Applies a request as the next entry, and gives the code of its refusal, or "done". */
-function apply({ state }: MemberBed, caller: Caller, kind: RaftRequestKind, fields: object = {}): string {
+function apply({ state }: MemberFixture, caller: Caller, kind: RaftRequestKind, fields: object = {}): string {
   const name = METHOD_OF[kind] ?? kind.replace(/^auth/, "").replace(/^./, (first) => first.toUpperCase());
   const data = encodeRaftRequestOf(caller, { kind, requestId: 1n, request: method(name).encode(fields) });
   const entry: Entry = { term: 1, index: state.appliedIndex + 1, kind: "normal", data };
@@ -27,45 +27,45 @@ function apply({ state }: MemberBed, caller: Caller, kind: RaftRequestKind, fiel
   return outcome.kind === "done" ? "done" : outcome.error.code;
 }
 
-function now({ state }: MemberBed, username: string): Caller {
+function now({ state }: MemberFixture, username: string): Caller {
   return { username, authRevision: state.auth.revision };
 }
 
 /** Logins are required, and ann may read and write from "a" to "b". */
-function withUsers(bed = new MemberBed()): MemberBed {
+function withUsers(fixture = new MemberFixture()): MemberFixture {
   const perm = { ...keys("a", "b"), permType: Permission_Type.READWRITE };
   const outcomes = [
-    apply(bed, NOBODY, "authUserAdd", { name: "root", hashedPassword: HASH }),
-    apply(bed, NOBODY, "authUserGrantRole", { user: "root", role: "root" }),
-    apply(bed, NOBODY, "authUserAdd", { name: "ann", hashedPassword: HASH }),
-    apply(bed, NOBODY, "authRoleAdd", { name: "r" }),
-    apply(bed, NOBODY, "authRoleGrantPermission", { name: "r", perm }),
-    apply(bed, NOBODY, "authUserGrantRole", { user: "ann", role: "r" }),
-    apply(bed, NOBODY, "authEnable"),
+    apply(fixture, NOBODY, "authUserAdd", { name: "root", hashedPassword: HASH }),
+    apply(fixture, NOBODY, "authUserGrantRole", { user: "root", role: "root" }),
+    apply(fixture, NOBODY, "authUserAdd", { name: "ann", hashedPassword: HASH }),
+    apply(fixture, NOBODY, "authRoleAdd", { name: "r" }),
+    apply(fixture, NOBODY, "authRoleGrantPermission", { name: "r", perm }),
+    apply(fixture, NOBODY, "authUserGrantRole", { user: "ann", role: "r" }),
+    apply(fixture, NOBODY, "authEnable"),
   ];
   assert.deepEqual(new Set(outcomes), new Set(["done"]));
-  return bed;
+  return fixture;
 }
 
 test("apply refuses a write that was proposed under older rights", () => {
-  const bed = withUsers();
-  const before = now(bed, "ann");
-  assert.equal(apply(bed, before, "put", { ...keys("a"), value }), "done");
-  apply(bed, now(bed, "root"), "authUserRevokeRole", { name: "ann", role: "r" });
-  assert.equal(apply(bed, before, "put", { ...keys("a"), value }), "AuthOldRevision");
-  assert.equal(apply(bed, now(bed, "ann"), "put", { ...keys("a"), value }), "PermissionDenied");
-  assert.equal(bed.state.revision, 2);
+  const fixture = withUsers();
+  const before = now(fixture, "ann");
+  assert.equal(apply(fixture, before, "put", { ...keys("a"), value }), "done");
+  apply(fixture, now(fixture, "root"), "authUserRevokeRole", { name: "ann", role: "r" });
+  assert.equal(apply(fixture, before, "put", { ...keys("a"), value }), "AuthOldRevision");
+  assert.equal(apply(fixture, now(fixture, "ann"), "put", { ...keys("a"), value }), "PermissionDenied");
+  assert.equal(fixture.state.revision, 2);
 });
 
 test("apply refuses what was proposed without a name before logins were required", () => {
-  const bed = withUsers();
+  const fixture = withUsers();
   const put = { ...keys("a"), value };
-  assert.equal(apply(bed, NOBODY, "put", put), "UserEmpty");
+  assert.equal(apply(fixture, NOBODY, "put", put), "UserEmpty");
   assert.equal(
-    apply(bed, NOBODY, "txn", { success: [{ request: { $case: "requestPut", value: put } }] }),
+    apply(fixture, NOBODY, "txn", { success: [{ request: { $case: "requestPut", value: put } }] }),
     "UserEmpty",
   );
-  assert.equal(apply(bed, NOBODY, "deleteRange", keys("a")), "UserEmpty");
+  assert.equal(apply(fixture, NOBODY, "deleteRange", keys("a")), "UserEmpty");
   for (const kind of [
     "leaseGrant",
     "leaseRevoke",
@@ -74,55 +74,58 @@ test("apply refuses what was proposed without a name before logins were required
     "authDisable",
     "authUserAdd",
   ] as const)
-    assert.equal(apply(bed, NOBODY, kind), "UserEmpty", kind);
+    assert.equal(apply(fixture, NOBODY, kind), "UserEmpty", kind);
 });
 
 test("apply refuses a change of users by one who has lost the role root meanwhile", () => {
-  const bed = withUsers();
-  apply(bed, now(bed, "root"), "authUserGrantRole", { user: "ann", role: "root" });
-  const before = now(bed, "ann");
-  apply(bed, now(bed, "root"), "authUserRevokeRole", { name: "ann", role: "root" });
-  assert.equal(apply(bed, before, "authUserGrantRole", { user: "ann", role: "root" }), "PermissionDenied");
+  const fixture = withUsers();
+  apply(fixture, now(fixture, "root"), "authUserGrantRole", { user: "ann", role: "root" });
+  const before = now(fixture, "ann");
+  apply(fixture, now(fixture, "root"), "authUserRevokeRole", { name: "ann", role: "root" });
+  assert.equal(
+    apply(fixture, before, "authUserGrantRole", { user: "ann", role: "root" }),
+    "PermissionDenied",
+  );
 });
 
 test("the member itself may end a lease and compact, and may not write keys", () => {
-  const bed = withUsers();
-  apply(bed, now(bed, "ann"), "leaseGrant", { ID: 7n, TTL: 60 });
-  apply(bed, now(bed, "ann"), "put", { ...keys("a"), lease: 7n });
-  assert.equal(apply(bed, THE_MEMBER, "leaseRevoke", { ID: 7n }), "done");
-  assert.equal(apply(bed, THE_MEMBER, "compaction", { revision: 2 }), "done");
-  assert.equal(apply(bed, THE_MEMBER, "put", { ...keys("a"), value }), "UserEmpty");
+  const fixture = withUsers();
+  apply(fixture, now(fixture, "ann"), "leaseGrant", { ID: 7n, TTL: 60 });
+  apply(fixture, now(fixture, "ann"), "put", { ...keys("a"), lease: 7n });
+  assert.equal(apply(fixture, THE_MEMBER, "leaseRevoke", { ID: 7n }), "done");
+  assert.equal(apply(fixture, THE_MEMBER, "compaction", { revision: 2 }), "done");
+  assert.equal(apply(fixture, THE_MEMBER, "put", { ...keys("a"), value }), "UserEmpty");
 });
 
 test("users can be changed under an alarm", () => {
-  const bed = withUsers();
-  apply(bed, THE_MEMBER, "alarm", {
+  const fixture = withUsers();
+  apply(fixture, THE_MEMBER, "alarm", {
     action: AlarmRequest_AlarmAction.ACTIVATE,
     memberID: 1n,
     alarm: AlarmType.CORRUPT,
   });
-  assert.equal(apply(bed, now(bed, "root"), "put", keys("a")), "Corrupt");
-  assert.equal(apply(bed, now(bed, "root"), "authUserDelete", { name: "ann" }), "done");
+  assert.equal(apply(fixture, now(fixture, "root"), "put", keys("a")), "Corrupt");
+  assert.equal(apply(fixture, now(fixture, "root"), "authUserDelete", { name: "ann" }), "done");
 });
 
 test("a name that the backend could not take as a key is refused", () => {
-  const bed = new MemberBed();
+  const fixture = new MemberFixture();
   for (const kind of ["authUserAdd", "authRoleAdd"] as const) {
-    assert.equal(apply(bed, NOBODY, kind, { name: "é".repeat(513) }), "NameTooLong");
-    assert.equal(apply(bed, NOBODY, kind, { name: "é".repeat(512) }), "done");
+    assert.equal(apply(fixture, NOBODY, kind, { name: "é".repeat(513) }), "NameTooLong");
+    assert.equal(apply(fixture, NOBODY, kind, { name: "é".repeat(512) }), "done");
   }
 });
 
 test("a second grant for a range replaces the first, beside another range with the same start", () => {
-  const bed = withUsers();
+  const fixture = withUsers();
   const grant = (permType: Permission_Type) =>
-    apply(bed, now(bed, "root"), "authRoleGrantPermission", {
+    apply(fixture, now(fixture, "root"), "authRoleGrantPermission", {
       name: "r",
       perm: { ...keys("a", "c"), permType },
     });
   grant(Permission_Type.READWRITE);
   grant(Permission_Type.READ);
-  assert.equal(apply(bed, now(bed, "ann"), "put", keys("b")), "PermissionDenied");
+  assert.equal(apply(fixture, now(fixture, "ann"), "put", keys("b")), "PermissionDenied");
 });
 
 test("the buckets hold etcd's keys and encodings", () => {
@@ -136,18 +139,19 @@ test("the buckets hold etcd's keys and encodings", () => {
 });
 
 test("users and rights are the same after a restart", async () => {
-  const bed = withUsers();
-  const before = now(bed, "ann");
-  await bed.state.flush();
-  await bed.restart();
-  assert.equal(apply(bed, before, "put", keys("a")), "done");
-  assert.equal(apply(bed, before, "put", keys("b")), "PermissionDenied");
+  const fixture = withUsers();
+  const before = now(fixture, "ann");
+  await fixture.state.flush();
+  await fixture.restart();
+  assert.equal(apply(fixture, before, "put", keys("a")), "done");
+  assert.equal(apply(fixture, before, "put", keys("b")), "PermissionDenied");
 });
 
 test("a snapshot brings its users and rights, and tells who was signed out in it", async () => {
   const behind = withUsers();
-  const ahead = withUsers(new MemberBed(behind.disk));
-  for (const bed of [behind, ahead]) assert.equal(apply(bed, now(bed, "ann"), "put", keys("a")), "done");
+  const ahead = withUsers(new MemberFixture(behind.disk));
+  for (const fixture of [behind, ahead])
+    assert.equal(apply(fixture, now(fixture, "ann"), "put", keys("a")), "done");
   apply(ahead, now(ahead, "root"), "authUserChangePassword", { name: "ann", hashedPassword: "AAAA" });
   apply(ahead, now(ahead, "root"), "authRoleDelete", { role: "r" });
   const signedOut: string[] = [];

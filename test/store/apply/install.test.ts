@@ -11,9 +11,9 @@ import { LmdbBackend } from "../../../store/backend/lmdb-backend.ts";
 import { readLogId, writeLogId } from "../../../store/backend/log-id.ts";
 import { RangeRequest, TxnRequest } from "../../../store/proto/gen/rpc.ts";
 import type { Watcher } from "../../../store/watch/types.ts";
-import { outputTexts, Received, type SpecText, specOf } from "../watch/watch-bed.ts";
-import { addRandom, countedSteps, Log, MemberBed } from "./install-bed.ts";
-import { bytes, hashOf } from "./state-bed.ts";
+import { outputTexts, Received, type SpecText, specOf } from "../watch/watch-fixture.ts";
+import { addRandom, countedSteps, Log, MemberFixture } from "./install-fixture.ts";
+import { bytes, hashOf } from "./state-fixture.ts";
 
 const COPY = "/copies/db";
 const ALL = RangeRequest.create({ key: bytes("\0"), rangeEnd: bytes("\0") });
@@ -22,11 +22,11 @@ const installing = { code: "InstallingSnapshot", grpcCode: 14 };
 /** A leader's state of `count` puts, its copy on a disk, and a member on that disk which has applied `behind` entries. */
 async function twoMembers(count: number, behind: number) {
   const log = new Log();
-  const leader = new MemberBed();
+  const leader = new MemberFixture();
   for (let i = 0; i < count; i += 1) log.put(`k${i}`, `v${i}`);
   leader.applyUpTo(log);
   await leader.copyTo(COPY);
-  const member = new MemberBed(leader.disk);
+  const member = new MemberFixture(leader.disk);
   member.applyUpTo(log, behind);
   return { log, leader, member };
 }
@@ -37,7 +37,7 @@ suite("StateMachine.install()", () => {
     for (let seed = 1; seed <= 40; seed += 1) {
       const random = seededRandom(seed);
       const log = new Log();
-      const leader = new MemberBed();
+      const leader = new MemberFixture();
       for (let i = 0; i < 150; i += 1) {
         addRandom(log, random, leader);
         leader.applyUpTo(log);
@@ -47,7 +47,7 @@ suite("StateMachine.install()", () => {
       if (seed % 2 === 0) log.alarm(BigInt(seed), "raise");
       leader.applyUpTo(log);
       await leader.copyTo(COPY);
-      const member = new MemberBed(leader.disk);
+      const member = new MemberFixture(leader.disk);
       member.applyUpTo(log, Math.floor(random.next() * 140));
       await member.state.install(COPY, countedSteps().run);
       assert.equal(member.describe(), leader.describe(), `seed ${seed}`);
@@ -78,14 +78,14 @@ suite("StateMachine.install()", () => {
 
   test("install() binds keys to leases, and gives no lease a deadline", async () => {
     const log = new Log();
-    const leader = new MemberBed();
+    const leader = new MemberFixture();
     log.grant(7n, 60);
     log.put("a", "1", 7n);
     log.put("b", "1", 7n);
     log.put("b", "2");
     leader.applyUpTo(log);
     await leader.copyTo(COPY);
-    const member = new MemberBed(leader.disk);
+    const member = new MemberFixture(leader.disk);
     member.apply(new Log().grant(99n));
     const { lessor } = member.opened;
     lessor.promote(0);
@@ -104,17 +104,17 @@ suite("StateMachine.install()", () => {
     const log = new Log();
     log.grant(7n, 60);
     log.put("a", "1", 7n);
-    const leader = new MemberBed();
-    const member = new MemberBed(leader.disk);
+    const leader = new MemberFixture();
+    const member = new MemberFixture(leader.disk);
     member.applyUpTo(log);
     log.put("a", "2");
     leader.applyUpTo(log);
     await leader.copyTo(COPY);
     await member.state.install(COPY, countedSteps().run);
     log.put("a", "3", 7n);
-    for (const bed of [leader, member]) {
-      bed.applyUpTo(log);
-      assert.deepEqual([...(bed.opened.lessor.lookup(7n)?.keys ?? [])], ["a"]);
+    for (const fixture of [leader, member]) {
+      fixture.applyUpTo(log);
+      assert.deepEqual([...(fixture.opened.lessor.lookup(7n)?.keys ?? [])], ["a"]);
     }
   });
 
@@ -155,11 +155,11 @@ suite("StateMachine.install()", () => {
     await member.state.install(COPY, counted.run);
     assert.ok(counted.steps >= 19, `${counted.steps} steps for 20000 records`);
     const large = new Log();
-    const leader = new MemberBed();
+    const leader = new MemberFixture();
     for (let i = 0; i < 20; i += 1) large.put(`k${i}`, "x".repeat(1_000_000));
     leader.applyUpTo(large);
     await leader.copyTo(COPY);
-    const other = new MemberBed(leader.disk);
+    const other = new MemberFixture(leader.disk);
     const countedLarge = countedSteps();
     await other.state.install(COPY, countedLarge.run);
     assert.ok(countedLarge.steps >= 9, `${countedLarge.steps} steps for 20 MB`);
@@ -259,8 +259,8 @@ async function watchersOver(
 ): Promise<void> {
   const random = seededRandom(seed);
   const log = new Log();
-  const leader = new MemberBed();
-  const member = new MemberBed(leader.disk);
+  const leader = new MemberFixture();
+  const member = new MemberFixture(leader.disk);
   const pairs: Pair[] = [];
   const grow = (entries: number) => {
     for (let i = 0; i < entries; i += 1) {
@@ -321,8 +321,8 @@ async function watchersOver(
 /** The ideal one is on the leader and reads from memory: it is told of each revision as it comes. */
 function pairOf(parts: {
   readonly random: Random;
-  readonly leader: MemberBed;
-  readonly member: MemberBed;
+  readonly leader: MemberFixture;
+  readonly member: MemberFixture;
   readonly startRevision: number;
 }): Pair {
   const { random, leader, member, startRevision } = parts;
@@ -334,8 +334,8 @@ function pairOf(parts: {
     noDelete: random.next() < 0.1,
     startRevision: from,
   };
-  const start = (bed: MemberBed, received: Received): Watcher =>
-    bed.opened.watchHub.watch(specOf(spec), received);
+  const start = (fixture: MemberFixture, received: Received): Watcher =>
+    fixture.opened.watchHub.watch(specOf(spec), received);
   const own = new Received();
   own.watcher = start(member, own);
   const ideal = new Received();

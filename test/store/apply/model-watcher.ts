@@ -3,7 +3,7 @@ import type { OpenedStateMachine } from "../../../store/apply/types.ts";
 import { Event, Event_EventType } from "../../../store/proto/gen/kv.ts";
 import type { Watcher, WatchOutput } from "../../../store/watch/types.ts";
 import { fromKeyValue, keyOf, type ModelEvent, type ModelStore, revisionOf } from "../mvcc/model.ts";
-import { bytes } from "./state-bed.ts";
+import { bytes } from "./state-fixture.ts";
 
 export interface ModelWatchSpec {
   readonly key: string;

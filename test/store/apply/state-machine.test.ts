@@ -21,7 +21,7 @@ import {
 import type { Entry } from "../../../store/raft/types.ts";
 import { noConfigure } from "../membership/configurer.ts";
 import { fromRecord } from "../mvcc/model.ts";
-import { bytes, refusal, responseOf, StateBed } from "./state-bed.ts";
+import { bytes, refusal, responseOf, StateFixture } from "./state-fixture.ts";
 
 const EVERYTHING = RangeRequest.create({ key: bytes("\0"), rangeEnd: bytes("\0") });
 
@@ -35,13 +35,13 @@ function putEntry(index: number, key: string, id = 0n): Entry {
 }
 
 it("StateMachine starts at revision 1, and the first put makes 2", () => {
-  const bed = new StateBed();
-  assert.equal(bed.state.revision, 1);
-  assert.equal(bed.state.appliedIndex, 0);
-  assert.equal(bed.state.compactRevision, -1);
-  bed.put("a", "1");
-  assert.equal(bed.state.revision, 2);
-  const [kv] = bed.range("a").kvs;
+  const fixture = new StateFixture();
+  assert.equal(fixture.state.revision, 1);
+  assert.equal(fixture.state.appliedIndex, 0);
+  assert.equal(fixture.state.compactRevision, -1);
+  fixture.put("a", "1");
+  assert.equal(fixture.state.revision, 2);
+  const [kv] = fixture.range("a").kvs;
   assert.deepEqual(kv, {
     key: "a",
     value: "1",
@@ -53,14 +53,14 @@ it("StateMachine starts at revision 1, and the first put makes 2", () => {
 });
 
 it("StateMachine.apply() gives the id of the call that waits, and the revision after the entry", () => {
-  const { state } = new StateBed();
+  const { state } = new StateFixture();
   const { requestId, outcome } = runAtOnce(state.apply(putEntry(1, "a", 77n), noConfigure));
   assert.equal(requestId, 77n);
   assert.deepEqual(outcome, { kind: "done", revision: 2, response: Buffer.alloc(0) });
 });
 
 it("StateMachine.apply() passes over what was applied, and refuses a gap", () => {
-  const { state } = new StateBed();
+  const { state } = new StateFixture();
   runAtOnce(state.apply(putEntry(1, "a"), noConfigure));
   runAtOnce(state.apply(putEntry(1, "a"), noConfigure));
   assert.equal(state.revision, 2);
@@ -68,13 +68,16 @@ it("StateMachine.apply() passes over what was applied, and refuses a gap", () =>
 });
 
 it("StateMachine.apply() counts entries that carry no request", async () => {
-  const bed = new StateBed();
-  runAtOnce(bed.state.apply({ term: 4, index: 1, kind: "normal", data: Buffer.alloc(0) }, noConfigure));
-  runAtOnce(bed.state.apply({ term: 4, index: 2, kind: "normal", data: Buffer.alloc(0) }, noConfigure));
-  assert.deepEqual([bed.state.appliedIndex, bed.state.appliedTerm, bed.state.revision], [2, 4, 1]);
-  await bed.state.flush();
+  const fixture = new StateFixture();
+  runAtOnce(fixture.state.apply({ term: 4, index: 1, kind: "normal", data: Buffer.alloc(0) }, noConfigure));
+  runAtOnce(fixture.state.apply({ term: 4, index: 2, kind: "normal", data: Buffer.alloc(0) }, noConfigure));
+  assert.deepEqual(
+    [fixture.state.appliedIndex, fixture.state.appliedTerm, fixture.state.revision],
+    [2, 4, 1],
+  );
+  await fixture.state.flush();
   const reopened = openStateMachine({
-    backend: new MemBackend({ file: bed.file }),
+    backend: new MemBackend({ file: fixture.file }),
     quotaBytes: 0,
     minLeaseTtlSeconds: 2,
   });
@@ -82,7 +85,7 @@ it("StateMachine.apply() counts entries that carry no request", async () => {
 });
 
 it("StateMachine.apply() stops at a request that only a newer version knows", () => {
-  const { state } = new StateBed();
+  const { state } = new StateFixture();
   const data = InternalRaftRequest.encode({
     header: { ID: 1n, username: "", authRevision: 0 },
     request: undefined,
@@ -124,16 +127,16 @@ it("StateMachine.flush() moves flushedIndex to what was applied when it began, a
 });
 
 it("StateMachine refuses leases that are not there, and deletes the keys of a revoked one in order at one revision", () => {
-  const bed = new StateBed();
+  const fixture = new StateFixture();
   const value = PutRequest.create({ key: bytes("a"), lease: 9n });
-  assert.equal(refusal(bed.apply({ $case: "put", value })), "LeaseNotFound");
-  const granted = LeaseGrantResponse.decode(responseOf(bed.grant(9n, 1)));
+  assert.equal(refusal(fixture.apply({ $case: "put", value })), "LeaseNotFound");
+  const granted = LeaseGrantResponse.decode(responseOf(fixture.grant(9n, 1)));
   assert.deepEqual([granted.ID, granted.TTL], [9n, 2]);
-  assert.equal(refusal(bed.grant(9n, 1)), "LeaseExist");
-  assert.equal(refusal(bed.grant(8n, 9_000_000_001)), "LeaseTTLTooLarge");
-  for (const key of ["c", "a", "b", "d"]) bed.put(key, "", { lease: 9n });
-  bed.put("d");
-  const { revision } = bed.state;
+  assert.equal(refusal(fixture.grant(9n, 1)), "LeaseExist");
+  assert.equal(refusal(fixture.grant(8n, 9_000_000_001)), "LeaseTTLTooLarge");
+  for (const key of ["c", "a", "b", "d"]) fixture.put(key, "", { lease: 9n });
+  fixture.put("d");
+  const { revision } = fixture.state;
   const seen: number[] = [];
   const spec = {
     key: bytes("\0"),
@@ -143,65 +146,72 @@ it("StateMachine refuses leases that are not there, and deletes the keys of a re
     noPut: false,
     noDelete: false,
   };
-  bed.opened.watchHub.watch(spec, {
+  fixture.opened.watchHub.watch(spec, {
     offer: (output) => {
       if (output.kind === "events")
         for (const batch of output.batches) seen.push(batch.revision, batch.events.length);
       return true;
     },
   });
-  assert.equal(bed.revoke(9n).kind, "done");
-  assert.equal(bed.state.revision, revision + 1);
+  assert.equal(fixture.revoke(9n).kind, "done");
+  assert.equal(fixture.state.revision, revision + 1);
   assert.deepEqual(seen, [revision + 1, 3]);
   assert.deepEqual(
-    bed.range("\0", "\0").kvs.map(({ key }) => key),
+    fixture.range("\0", "\0").kvs.map(({ key }) => key),
     ["d"],
   );
-  assert.equal(refusal(bed.revoke(9n)), "LeaseNotFound");
+  assert.equal(refusal(fixture.revoke(9n)), "LeaseNotFound");
 });
 
 it("StateMachine keeps alarms over a restart, and NOSPACE refuses what could add a byte", async () => {
-  const bed = new StateBed();
-  bed.put("a", "1");
+  const fixture = new StateFixture();
+  fixture.put("a", "1");
   const alarm = (action: number, memberID: bigint, type: number) =>
     AlarmResponse.decode(
-      responseOf(bed.apply({ $case: "alarm", value: { action: action as 0, memberID, alarm: type as 0 } })),
+      responseOf(
+        fixture.apply({ $case: "alarm", value: { action: action as 0, memberID, alarm: type as 0 } }),
+      ),
     ).alarms;
   assert.deepEqual(alarm(ACTION.GET, 0n, ALARM.NONE), []);
   assert.deepEqual(alarm(ACTION.ACTIVATE, 5n, ALARM.NONE), []);
   assert.deepEqual(alarm(ACTION.DEACTIVATE, 5n, ALARM.NOSPACE), []);
   assert.deepEqual(alarm(ACTION.ACTIVATE, 5n, ALARM.NOSPACE), [{ memberID: 5n, alarm: ALARM.NOSPACE }]);
-  await bed.state.flush();
-  bed.crashAndReplay();
-  assert.deepEqual(bed.state.alarms, [{ memberID: 5n, alarm: ALARM.NOSPACE }]);
-  assert.throws(() => bed.put("b", "1"), {
+  await fixture.state.flush();
+  fixture.crashAndReplay();
+  assert.deepEqual(fixture.state.alarms, [{ memberID: 5n, alarm: ALARM.NOSPACE }]);
+  assert.throws(() => fixture.put("b", "1"), {
     code: "NoSpace",
     message: "etcdserver: mvcc: database space exceeded",
   });
-  assert.equal(refusal(bed.grant(1n)), "NoSpace");
+  assert.equal(refusal(fixture.grant(1n)), "NoSpace");
   const put = { request: { $case: "requestPut" as const, value: { key: bytes("b") } } };
-  assert.throws(() => bed.txn({ success: [put] }), { code: "NoSpace" });
-  assert.equal(bed.txn({}).succeeded, true);
-  assert.equal(bed.delete("a").deleted, 1);
-  assert.equal(bed.compact(bed.state.revision).kind, "done");
+  assert.throws(() => fixture.txn({ success: [put] }), { code: "NoSpace" });
+  assert.equal(fixture.txn({}).succeeded, true);
+  assert.equal(fixture.delete("a").deleted, 1);
+  assert.equal(fixture.compact(fixture.state.revision).kind, "done");
   assert.deepEqual(alarm(ACTION.GET, 0n, ALARM.NONE).length, 1);
   assert.deepEqual(alarm(ACTION.DEACTIVATE, 5n, ALARM.NOSPACE).length, 1);
-  assert.deepEqual(bed.state.alarms, []);
-  bed.put("b", "1");
+  assert.deepEqual(fixture.state.alarms, []);
+  fixture.put("b", "1");
 });
 
 it("StateMachine refuses everything but alarms while a member is known to be corrupt", () => {
-  const bed = new StateBed();
-  bed.put("a");
+  const fixture = new StateFixture();
+  fixture.put("a");
   const alarm = (action: 1 | 2) =>
-    bed.apply({ $case: "alarm", value: { action, memberID: 5n, alarm: ALARM.CORRUPT } });
+    fixture.apply({ $case: "alarm", value: { action, memberID: 5n, alarm: ALARM.CORRUPT } });
   alarm(ACTION.ACTIVATE);
-  for (const run of [() => bed.put("a"), () => bed.delete("a"), () => bed.range("a"), () => bed.txn({})]) {
+  for (const run of [
+    () => fixture.put("a"),
+    () => fixture.delete("a"),
+    () => fixture.range("a"),
+    () => fixture.txn({}),
+  ]) {
     assert.throws(run, { code: "Corrupt", message: "etcdserver: corrupt cluster" });
   }
-  assert.equal(refusal(bed.compact(1)), "Corrupt");
+  assert.equal(refusal(fixture.compact(1)), "Corrupt");
   alarm(ACTION.DEACTIVATE);
-  bed.put("a");
+  fixture.put("a");
 });
 
 it("StateMachine.hasRoom() holds what a request may add against the quota and what is in use", async () => {
@@ -209,56 +219,56 @@ it("StateMachine.hasRoom() holds what a request may add against the quota and wh
     $case: "put" as const,
     value: PutRequest.create({ key: bytes("k"), value: Buffer.alloc(valueBytes) }),
   });
-  const bed = new StateBed({ quotaBytes: 10_000 });
-  assert.equal(bed.state.hasRoom(put(9000)), true);
-  assert.equal(bed.state.hasRoom(put(10_000)), false);
-  bed.put("a", "x".repeat(9000));
-  assert.equal(bed.state.hasRoom(put(900)), false);
-  assert.equal(bed.state.hasRoom({ $case: "leaseRevoke", value: { ID: 1n } }), true);
-  assert.equal(bed.state.hasRoom({ $case: "leaseGrant", value: { ID: 1n, TTL: 5 } }), true);
-  await bed.state.flush();
-  assert.equal(bed.state.hasRoom(put(900)), false);
-  assert.equal(bed.state.size().quotaBytes, 10_000);
-  bed.delete("a");
-  bed.compact(bed.state.revision);
-  while (bed.state.compactStep());
-  await bed.state.flush();
-  assert.equal(bed.state.hasRoom(put(900)), true);
-  const unlimited = new StateBed({ quotaBytes: -1 });
+  const fixture = new StateFixture({ quotaBytes: 10_000 });
+  assert.equal(fixture.state.hasRoom(put(9000)), true);
+  assert.equal(fixture.state.hasRoom(put(10_000)), false);
+  fixture.put("a", "x".repeat(9000));
+  assert.equal(fixture.state.hasRoom(put(900)), false);
+  assert.equal(fixture.state.hasRoom({ $case: "leaseRevoke", value: { ID: 1n } }), true);
+  assert.equal(fixture.state.hasRoom({ $case: "leaseGrant", value: { ID: 1n, TTL: 5 } }), true);
+  await fixture.state.flush();
+  assert.equal(fixture.state.hasRoom(put(900)), false);
+  assert.equal(fixture.state.size().quotaBytes, 10_000);
+  fixture.delete("a");
+  fixture.compact(fixture.state.revision);
+  while (fixture.state.compactStep());
+  await fixture.state.flush();
+  assert.equal(fixture.state.hasRoom(put(900)), true);
+  const unlimited = new StateFixture({ quotaBytes: -1 });
   assert.equal(unlimited.state.hasRoom(put(1e9)), true);
-  const byDefault = new StateBed({ quotaBytes: 0 });
+  const byDefault = new StateFixture({ quotaBytes: 0 });
   assert.equal(byDefault.state.size().quotaBytes, 2 * 1024 ** 3);
 });
 
 it("StateMachine refuses a compaction twice and of the future", () => {
-  const bed = new StateBed();
-  for (let i = 0; i < 5; i++) bed.put("a");
-  assert.equal(refusal(bed.compact(7)), "FutureRev");
-  assert.equal(bed.compact(4).kind, "done");
-  assert.equal(refusal(bed.compact(4)), "Compacted");
-  assert.equal(refusal(bed.compact(3)), "Compacted");
-  assert.throws(() => bed.range("a", "", { revision: 3 }), {
+  const fixture = new StateFixture();
+  for (let i = 0; i < 5; i++) fixture.put("a");
+  assert.equal(refusal(fixture.compact(7)), "FutureRev");
+  assert.equal(fixture.compact(4).kind, "done");
+  assert.equal(refusal(fixture.compact(4)), "Compacted");
+  assert.equal(refusal(fixture.compact(3)), "Compacted");
+  assert.throws(() => fixture.range("a", "", { revision: 3 }), {
     code: "Compacted",
     message: "etcdserver: mvcc: required revision has been compacted",
   });
-  assert.throws(() => bed.range("a", "", { revision: 7 }), {
+  assert.throws(() => fixture.range("a", "", { revision: 7 }), {
     code: "FutureRev",
     message: "etcdserver: mvcc: required revision is a future revision",
   });
-  assert.equal(bed.range("a", "", { revision: 4 }).kvs[0]?.version, 3);
+  assert.equal(fixture.range("a", "", { revision: 4 }).kvs[0]?.version, 3);
 });
 
 it("StateMachine.range() of many keys comes in steps, all at one revision, and compaction waits for it", () => {
-  const bed = new StateBed();
+  const fixture = new StateFixture();
   const keys = Array.from({ length: 6000 }, (_, i) => `k${String(i).padStart(5, "0")}`);
-  for (const key of keys) bed.put(key, "first");
-  const { revision } = bed.state;
-  const reading = bed.state.range(EVERYTHING);
+  for (const key of keys) fixture.put(key, "first");
+  const { revision } = fixture.state;
+  const reading = fixture.state.range(EVERYTHING);
   assert.equal(reading.next().done, false);
-  for (const key of keys.slice(0, 4000)) bed.put(key, "second");
-  bed.delete("k03", "k05");
-  bed.compact(bed.state.revision);
-  for (let i = 0; i < 5; i++) assert.equal(bed.state.compactStep(), true);
+  for (const key of keys.slice(0, 4000)) fixture.put(key, "second");
+  fixture.delete("k03", "k05");
+  fixture.compact(fixture.state.revision);
+  for (let i = 0; i < 5; i++) assert.equal(fixture.state.compactStep(), true);
   let steps = 1;
   let next = reading.next();
   for (; next.done !== true; next = reading.next()) steps += 1;
@@ -268,35 +278,35 @@ it("StateMachine.range() of many keys comes in steps, all at one revision, and c
     next.value.kvs.map(fromRecord).map(({ key, value }) => [key, value]),
     keys.map((key) => [key, "first"]),
   );
-  while (bed.state.compactStep());
-  assert.throws(() => bed.range("k", "", { revision }), { code: "Compacted" });
-  assert.equal(bed.range("\0", "\0").count, 4000);
+  while (fixture.state.compactStep());
+  assert.throws(() => fixture.range("k", "", { revision }), { code: "Compacted" });
+  assert.equal(fixture.range("\0", "\0").count, 4000);
 });
 
 it("StateMachine.compactStep() goes on when a read that it waited for is given up", () => {
-  const bed = new StateBed();
-  for (let i = 0; i < 6000; i++) bed.put(`k${i}`);
-  const reading = bed.state.range(EVERYTHING);
+  const fixture = new StateFixture();
+  for (let i = 0; i < 6000; i++) fixture.put(`k${i}`);
+  const reading = fixture.state.range(EVERYTHING);
   reading.next();
-  bed.put("k1");
-  bed.compact(bed.state.revision);
-  assert.equal(bed.state.compactStep(), true);
+  fixture.put("k1");
+  fixture.compact(fixture.state.revision);
+  assert.equal(fixture.state.compactStep(), true);
   reading.return({ revision: 0, kvs: [], more: false, count: 0 });
   let steps = 0;
-  while (bed.state.compactStep() && steps < 1000) steps += 1;
+  while (fixture.state.compactStep() && steps < 1000) steps += 1;
   assert.ok(steps < 1000, `${steps} steps`);
 });
 
 it("StateMachine.readTxn() reads every range at its revision, though that is compacted between two of them", () => {
-  const bed = new StateBed();
-  for (let i = 0; i < 6000; i++) bed.put(`k${i}`);
-  const { revision } = bed.state;
+  const fixture = new StateFixture();
+  for (let i = 0; i < 6000; i++) fixture.put(`k${i}`);
+  const { revision } = fixture.state;
   const range = { request: { $case: "requestRange" as const, value: EVERYTHING } };
-  const reading = bed.state.readTxn(TxnRequest.create({ success: [range, range] }));
+  const reading = fixture.state.readTxn(TxnRequest.create({ success: [range, range] }));
   assert.equal(reading.next().done, false);
-  bed.put("k1", "later");
-  bed.compact(bed.state.revision);
-  for (let i = 0; i < 50; i++) bed.state.compactStep();
+  fixture.put("k1", "later");
+  fixture.compact(fixture.state.revision);
+  for (let i = 0; i < 50; i++) fixture.state.compactStep();
   const answer = runAtOnce(reading);
   assert.equal(answer.revision, revision);
   for (const { response } of TxnResponse.decode(answer.response).responses) {
@@ -305,25 +315,25 @@ it("StateMachine.readTxn() reads every range at its revision, though that is com
       response?.$case === "responseRange" && response.value.kvs.every((kv) => kv.modRevision <= revision),
     );
   }
-  while (bed.state.compactStep());
+  while (fixture.state.compactStep());
 });
 
 it("StateMachine keeps a key that one revision deletes and puts again, over a compaction there and a restart", async () => {
-  const bed = new StateBed();
+  const fixture = new StateFixture();
   const key = bytes("a");
-  bed.put("a", "old");
-  bed.txn({
+  fixture.put("a", "old");
+  fixture.txn({
     success: [
       { request: { $case: "requestDeleteRange", value: { key, rangeEnd: bytes("\0") } } },
       { request: { $case: "requestPut", value: { key, value: bytes("new") } } },
     ],
   });
-  bed.compact(bed.state.revision);
-  while (bed.state.compactStep());
-  const values = () => bed.range("a").kvs.map(({ value, version }) => [String(value), version]);
+  fixture.compact(fixture.state.revision);
+  while (fixture.state.compactStep());
+  const values = () => fixture.range("a").kvs.map(({ value, version }) => [String(value), version]);
   assert.deepEqual(values(), [["new", 1]]);
-  await bed.state.flush();
-  const { state } = openStateMachine({ backend: bed.backend, quotaBytes: 0, minLeaseTtlSeconds: 2 });
+  await fixture.state.flush();
+  const { state } = openStateMachine({ backend: fixture.backend, quotaBytes: 0, minLeaseTtlSeconds: 2 });
   const { kvs } = runAtOnce(state.range(RangeRequest.create({ key })));
   assert.deepEqual(
     kvs.map((kv) => String(fromRecord(kv).value)),
@@ -332,54 +342,58 @@ it("StateMachine keeps a key that one revision deletes and puts again, over a co
 });
 
 it("StateMachine.hashKv() below revision 0 hashes no record, also after a compaction", () => {
-  const bed = new StateBed();
-  const { hash } = bed.hash();
-  bed.put("a", "1");
-  bed.compact(bed.state.revision);
+  const fixture = new StateFixture();
+  const { hash } = fixture.hash();
+  fixture.put("a", "1");
+  fixture.compact(fixture.state.revision);
   for (const hashRevision of [-1, -9])
-    assert.deepEqual(runAtOnce(bed.state.hashKv(hashRevision)), { hash, hashRevision, compactRevision: 2 });
+    assert.deepEqual(runAtOnce(fixture.state.hashKv(hashRevision)), {
+      hash,
+      hashRevision,
+      compactRevision: 2,
+    });
 });
 
 it("StateMachine.hashKv() comes in steps, and compaction waits for it", () => {
-  const bed = new StateBed();
-  for (let i = 0; i < 1500; i++) bed.put(`k${i % 10}`, `${i}`);
-  const expected = bed.hash();
-  const hashing = bed.state.hashKv(0);
+  const fixture = new StateFixture();
+  for (let i = 0; i < 1500; i++) fixture.put(`k${i % 10}`, `${i}`);
+  const expected = fixture.hash();
+  const hashing = fixture.state.hashKv(0);
   assert.equal(hashing.next().done, false);
-  bed.compact(bed.state.revision);
-  for (let i = 0; i < 50; i++) bed.state.compactStep();
+  fixture.compact(fixture.state.revision);
+  for (let i = 0; i < 50; i++) fixture.state.compactStep();
   assert.deepEqual(runAtOnce(hashing), expected);
-  while (bed.state.compactStep());
+  while (fixture.state.compactStep());
 });
 
 it("StateMachine.compactStep() deletes the records that no read can see, and finishes after a restart", async () => {
-  const bed = new StateBed();
-  for (let i = 0; i < 3000; i++) bed.put(`k${i % 10}`, `${i}`);
-  bed.compact(bed.state.revision);
-  for (let i = 0; i < 3; i++) bed.state.compactStep();
-  await bed.state.flush();
-  bed.crashAndReplay();
-  const records = () => [...bed.backend.range("key", Buffer.alloc(0), undefined, 0)].length;
+  const fixture = new StateFixture();
+  for (let i = 0; i < 3000; i++) fixture.put(`k${i % 10}`, `${i}`);
+  fixture.compact(fixture.state.revision);
+  for (let i = 0; i < 3; i++) fixture.state.compactStep();
+  await fixture.state.flush();
+  fixture.crashAndReplay();
+  const records = () => [...fixture.backend.range("key", Buffer.alloc(0), undefined, 0)].length;
   assert.ok(records() > 10 && records() < 3000, `${records()} records half way`);
-  assert.equal(bed.state.compactRevision, 3001);
-  while (bed.state.compactStep());
+  assert.equal(fixture.state.compactRevision, 3001);
+  while (fixture.state.compactStep());
   assert.equal(records(), 10);
-  assert.equal(bed.state.compactStep(), false);
+  assert.equal(fixture.state.compactStep(), false);
 });
 
 it("StateMachine keeps its revision when a compaction leaves nothing but a deletion and the process dies", async () => {
-  const bed = new StateBed();
-  bed.put("a");
-  bed.delete("a");
-  bed.put("b");
-  bed.delete("b");
-  bed.compact(5);
-  while (bed.state.compactStep());
-  await bed.state.flush();
-  bed.crashAndReplay();
-  assert.equal(bed.state.revision, 5);
-  bed.put("c");
-  assert.equal(bed.state.revision, 6);
+  const fixture = new StateFixture();
+  fixture.put("a");
+  fixture.delete("a");
+  fixture.put("b");
+  fixture.delete("b");
+  fixture.compact(5);
+  while (fixture.state.compactStep());
+  await fixture.state.flush();
+  fixture.crashAndReplay();
+  assert.equal(fixture.state.revision, 5);
+  fixture.put("c");
+  assert.equal(fixture.state.revision, 6);
 });
 
 it("StateMachine comes back from an LMDB file with keys, leases, alarms and its place in the log", async () => {
@@ -390,13 +404,13 @@ it("StateMachine comes back from an LMDB file with keys, leases, alarms and its 
       const backend = await LmdbBackend.open(path);
       return { backend, ...openStateMachine({ backend, quotaBytes: 0, minLeaseTtlSeconds: 2 }) };
     };
-    const bed = new StateBed();
-    bed.grant(3n, 30);
-    for (let i = 0; i < 2000; i++) bed.put(`k${i % 300}`, `${i}`, i % 7 === 0 ? { lease: 3n } : {});
-    bed.delete("k1", "k2");
-    bed.compact(1500);
+    const fixture = new StateFixture();
+    fixture.grant(3n, 30);
+    for (let i = 0; i < 2000; i++) fixture.put(`k${i % 300}`, `${i}`, i % 7 === 0 ? { lease: 3n } : {});
+    fixture.delete("k1", "k2");
+    fixture.compact(1500);
     const first = await open();
-    for (const entry of bed.log) {
+    for (const entry of fixture.log) {
       runAtOnce(first.state.apply(entry, noConfigure));
       if (entry.index % 500 === 0) await first.state.flush();
     }
@@ -404,16 +418,16 @@ it("StateMachine comes back from an LMDB file with keys, leases, alarms and its 
     await first.state.flush();
     await first.backend.close();
     const second = await open();
-    assert.equal(second.state.appliedIndex, bed.log.length);
-    assert.equal(second.state.revision, bed.state.revision);
-    assert.deepEqual(runAtOnce(second.state.hashKv(0)), bed.hash());
+    assert.equal(second.state.appliedIndex, fixture.log.length);
+    assert.equal(second.state.revision, fixture.state.revision);
+    assert.deepEqual(runAtOnce(second.state.hashKv(0)), fixture.hash());
     while (second.state.compactStep()) await second.state.flush();
-    assert.deepEqual(runAtOnce(second.state.hashKv(0)), bed.hash());
+    assert.deepEqual(runAtOnce(second.state.hashKv(0)), fixture.hash());
     const { kvs } = runAtOnce(second.state.range(EVERYTHING));
-    assert.deepEqual(kvs.map(fromRecord), bed.range("\0", "\0").kvs);
+    assert.deepEqual(kvs.map(fromRecord), fixture.range("\0", "\0").kvs);
     assert.deepEqual(
       [...(second.lessor.lookup(3n)?.keys ?? [])].sort(),
-      [...(bed.opened.lessor.lookup(3n)?.keys ?? [])].sort(),
+      [...(fixture.opened.lessor.lookup(3n)?.keys ?? [])].sort(),
     );
     assert.ok(second.state.size().inUseBytes > 0);
     await second.backend.close();

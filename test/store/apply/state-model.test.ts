@@ -11,7 +11,7 @@ import {
 } from "../../../store/proto/gen/rpc.ts";
 import { fromKeyValue, type ModelKv, ModelStore, type ModelTxn } from "../mvcc/model.ts";
 import { ModelWatcher, type ModelWatchSpec } from "./model-watcher.ts";
-import { bytes, refusal, StateBed } from "./state-bed.ts";
+import { bytes, refusal, StateFixture } from "./state-fixture.ts";
 
 const KEYS = ["a", "a\0", "aa", "ab", "b", "b\xff", "c", "\xff", "\xff\xff"];
 const LEASES = [0n, 1n, 2n];
@@ -93,9 +93,9 @@ type Put = typeof put extends fc.Arbitrary<infer T> ? T : never;
 type Remove = typeof remove extends fc.Arbitrary<infer T> ? T : never;
 type RangeStep = typeof range extends fc.Arbitrary<infer T> ? T : never;
 
-/** A bed and its model, driven by the same steps; the model first, for watchers are told at once. */
+/** A fixture and its model, driven by the same steps; the model first, for watchers are told at once. */
 class Twins {
-  readonly bed = new StateBed();
+  readonly fixture = new StateFixture();
   readonly model = new ModelStore();
   readonly leases = new Set<bigint>();
   watchers: ModelWatcher[] = [];
@@ -117,21 +117,21 @@ class Twins {
       case "compact":
         return this.compact(this.model.revision - one.back);
       case "compactStep":
-        this.bed.state.compactStep();
+        this.fixture.state.compactStep();
         return;
       case "watch":
         return this.watch(one.spec, one.back);
       case "room":
         return this.watchers[one.who]?.makeRoom(one.outputs);
       case "catchUp":
-        this.bed.opened.watchHub.catchUpStep();
+        this.fixture.opened.watchHub.catchUpStep();
         return this.reconnect();
       case "cancel":
         this.watchers[one.who]?.cancel();
         this.watchers = this.watchers.filter((_, i) => i !== one.who);
         return;
       case "flush": {
-        const done = this.bed.state.flush();
+        const done = this.fixture.state.flush();
         if (one.wait) await done;
         return;
       }
@@ -144,12 +144,12 @@ class Twins {
 
   /** Compares what is there now, at every readable revision, and lets every watcher have all it should. */
   settle(): void {
-    assert.equal(this.bed.state.revision, this.model.revision);
+    assert.equal(this.fixture.state.revision, this.model.revision);
     for (let at = Math.max(1, this.model.compactRevision); at <= this.model.revision; at++) {
-      const { kvs } = this.bed.range("\0", "\0", { revision: at });
+      const { kvs } = this.fixture.range("\0", "\0", { revision: at });
       assert.deepEqual(kvs, this.model.range("\0", undefined, at), `content at revision ${at}`);
     }
-    for (const { id, keys } of this.bed.opened.lessor.all()) {
+    for (const { id, keys } of this.fixture.opened.lessor.all()) {
       const attached = this.model.range("\0", undefined, this.model.revision).filter((kv) => kv.lease === id);
       assert.deepEqual(
         [...keys].sort(),
@@ -158,7 +158,7 @@ class Twins {
     }
     for (let round = 0; round < 100; round++) {
       for (const watcher of this.watchers) watcher.makeRoom(1000);
-      while (this.bed.opened.watchHub.catchUpStep());
+      while (this.fixture.opened.watchHub.catchUpStep());
       this.reconnect();
     }
     for (const watcher of this.watchers) watcher.assertCaughtUp();
@@ -167,7 +167,7 @@ class Twins {
   put(one: Put): void {
     const refused = this.#putRefusal(one);
     if (refused === undefined) this.model.write((write) => this.#putInModel(one, write));
-    assert.equal(refusal(this.bed.apply({ $case: "put", value: putRequest(one) })), refused);
+    assert.equal(refusal(this.fixture.apply({ $case: "put", value: putRequest(one) })), refused);
   }
 
   delete(one: Remove): void {
@@ -175,7 +175,7 @@ class Twins {
     this.model.write((write) => {
       gone = write.deleteRange(...modelRange(one));
     });
-    const { deleted, prevKvs } = this.bed.delete(one.key, one.rangeEnd, one.prevKv);
+    const { deleted, prevKvs } = this.fixture.delete(one.key, one.rangeEnd, one.prevKv);
     assert.equal(deleted, gone.length);
     assert.deepEqual(prevKvs.map(fromKeyValue), one.prevKv ? gone : []);
   }
@@ -199,7 +199,7 @@ class Twins {
     }
     checkTxn(TxnRequest.create(request), OPS_MAX);
     if (refused !== undefined) {
-      assert.throws(() => this.bed.txn(request), { code: refused });
+      assert.throws(() => this.fixture.txn(request), { code: refused });
       return;
     }
     this.model.write((write) => {
@@ -208,7 +208,7 @@ class Twins {
         else write.deleteRange(...modelRange(op));
       }
     });
-    const response = this.bed.txn(request);
+    const response = this.fixture.txn(request);
     assert.equal(response.succeeded, holds);
     assert.equal(response.responses.length, ops.length);
   }
@@ -228,7 +228,7 @@ class Twins {
       minCreateRevision: minCreate,
       maxCreateRevision: maxCreate,
     };
-    const run = () => this.bed.range(one.key, one.rangeEnd, request);
+    const run = () => this.fixture.range(one.key, one.rangeEnd, request);
     if (revision > this.model.revision) assert.throws(run, { code: "FutureRev" });
     else if (revision !== 0 && revision < this.model.compactRevision)
       assert.throws(run, { code: "Compacted" });
@@ -243,7 +243,7 @@ class Twins {
 
   grant(id: bigint): void {
     const expected = id === 0n ? "LeaseNotFound" : this.leases.has(id) ? "LeaseExist" : undefined;
-    assert.equal(refusal(this.bed.grant(id)), expected);
+    assert.equal(refusal(this.fixture.grant(id)), expected);
     if (expected === undefined) this.leases.add(id);
   }
 
@@ -255,7 +255,7 @@ class Twins {
         if (id !== 0n && kv.lease === id) write.deleteRange(...modelRange({ key: kv.key, rangeEnd: "" }));
       }
     });
-    assert.equal(refusal(this.bed.revoke(id)), refused);
+    assert.equal(refusal(this.fixture.revoke(id)), refused);
   }
 
   compact(revision: number): void {
@@ -265,26 +265,26 @@ class Twins {
         : revision > this.model.revision
           ? "FutureRev"
           : undefined;
-    assert.equal(refusal(this.bed.compact(revision)), expected);
+    assert.equal(refusal(this.fixture.compact(revision)), expected);
     if (expected === undefined) this.model.compactRevision = revision;
-    assert.equal(this.bed.state.compactRevision, this.model.compactRevision);
+    assert.equal(this.fixture.state.compactRevision, this.model.compactRevision);
   }
 
   watch(spec: ModelWatchSpec, back: number | undefined): void {
     if (this.watchers.length > 5) return;
     const start = back === undefined ? 0 : Math.max(1, this.model.revision - back);
     const watcher = new ModelWatcher(spec, this.model, start);
-    watcher.connect(this.bed.opened);
+    watcher.connect(this.fixture.opened);
     this.watchers.push(watcher);
   }
 
   reconnect(): void {
-    for (const watcher of this.watchers) if (!watcher.isConnected) watcher.connect(this.bed.opened);
+    for (const watcher of this.watchers) if (!watcher.isConnected) watcher.connect(this.fixture.opened);
   }
 
   crash(): void {
-    this.bed.crashAndReplay();
-    for (const watcher of this.watchers) watcher.connect(this.bed.opened);
+    this.fixture.crashAndReplay();
+    for (const watcher of this.watchers) watcher.connect(this.fixture.opened);
   }
 
   #putRefusal(one: Put): string | undefined {
@@ -387,15 +387,15 @@ it("StateMachine behaves as the whole history in an array does, through crashes,
       const twins = new Twins();
       for (const one of steps) await twins.run(one);
       twins.settle();
-      const before = twins.bed.hash();
+      const before = twins.fixture.hash();
       twins.crash();
       twins.settle();
-      assert.deepEqual(twins.bed.hash(), before, "a replay gives the same hash");
-      const other = new StateBed();
-      for (const entry of twins.bed.log) other.applyEntry(entry);
+      assert.deepEqual(twins.fixture.hash(), before, "a replay gives the same hash");
+      const other = new StateFixture();
+      for (const entry of twins.fixture.log) other.applyEntry(entry);
       assert.deepEqual(other.hash(), before, "another member that applied the same log has the same hash");
-      while (twins.bed.state.compactStep());
-      assert.deepEqual(twins.bed.hash(), before, "a finished compaction does not change the hash");
+      while (twins.fixture.state.compactStep());
+      assert.deepEqual(twins.fixture.hash(), before, "a finished compaction does not change the hash");
       twins.settle();
     }),
     { numRuns: 300 },

@@ -9,7 +9,7 @@ import {
   TxnResponse,
 } from "../../../store/proto/gen/rpc.ts";
 import { fromKeyValue } from "../mvcc/model.ts";
-import { bytes, StateBed } from "./state-bed.ts";
+import { bytes, StateFixture } from "./state-fixture.ts";
 
 type Op =
   NonNullable<Parameters<typeof TxnRequest.create>[0]> extends { success?: readonly (infer T)[] }
@@ -55,31 +55,31 @@ function summary({ succeeded, responses }: TxnResponse): string {
 }
 
 it("a transaction's ranges see what came before them in it, and its changes share one revision", () => {
-  const bed = new StateBed();
-  bed.put("a", "old");
-  const response = bed.txn({
+  const fixture = new StateFixture();
+  fixture.put("a", "old");
+  const response = fixture.txn({
     success: [get("a"), put("a", "new", { prevKv: true }), get("a"), remove("a"), get("a"), put("b", "1")],
   });
   assert.equal(summary(response), "then 2:a=old put@3 was old 3:a=new deleted 1@3 3: put@3");
-  assert.equal(bed.state.revision, 3);
+  assert.equal(fixture.state.revision, 3);
   assert.deepEqual(
-    bed.range("\0", "\0").kvs.map(({ key, modRevision }) => [key, modRevision]),
+    fixture.range("\0", "\0").kvs.map(({ key, modRevision }) => [key, modRevision]),
     [["b", 3]],
   );
 });
 
 it("a transaction that changes nothing makes no revision", () => {
-  const bed = new StateBed();
-  bed.put("a", "1");
-  assert.equal(summary(bed.txn({ success: [remove("z"), get("a")] })), "then deleted 0@2 2:a=1");
-  assert.equal(bed.state.revision, 2);
+  const fixture = new StateFixture();
+  fixture.put("a", "1");
+  assert.equal(summary(fixture.txn({ success: [remove("z"), get("a")] })), "then deleted 0@2 2:a=1");
+  assert.equal(fixture.state.revision, 2);
 });
 
 it("a nested transaction is decided before anything is written", () => {
-  const bed = new StateBed();
-  bed.put("a", "1");
+  const fixture = new StateFixture();
+  fixture.put("a", "1");
   const isNew = { compare: [{ key: bytes("b"), target: TARGET.VERSION, result: RESULT.EQUAL }] };
-  const response = bed.txn({
+  const response = fixture.txn({
     success: [
       put("b", "2"),
       nested({
@@ -94,10 +94,10 @@ it("a nested transaction is decided before anything is written", () => {
 });
 
 it("a refused operation leaves nothing half done, wherever it stands", () => {
-  const bed = new StateBed();
-  bed.put("a", "1");
-  bed.put("a", "2");
-  bed.compact(3);
+  const fixture = new StateFixture();
+  fixture.put("a", "1");
+  fixture.put("a", "2");
+  fixture.compact(3);
   const first = put("x", "1");
   for (const [op, code] of [
     [put("b", "1", { lease: 99n }), "LeaseNotFound"],
@@ -106,37 +106,37 @@ it("a refused operation leaves nothing half done, wherever it stands", () => {
     [get("a", { revision: 2 }), "Compacted"],
     [get("a", { revision: 999 }), "FutureRev"],
   ] as const) {
-    assert.throws(() => bed.txn({ success: [first, op] }), { code });
-    assert.throws(() => bed.txn({ success: [first, nested({ success: [op] })] }), { code });
+    assert.throws(() => fixture.txn({ success: [first, op] }), { code });
+    assert.throws(() => fixture.txn({ success: [first, nested({ success: [op] })] }), { code });
     assert.equal(
-      bed.txn({ success: [first], failure: [op] }).succeeded,
+      fixture.txn({ success: [first], failure: [op] }).succeeded,
       true,
       "the other branch does not count",
     );
-    bed.delete("x");
+    fixture.delete("x");
   }
   assert.deepEqual(
-    bed.range("\0", "\0").kvs.map(({ key }) => key),
+    fixture.range("\0", "\0").kvs.map(({ key }) => key),
     ["a"],
   );
 });
 
 it("a put in a transaction can keep the value or the lease", () => {
-  const bed = new StateBed();
-  bed.grant(7n);
-  bed.put("a", "kept", { lease: 7n });
-  bed.txn({ success: [put("a", "", { ignoreValue: true, ignoreLease: true })] });
-  const [kv] = bed.range("a").kvs;
+  const fixture = new StateFixture();
+  fixture.grant(7n);
+  fixture.put("a", "kept", { lease: 7n });
+  fixture.txn({ success: [put("a", "", { ignoreValue: true, ignoreLease: true })] });
+  const [kv] = fixture.range("a").kvs;
   assert.deepEqual([kv?.value, kv?.lease, kv?.version], ["kept", 7n, 2]);
-  assert.deepEqual([...(bed.opened.lessor.lookup(7n)?.keys ?? [])], ["a"]);
+  assert.deepEqual([...(fixture.opened.lessor.lookup(7n)?.keys ?? [])], ["a"]);
 });
 
 /** Key "k": created at 2, modified at 4, version 3, value "m", lease 5. */
-function bedWithKey(): StateBed {
-  const bed = new StateBed();
-  bed.grant(5n);
-  for (const value of ["1", "2", "m"]) bed.put("k", value, { lease: 5n });
-  return bed;
+function fixtureWithKey(): StateFixture {
+  const fixture = new StateFixture();
+  fixture.grant(5n);
+  for (const value of ["1", "2", "m"]) fixture.put("k", value, { lease: 5n });
+  return fixture;
 }
 
 const facts = [
@@ -149,9 +149,9 @@ const facts = [
 
 for (const [target, union, name] of facts) {
   it(`a comparison of ${name} knows equal, not equal, greater and less`, () => {
-    const bed = bedWithKey();
+    const fixture = fixtureWithKey();
     const holds = (result: Compare["result"], at: number, key = "k") =>
-      bed.txn({ compare: [{ key: bytes(key), target, result, targetUnion: union(at) }] }).succeeded;
+      fixture.txn({ compare: [{ key: bytes(key), target, result, targetUnion: union(at) }] }).succeeded;
     // What is stored is below, at, above what is asked for: at = 1, 0, -1.
     assert.deepEqual(
       [1, 0, -1].map((at) => holds(RESULT.EQUAL, at)),
@@ -176,19 +176,19 @@ for (const [target, union, name] of facts) {
 }
 
 it("a comparison without a value compares with zero", () => {
-  const bed = bedWithKey();
+  const fixture = fixtureWithKey();
   for (const target of [TARGET.VERSION, TARGET.CREATE, TARGET.MOD, TARGET.LEASE]) {
     const compare = (key: string) => [{ key: bytes(key), target, result: RESULT.EQUAL }];
-    assert.equal(bed.txn({ compare: compare("k") }).succeeded, false);
-    assert.equal(bed.txn({ compare: compare("absent") }).succeeded, true);
+    assert.equal(fixture.txn({ compare: compare("k") }).succeeded, false);
+    assert.equal(fixture.txn({ compare: compare("absent") }).succeeded, true);
   }
 });
 
 it("a comparison over a range holds when it does for each key, and for an empty range as for a missing key", () => {
-  const bed = new StateBed();
-  for (const key of ["a", "b", "b", "c"]) bed.put(key);
+  const fixture = new StateFixture();
+  for (const key of ["a", "b", "b", "c"]) fixture.put(key);
   const holds = (from: string, to: string, version: number) =>
-    bed.txn({
+    fixture.txn({
       compare: [
         {
           key: bytes(from),
@@ -207,29 +207,29 @@ it("a comparison over a range holds when it does for each key, and for an empty 
 });
 
 it("all comparisons must hold, and none at all holds", () => {
-  const bed = bedWithKey();
+  const fixture = fixtureWithKey();
   const version = (value: number) => ({
     key: bytes("k"),
     target: TARGET.VERSION,
     result: RESULT.EQUAL,
     targetUnion: { $case: "version" as const, value },
   });
-  assert.equal(bed.txn({ compare: [version(3), version(3)] }).succeeded, true);
-  assert.equal(bed.txn({ compare: [version(3), version(4)] }).succeeded, false);
-  assert.equal(bed.txn({}).succeeded, true);
+  assert.equal(fixture.txn({ compare: [version(3), version(3)] }).succeeded, true);
+  assert.equal(fixture.txn({ compare: [version(3), version(4)] }).succeeded, false);
+  assert.equal(fixture.txn({}).succeeded, true);
 });
 
 it("StateMachine.readTxn() answers a transaction that only reads, as apply would", () => {
-  const bed = bedWithKey();
+  const fixture = fixtureWithKey();
   const request = {
     compare: [{ key: bytes("k"), target: TARGET.VERSION, result: RESULT.GREATER }],
     success: [get("k"), nested({ success: [get("k", { revision: 2 })] })],
     failure: [get("absent")],
   };
-  const { revision, response } = runAtOnce(bed.state.readTxn(TxnRequest.create(request)));
+  const { revision, response } = runAtOnce(fixture.state.readTxn(TxnRequest.create(request)));
   assert.equal(revision, 4);
   assert.equal(summary(TxnResponse.decode(response)), "then 4:k=m [then 4:k=1]");
-  assert.deepEqual(TxnResponse.decode(response), bed.txn(request));
+  assert.deepEqual(TxnResponse.decode(response), fixture.txn(request));
   const future = TxnRequest.create({ success: [get("k", { revision: 9 })] });
-  assert.throws(() => runAtOnce(bed.state.readTxn(future)), { code: "FutureRev" });
+  assert.throws(() => runAtOnce(fixture.state.readTxn(future)), { code: "FutureRev" });
 });

@@ -14,7 +14,7 @@ import {
   type RequestOp,
   TxnRequest,
 } from "../../../store/proto/gen/rpc.ts";
-import { bytes } from "./state-bed.ts";
+import { bytes } from "./state-fixture.ts";
 
 const OPS_MAX = 128;
 

@@ -6,7 +6,7 @@ import { ManualClock } from "../../support/manual-clock.ts";
 
 const NEVER = new AbortController().signal;
 
-function bed() {
+function fixture() {
   const clock = new ManualClock();
   const brake = new LoginBrake({ clock, signal: NEVER });
   const checkedAtMs: number[] = [];
@@ -23,7 +23,7 @@ function bed() {
 }
 
 test("LoginBrake checks the tries of a source one after the other, and waits longer after each wrong one", async () => {
-  const { checkedAtMs, guess, pass } = bed();
+  const { checkedAtMs, guess, pass } = fixture();
   const answers = [false, false, false, false, false, true, false, true].map((isRight) =>
     guess("a", isRight),
   );
@@ -33,13 +33,13 @@ test("LoginBrake checks the tries of a source one after the other, and waits lon
 });
 
 test("LoginBrake does not hold up another source", async () => {
-  const { guess } = bed();
+  const { guess } = fixture();
   void guess("a", false);
   assert.equal(await guess("b", true), true);
 });
 
 test("LoginBrake holds up the line after a check that was given up", async () => {
-  const { brake, checkedAtMs, guess, pass } = bed();
+  const { brake, checkedAtMs, guess, pass } = fixture();
   const left = assert.rejects(
     brake.try("a", () => Promise.reject(new Error("left")), { signal: NEVER }),
     /left/,
@@ -51,7 +51,7 @@ test("LoginBrake holds up the line after a check that was given up", async () =>
 });
 
 test("LoginBrake refuses a long line behind a wrong password, and frees the place of who leaves", async () => {
-  const { guess, pass } = bed();
+  const { guess, pass } = fixture();
   const leaving = new AbortController();
   void guess("a", false);
   await pass(50);

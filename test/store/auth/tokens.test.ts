@@ -22,7 +22,7 @@ async function userOf(tokens: Tokens, token: string): Promise<string | undefined
 }
 
 suite("SimpleTokens", () => {
-  function bed() {
+  function fixture() {
     const auth = new AuthStore(new MemBackend());
     const clock = new ManualClock();
     const seen = { digests: [] as string[], catchUps: 0 };
@@ -44,7 +44,7 @@ suite("SimpleTokens", () => {
   }
 
   test("a token lives while it is used, and ends when it is not", async () => {
-    const { clock, tokens } = bed();
+    const { clock, tokens } = fixture();
     const token = await tokens.issue("ann", options);
     for (let round = 0; round < 3; round += 1) {
       clock.advance(TTL_MS - 1);
@@ -55,7 +55,7 @@ suite("SimpleTokens", () => {
   });
 
   test("all tokens of a user who is signed out end, and no others", async () => {
-    const { auth, tokens } = bed();
+    const { auth, tokens } = fixture();
     const issued = await Promise.all(["ann", "bob", "ann"].map((name) => tokens.issue(name, options)));
     const users = () => Promise.all(issued.map((token) => userOf(tokens, token)));
     auth.tellLoss({ signedOut: new Set(["ann"]) });
@@ -65,7 +65,7 @@ suite("SimpleTokens", () => {
   });
 
   test("the log does not get the token, and a token from the future waits for one read index", async () => {
-    const { seen, tokens } = bed();
+    const { seen, tokens } = fixture();
     const token = await tokens.issue("ann", options);
     assert.ok(!seen.digests.join().includes(token.slice(0, 32)));
     assert.equal(await userOf(tokens, `${seen.digests[0]}.7`), undefined);

@@ -54,8 +54,8 @@ async function contentAt(path: string): Promise<string[]> {
 
 suite("LmdbBackend.defragment()", () => {
   test("gives back free pages and the room in half-empty ones, and keeps content and file mode", async () => {
-    await using bed = await fragmented();
-    const { backend, path } = bed;
+    await using fixture = await fragmented();
+    const { backend, path } = fixture;
     await chmod(path, 0o640);
     const [content, before] = [contentOf(backend), backend.size()];
     await backend.defragment();
@@ -64,14 +64,14 @@ suite("LmdbBackend.defragment()", () => {
     const { size, mode } = await stat(path);
     assert.deepEqual([size, mode & 0o777], [after.totalBytes, 0o640]);
     assert.deepEqual(contentOf(backend), content);
-    assert.deepEqual(await bed.files(), ["db", "db-lock"]);
+    assert.deepEqual(await fixture.files(), ["db", "db-lock"]);
     await backend.close();
     assert.deepEqual(await contentAt(path), content);
   });
 
   test("loses no write and brings back no deletion of the commits that run meanwhile", async () => {
-    await using bed = await fragmented();
-    const { backend } = bed;
+    await using fixture = await fragmented();
+    const { backend } = fixture;
     const model = new Map(contentOf(backend).map((line) => [line.split(" ", 2).join(" "), line]));
     const random = seededRandom(16);
     const below = (limit: number) => Math.floor(random.next() * limit);
@@ -106,14 +106,14 @@ suite("LmdbBackend.defragment()", () => {
       assert.deepEqual(contentOf(backend), [...model.values()].sort());
     }
     await backend.close();
-    assert.deepEqual(await contentAt(bed.path), [...model.values()].sort());
+    assert.deepEqual(await contentAt(fixture.path), [...model.values()].sort());
   });
 
   test("ends though writers add more than it copies", async () => {
-    await using bed = await fragmented();
-    const { backend } = bed;
+    await using fixture = await fragmented();
+    const { backend } = fixture;
     let added = 0;
-    bed.disk.freeBytes = async () => {
+    fixture.disk.freeBytes = async () => {
       for (let i = 0; i < 3; i += 1) backend.put("key", keyOf(1_000_000 + added++), Buffer.alloc(MIB / 2));
       // At the end commits wait for the copy.
       void backend.commit();
@@ -125,33 +125,33 @@ suite("LmdbBackend.defragment()", () => {
   });
 
   test("on a disk that is full, or gets full, fails and leaves the backend as it was (etcd#18810)", async () => {
-    await using bed = await fragmented();
-    const { backend } = bed;
+    await using fixture = await fragmented();
+    const { backend } = fixture;
     for (const looksWithRoom of [0, 1, 3, 5]) {
       let looks = 0;
-      bed.disk.freeBytes = async () => (looks++ < looksWithRoom ? PLENTY : MIB);
+      fixture.disk.freeBytes = async () => (looks++ < looksWithRoom ? PLENTY : MIB);
       const content = contentOf(backend);
       await assert.rejects(backend.defragment(), {
         code: "ENOSPC",
         message: /^Cannot defragment backend \S+db: no space left on device/,
       });
       assert.deepEqual(contentOf(backend), content);
-      assert.deepEqual(await bed.files(), ["db", "db-lock"]);
+      assert.deepEqual(await fixture.files(), ["db", "db-lock"]);
       backend.put("key", keyOf(looksWithRoom), Buffer.from("after"));
       await backend.commit();
     }
-    bed.disk.freeBytes = async () => PLENTY;
+    fixture.disk.freeBytes = async () => PLENTY;
     await backend.defragment();
   });
 
   test("leaves a folder that opens at any moment, and never uses an old db.defrag (etcd#11613)", async () => {
-    await using bed = await fragmented();
-    const { backend } = bed;
+    await using fixture = await fragmented();
+    const { backend } = fixture;
     const content = contentOf(backend);
     const images: string[] = [];
-    bed.disk.freeBytes = async () => {
+    fixture.disk.freeBytes = async () => {
       images.push(temporaryFolder("crashed"));
-      await cp(bed.folder, images.at(-1) ?? "", { recursive: true });
+      await cp(fixture.folder, images.at(-1) ?? "", { recursive: true });
       return PLENTY;
     };
     await backend.defragment();
@@ -160,8 +160,8 @@ suite("LmdbBackend.defragment()", () => {
       assert.deepEqual(await contentAt(join(image, "db")), content);
       assert.deepEqual((await readdir(image)).sort(), ["db", "db-lock"]);
     }
-    bed.disk.freeBytes = async () => PLENTY;
-    await copyFile(bed.path, `${bed.path}.defrag`);
+    fixture.disk.freeBytes = async () => PLENTY;
+    await copyFile(fixture.path, `${fixture.path}.defrag`);
     backend.delete("key", keyOf(1));
     await backend.commit();
     await backend.defragment();
@@ -169,8 +169,8 @@ suite("LmdbBackend.defragment()", () => {
   });
 
   test("lets a copy finish that began in the old file", async () => {
-    await using bed = await fragmented();
-    const { backend } = bed;
+    await using fixture = await fragmented();
+    const { backend } = fixture;
     const copies: Promise<string>[] = [];
     let isDone = false;
     const done = backend.defragment().finally(() => {
@@ -186,11 +186,11 @@ suite("LmdbBackend.defragment()", () => {
   });
 
   test("that is asked for during another one runs after it", async () => {
-    await using bed = await fragmented();
-    const { backend } = bed;
+    await using fixture = await fragmented();
+    const { backend } = fixture;
     let later: Promise<unknown> | undefined;
     let looks = 0;
-    bed.disk.freeBytes = async () => {
+    fixture.disk.freeBytes = async () => {
       if (++looks !== 5) return PLENTY;
       for (let i = 0; i < 2 * PAIRS; i += 1) backend.delete("key", keyOf(i));
       backend.delete("lease", keyOf(0));
@@ -204,8 +204,8 @@ suite("LmdbBackend.defragment()", () => {
   });
 
   test("gives way to install() and to close()", async () => {
-    await using bed = await fragmented();
-    const { backend } = bed;
+    await using fixture = await fragmented();
+    const { backend } = fixture;
     const content = contentOf(backend);
     const snapshot = join(temporaryFolder("snapshot"), "db");
     await backend.copy(snapshot);
@@ -218,14 +218,14 @@ suite("LmdbBackend.defragment()", () => {
     for (const [end, message] of ends) {
       let looks = 0;
       let ended: Promise<void> | undefined;
-      bed.disk.freeBytes = async () => {
+      fixture.disk.freeBytes = async () => {
         if (++looks === 4) ended = end();
         return PLENTY;
       };
       await assert.rejects(backend.defragment(), { code: "ECANCELED", message });
       await ended;
-      assert.deepEqual(await bed.files(), ["db", "db-lock"]);
+      assert.deepEqual(await fixture.files(), ["db", "db-lock"]);
     }
-    assert.deepEqual(await contentAt(bed.path), content);
+    assert.deepEqual(await contentAt(fixture.path), content);
   });
 });

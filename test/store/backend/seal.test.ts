@@ -6,14 +6,14 @@ import { LmdbBackend } from "../../../store/backend/lmdb-backend.ts";
 import { LmdbEnvironment, lockFileOf } from "../../../store/backend/lmdb-environment.ts";
 import { checkLmdbFile } from "../../../store/backend/lmdb-file.ts";
 import { META, readNumber } from "../../../store/backend/lmdb-layout.ts";
-import { flipIn, PAGE_BYTES, writtenFile } from "../../crash/backend-bed.ts";
+import { flipIn, PAGE_BYTES, writtenFile } from "../../crash/backend-fixture.ts";
 import { BackendHistory, contentHash } from "../../crash/backend-history.ts";
 import { forSeeds } from "../../fuzz/seeds.ts";
 import { temporaryFolder } from "../../support/process.ts";
 
 const DAMAGED = { code: "EDAMAGED", message: /the records of bucket lease have checksum/ };
 
-async function openBed() {
+async function openFixture() {
   const folder = temporaryFolder("seal");
   const [path, copy] = [join(folder, "db"), join(folder, "copy")];
   const backend = await LmdbBackend.open(path);
@@ -36,8 +36,8 @@ async function writeUnsealed(path: string): Promise<void> {
 
 test("each commit, copy, defragmentation and install leaves a file whose seal is right", async (report) => {
   await forSeeds({ count: 3, expected: ["sealed"], report }, async (random, seed) => {
-    await using bed = await openBed();
-    const { backend, path, copy } = bed;
+    await using fixture = await openFixture();
+    const { backend, path, copy } = fixture;
     const history = new BackendHistory(seed);
     const commit = () => {
       history.write(backend);
@@ -56,36 +56,36 @@ test("each commit, copy, defragmentation and install leaves a file whose seal is
 });
 
 test("a bit that flips in an open file gets into no copy and no defragmented file", async () => {
-  await using bed = await openBed();
-  flipIn(bed.path, "precious");
-  await bed.backend.copy(bed.copy);
-  await assert.rejects(bed.backend.openCopy(bed.copy), DAMAGED);
-  await assert.rejects(bed.backend.defragment(), DAMAGED);
-  bed.backend.put("key", "later", Buffer.from("write"));
-  await bed.backend.commit();
-  await bed.backend.close();
-  await assert.rejects(LmdbBackend.open(bed.path), DAMAGED);
+  await using fixture = await openFixture();
+  flipIn(fixture.path, "precious");
+  await fixture.backend.copy(fixture.copy);
+  await assert.rejects(fixture.backend.openCopy(fixture.copy), DAMAGED);
+  await assert.rejects(fixture.backend.defragment(), DAMAGED);
+  fixture.backend.put("key", "later", Buffer.from("write"));
+  await fixture.backend.commit();
+  await fixture.backend.close();
+  await assert.rejects(LmdbBackend.open(fixture.path), DAMAGED);
 });
 
 test("LmdbBackend.install() refuses a damaged file before it gives up its own", async () => {
-  await using bed = await openBed();
-  await bed.backend.copy(bed.copy);
-  flipIn(bed.copy, "precious");
-  await assert.rejects(bed.backend.install(bed.copy), DAMAGED);
-  await assertSealed(bed.path);
+  await using fixture = await openFixture();
+  await fixture.backend.copy(fixture.copy);
+  flipIn(fixture.copy, "precious");
+  await assert.rejects(fixture.backend.install(fixture.copy), DAMAGED);
+  await assertSealed(fixture.path);
 });
 
 test("LmdbBackend takes the copy that a release without seals makes after a write, and seals it", async () => {
-  await using bed = await openBed();
-  await bed.backend.close();
+  await using fixture = await openFixture();
+  await fixture.backend.close();
   // LMDB rounds the number of a copy's transaction up to an odd one, so both cases are tried.
   for (let writes = 1; writes <= 2; writes += 1) {
-    await writeUnsealed(bed.path);
-    const env = LmdbEnvironment.open(bed.path, {});
-    await env.root.backup(bed.copy, true);
+    await writeUnsealed(fixture.path);
+    const env = LmdbEnvironment.open(fixture.path, {});
+    await env.root.backup(fixture.copy, true);
     await env.close();
-    await using receiver = await openBed();
-    await receiver.backend.install(bed.copy);
+    await using receiver = await openFixture();
+    await receiver.backend.install(fixture.copy);
     assert.equal(String(receiver.backend.get("lease", "later")), "unsealed");
     await assertSealed(receiver.path);
   }
@@ -105,10 +105,10 @@ test("LmdbBackend.open() writes a file anew that has lost a free page, because L
 });
 
 test("LmdbBackend.open() writes nothing to a sealed file, and does not mind a damaged lock file", async () => {
-  await using bed = await openBed();
-  await bed.backend.close();
-  const before = readFileSync(bed.path);
-  writeFileSync(lockFileOf(bed.path), Buffer.alloc(9_000, 0xa5));
-  await (await LmdbBackend.open(bed.path)).close();
-  assert.ok(readFileSync(bed.path).equals(before));
+  await using fixture = await openFixture();
+  await fixture.backend.close();
+  const before = readFileSync(fixture.path);
+  writeFileSync(lockFileOf(fixture.path), Buffer.alloc(9_000, 0xa5));
+  await (await LmdbBackend.open(fixture.path)).close();
+  assert.ok(readFileSync(fixture.path).equals(before));
 });

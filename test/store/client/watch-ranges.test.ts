@@ -4,7 +4,7 @@ import { StoreClient } from "../../../store/client/client.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { WatchedRange, WatchItem } from "../../../store/client/types.ts";
 import { logctl } from "../../ctl/run-logctl.ts";
-import { metric, PATIENT, startProxy } from "../../proxy/proxy-bed.ts";
+import { metric, PATIENT, startProxy } from "../../proxy/proxy-fixture.ts";
 import { eventually } from "../../support/process.ts";
 import { TcpProxy } from "../../support/tcp-proxy.ts";
 import { STORES } from "./stores.ts";

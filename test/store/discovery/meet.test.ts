@@ -13,7 +13,7 @@ const OTHER = { id: "b", text: "b=http://b:2380", order: 2 };
 const BOTH = `${OWN.text},${OTHER.text}`;
 
 /** A registry for two members in memory, whose waits never end. Each sleep takes a moment, and is told to `onSleep`. */
-function bed(onSleep: (ms: number) => void) {
+function fixture(onSleep: (ms: number) => void) {
   const registrations: Registration[] = [];
   const registry: Registry = {
     place: "memory",
@@ -39,12 +39,12 @@ function bed(onSleep: (ms: number) => void) {
 
 test("meet() reads again when a wait stays silent, and registers again when its key is gone", async () => {
   const events = [() => registrations.splice(0), () => registrations.push(OTHER)];
-  const { registrations, registry, ports } = bed((ms) => void (ms === WAIT_MS_MAX && events.shift()?.()));
+  const { registrations, registry, ports } = fixture((ms) => void (ms === WAIT_MS_MAX && events.shift()?.()));
   assert.deepEqual(await meet(registry, OWN, ports), { initialCluster: BOTH, wasOver: false });
 });
 
 test("meet() goes on when the answer to its registration is lost", async () => {
-  const { registrations, registry, ports, lines } = bed(() => undefined);
+  const { registrations, registry, ports, lines } = fixture(() => undefined);
   registrations.push(OTHER);
   const add: Registry["add"] = async (...given) => {
     await registry.add(...given);
@@ -59,7 +59,7 @@ test("meet() goes on when the answer to its registration is lost", async () => {
 });
 
 test("meet() ends with the signal's reason while the service is down", async () => {
-  const { registry, ports, stop } = bed(() => stop.abort(new Error("stop")));
+  const { registry, ports, stop } = fixture(() => stop.abort(new Error("stop")));
   const read = () => Promise.reject(unreachable("down"));
   await assert.rejects(meet({ ...registry, read }, OWN, ports), { message: "stop" });
 });

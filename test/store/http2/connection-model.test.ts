@@ -22,7 +22,7 @@ import {
   type SeenFrame,
   setting,
 } from "./client-frames.ts";
-import { connectionBed, ECHO, ECHOES } from "./connection-bed.ts";
+import { connectionFixture, ECHO, ECHOES } from "./connection-fixture.ts";
 
 const size = (max: number) => fc.oneof(fc.integer({ min: 1, max: 12 }), fc.integer({ min: 1, max }));
 /** The last size is large, so that a case has few steps. */
@@ -44,7 +44,7 @@ test("Connection echoes every byte within the windows, however frames, chunks an
   });
   await fc.assert(
     fc.asyncProperty(cases, async ({ streams, frames, chunks, grants }) => {
-      const { send } = connectionBed({}, NO_BYTES);
+      const { send } = connectionFixture({}, NO_BYTES);
       const calls = streams.map((lengths, index) => ({
         id: 2 * index + 1,
         body: Buffer.concat(
@@ -101,7 +101,7 @@ test("Connection meets damaged bytes with an error of the protocol, and with no 
   });
   await fc.assert(
     fc.asyncProperty(damage, async (changes) => {
-      const { send, connection, lines } = connectionBed();
+      const { send, connection, lines } = connectionFixture();
       const bytes = Buffer.from(good);
       for (const [at, value] of changes) bytes[at] = value;
       await send(bytes).catch((error) => assert.ok(error instanceof ConnectionError, error));

@@ -20,7 +20,7 @@ import {
   setting,
   uint32,
 } from "./client-frames.ts";
-import { connectionBed, DEAF, ECHO, ECHOES, SIZED } from "./connection-bed.ts";
+import { connectionFixture, DEAF, ECHO, ECHOES, SIZED } from "./connection-fixture.ts";
 
 const TEXT = Buffer.from("some text");
 const FULL = message(Buffer.alloc(16_384 - 5));
@@ -30,14 +30,14 @@ const windows = (bytes: number) => setting(SETTING.initialWindowSize, bytes);
 const fill = (id: number, frames: number) => repeated(frames, () => frame(FRAME.data, 0, id, FULL));
 
 test("Connection puts all answers of a turn into one write", async () => {
-  const { send, writes } = connectionBed();
+  const { send, writes } = connectionFixture();
   const frames = await send(repeated(100, (id) => request(id, ECHO, uint32(id))));
   assert.equal(writes.length, 1);
   for (let id = 1; id < 200; id += 2) assert.deepEqual(bodyOf(frames, id), message(uint32(id)));
 });
 
 test("Connection lets a small answer pass a large one, and keeps each write short", async () => {
-  const { send, writes } = connectionBed();
+  const { send, writes } = connectionFixture();
   const frames = await send(windows(1e7), grow(0, 1e7), request(1, SIZED, uint32(2e6)), request(3, ECHO));
   assert.equal(frames.filter(({ type }) => type === FRAME.data)[1]?.id, 3);
   assert.equal(bodyOf(frames, 1).length, 2e6 + 5);
@@ -45,7 +45,7 @@ test("Connection lets a small answer pass a large one, and keeps each write shor
 });
 
 test("Connection holds a stream whose window fell below 0, and serves the others", async () => {
-  const { send } = connectionBed();
+  const { send } = connectionFixture();
   assert.equal(bodyOf(await send(windows(100), request(1, SIZED, uint32(500))), 1).length, 100);
   const frames = await send(windows(20), grow(1, 80), request(3, ECHO, TEXT));
   assert.deepEqual([bodyOf(frames, 1).length, bodyOf(frames, 3)], [0, message(TEXT)]);
@@ -53,7 +53,7 @@ test("Connection holds a stream whose window fell below 0, and serves the others
 });
 
 test("Connection sends a status while its window is used up", async () => {
-  const { send } = connectionBed();
+  const { send } = connectionFixture();
   await send(request(1, SIZED, uint32(1e6)));
   const frames = await send(request(3, block("/nothing")));
   assert.deepEqual(
@@ -63,7 +63,7 @@ test("Connection sends a status while its window is used up", async () => {
 });
 
 test("Connection resets an open request after its trailers, and ignores frames that cross the reset (grpc-go#834)", async () => {
-  const { send } = connectionBed();
+  const { send } = connectionFixture();
   const frames = await send(open(1, block("/nothing")));
   assert.deepEqual(
     frames.map(({ type }) => type),
@@ -77,7 +77,7 @@ test("Connection resets an open request after its trailers, and ignores frames t
 });
 
 test("Connection frees a stream that is reset while its trailers wait (grpc-go#2610)", async () => {
-  const { send } = connectionBed({ streamsMax: 1 });
+  const { send } = connectionFixture({ streamsMax: 1 });
   await send(request(1, SIZED, uint32(1e6)));
   const frames = await send(grow(1, 100), cancel(1), grow(0, 100), request(3, ECHO, TEXT));
   assert.ok(frames.every(({ id }) => id === 3));
@@ -85,7 +85,7 @@ test("Connection frees a stream that is reset while its trailers wait (grpc-go#2
 });
 
 test("Connection keeps the header fields of a refused stream", async () => {
-  const { send } = connectionBed({ streamsMax: 1 });
+  const { send } = connectionFixture({ streamsMax: 1 });
   const adding = Buffer.concat([ECHO, Buffer.from("4001610131", "hex")]);
   assert.deepEqual(resetsOf(await send(open(1, DEAF), request(3, adding))), [[3, ERROR.refusedStream]]);
   const using = Buffer.concat([ECHO, Buffer.from([0xbe])]);
@@ -93,14 +93,14 @@ test("Connection keeps the header fields of a refused stream", async () => {
 });
 
 test("Connection stops a client whose handler does not read, and resets one that goes on", async () => {
-  const { send, handled } = connectionBed();
+  const { send, handled } = connectionFixture();
   assert.ok((await send(open(1, DEAF), fill(1, FRAMES_PER_WINDOW))).every(({ id }) => id === 0));
   assert.deepEqual(resetsOf(await send(fill(1, 1))), [[1, ERROR.flowControl]]);
   assert.deepEqual(handled, [GRPC_CODE.canceled]);
 });
 
 test("Connection gives a stream's window back only when the client takes its answers", async () => {
-  const { send } = connectionBed();
+  const { send } = connectionFixture();
   const held = await send(windows(0), open(1, ECHOES), fill(1, FRAMES_PER_WINDOW));
   assert.ok(held.every(({ type, id }) => type !== FRAME.windowUpdate || id === 0));
   const frames = await send(grow(0, 1e6), grow(1, 1e6));
@@ -111,13 +111,13 @@ test("Connection gives a stream's window back only when the client takes its ans
 });
 
 test("Call is refused when its connection has too many unread bytes, and they count no more after a reset", async () => {
-  const { send } = connectionBed();
+  const { send } = connectionFixture();
   const data = frame(FRAME.data, 0, 0, FULL);
   const isRefused = async (id: number) => {
     data.writeUInt32BE(id, 5);
     return resetsOf(await send(open(id, DEAF), ...Array(FRAMES_PER_WINDOW).fill(data))).length > 0;
   };
-  // The largest message of this bed is as long as two windows.
+  // The largest message of this fixture is as long as two windows.
   const count = UNREAD_BYTES_MAX / LIMITS.streamWindowBytes + 2;
   for (let id = 1; id < 2 * count; id += 2) assert.equal(await isRefused(id), false);
   assert.equal(await isRefused(2 * count + 1), true);
@@ -127,7 +127,7 @@ test("Call is refused when its connection has too many unread bytes, and they co
 
 test("Call drops an answer that is unsent at its deadline", async ({ mock }) => {
   mock.timers.enable({ apis: ["setTimeout"] });
-  const { send } = connectionBed();
+  const { send } = connectionFixture();
   await send(windows(0), request(1, Buffer.concat([ECHO, encodeHeaders({ "grpc-timeout": "2S" })])));
   mock.timers.tick(1_999);
   assert.deepEqual(await send(), []);
@@ -137,7 +137,7 @@ test("Call drops an answer that is unsent at its deadline", async ({ mock }) => 
 
 test("Call sets no timer for a deadline that Node's timers would take for 1 ms", async ({ mock }) => {
   const timers = mock.method(globalThis, "setTimeout");
-  const { send } = connectionBed();
+  const { send } = connectionFixture();
   const frames = await send(
     request(1, Buffer.concat([ECHO, encodeHeaders({ "grpc-timeout": "99999999H" })]), TEXT),
   );
@@ -146,7 +146,7 @@ test("Call sets no timer for a deadline that Node's timers would take for 1 ms",
 
 test("Call does not take a request that ends inside a message for a whole one", async () => {
   for (const method of [ECHO, ECHOES]) {
-    const { send, handled } = connectionBed();
+    const { send, handled } = connectionFixture();
     const [answer] = await send(open(1, method), frame(FRAME.data, FLAG.endStream, 1, FULL.subarray(0, 9)));
     assert.ok(answer?.payload.includes(encodeHeaders({ "grpc-status": "13" })));
     assert.ok(!handled.includes(GRPC_CODE.ok));
@@ -154,7 +154,7 @@ test("Call does not take a request that ends inside a message for a whole one", 
 });
 
 test("Connection refuses new streams of a client that takes none of many bytes, and later ends", async () => {
-  const { send, connection } = connectionBed();
+  const { send, connection } = connectionFixture();
   await send(windows(0), request(1, SIZED, uint32(LIMITS.stalledBytes + 10)));
   connection.tick(LIMITS.stalledRefuseMs);
   assert.deepEqual(resetsOf(await send(request(3, ECHO))), [[3, ERROR.refusedStream]]);
@@ -165,7 +165,7 @@ test("Connection refuses new streams of a client that takes none of many bytes, 
 });
 
 test("Connection refuses new streams of a client that takes single bytes of far too many", async () => {
-  const { send, connection } = connectionBed();
+  const { send, connection } = connectionFixture();
   const count = LIMITS.connectionUnsentBytes / LIMITS.stalledBytes;
   await send(
     windows(0),
@@ -177,7 +177,7 @@ test("Connection refuses new streams of a client that takes single bytes of far 
 });
 
 test("Connection ends when a client pings slowly and never reads", () => {
-  const { connection } = connectionBed();
+  const { connection } = connectionFixture();
   for (let sent = 0; sent < LIMITS.controlFrames; sent += 1) {
     connection.receive(PING);
     connection.tick(1_000);
@@ -186,7 +186,7 @@ test("Connection ends when a client pings slowly and never reads", () => {
 });
 
 test("Connection takes a ping for each answer, and the end of many old streams, for no flood", async () => {
-  const { send, connection, handled } = connectionBed();
+  const { send, connection, handled } = connectionFixture();
   const count = LIMITS.wastedFrames + 1_000;
   await send(repeated(count, (id) => open(id, ECHOES)));
   connection.tick(1);
@@ -197,14 +197,14 @@ test("Connection takes a ping for each answer, and the end of many old streams, 
 });
 
 test("Connection stays open when a client gives up as many new calls as it may have open", async () => {
-  const { send } = connectionBed();
+  const { send } = connectionFixture();
   await send(repeated(LIMITS.streams, (id) => Buffer.concat([open(id, DEAF), cancel(id)])));
   const id = 2 * LIMITS.streams + 1;
   assert.deepEqual(bodyOf(await send(request(id, ECHO, TEXT)), id), message(TEXT));
 });
 
 test("Connection lets a burst of requests put no more before a later call than one stream may send", async () => {
-  const { connection, send } = connectionBed();
+  const { connection, send } = connectionFixture();
   connection.greet();
   const frames = await send();
   const grown = frames.filter(({ type, id }) => type === FRAME.windowUpdate && id === 0);
@@ -215,7 +215,7 @@ test("Connection lets a burst of requests put no more before a later call than o
 });
 
 test("Connection pings a silent client, and ends only if it stays silent", async () => {
-  const { send, connection } = connectionBed({ keepalive: { intervalMs: 3_000, timeoutMs: 2_000 } });
+  const { send, connection } = connectionFixture({ keepalive: { intervalMs: 3_000, timeoutMs: 2_000 } });
   const after = async (seconds: number) => {
     for (let second = 0; second < seconds; second += 1) connection.tick(1_000);
     return (await send()).map(({ type }) => type);
@@ -228,13 +228,13 @@ test("Connection pings a silent client, and ends only if it stays silent", async
 });
 
 test("Connection ends when the client never finishes its preface", () => {
-  const { connection } = connectionBed({}, Buffer.from("PRI"));
+  const { connection } = connectionFixture({}, Buffer.from("PRI"));
   connection.tick(LIMITS.handshakeMs - 1);
   assert.throws(() => connection.tick(1), /sent no settings/);
 });
 
 test("Connection.drain() finishes an answer, and never runs a call that crosses the GOAWAY (grpc-go#1387)", async () => {
-  const { send, connection, handled } = connectionBed();
+  const { send, connection, handled } = connectionFixture();
   await send(windows(0), request(1, ECHO, TEXT));
   connection.drain();
   const frames = await send(request(3, ECHO));
@@ -250,7 +250,7 @@ test("Connection.drain() finishes an answer, and never runs a call that crosses 
 });
 
 test("Connection answers the ping behind an answer with its next write, and other pings at once", async () => {
-  const { send } = connectionBed();
+  const { send } = connectionFixture();
   const acks = async (bytes: Buffer) => (await send(bytes)).filter(({ type }) => type === FRAME.ping).length;
   const seen: number[] = [];
   for (const bytes of [PING, request(1, ECHO), PING, request(3, ECHO), PING, PING])

@@ -5,20 +5,20 @@ import {
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
 } from "../../../store/proto/gen/rpc.ts";
-import { bytes, StateBed } from "../apply/state-bed.ts";
+import { bytes, StateFixture } from "../apply/state-fixture.ts";
 
 test("readRange() gives others their turn while it sorts many keys, or answers without values", () => {
-  const bed = new StateBed();
+  const fixture = new StateFixture();
   const keys = Array.from({ length: 4500 }, (_, i) => `k${i}`);
-  for (const [i, key] of keys.entries()) bed.put(key, String(i).padStart(4, "0"));
+  for (const [i, key] of keys.entries()) fixture.put(key, String(i).padStart(4, "0"));
   const stepsOf = (more: Partial<RangeRequest>) =>
-    [...bed.state.range(RangeRequest.create({ key: bytes("k"), rangeEnd: bytes("l"), ...more }))].length;
+    [...fixture.state.range(RangeRequest.create({ key: bytes("k"), rangeEnd: bytes("l"), ...more }))].length;
   assert.ok(stepsOf({ keysOnly: true }) > stepsOf({ countOnly: true }));
   for (const sortTarget of [RangeRequest_SortTarget.MOD, RangeRequest_SortTarget.VALUE]) {
     const sorted = { sortTarget, sortOrder: RangeRequest_SortOrder.DESCEND };
     assert.ok(stepsOf(sorted) > stepsOf({}));
     assert.deepEqual(
-      bed.range("k", "l", sorted).kvs.map(({ key }) => key),
+      fixture.range("k", "l", sorted).kvs.map(({ key }) => key),
       keys.toReversed(),
     );
   }

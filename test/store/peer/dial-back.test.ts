@@ -14,7 +14,7 @@ import { eventually, freePort } from "../../support/process.ts";
 import { checkOutRelease } from "../../support/release.ts";
 import { TcpProxy } from "../../support/tcp-proxy.ts";
 import { PeerWires } from "../server/peer-wires.ts";
-import { append, CLUSTER, dialAs, heartbeat, TestMember, until } from "./peer-bed.ts";
+import { append, CLUSTER, dialAs, heartbeat, TestMember, until } from "./peer-fixture.ts";
 
 const { signal } = new AbortController();
 const CALLING = { timeoutMs: 30_000, signal };
@@ -225,7 +225,7 @@ test("TcpTransport.isActiveFor() counts from the newest connection", async () =>
 
 test("TcpTransport works beside the release, and never asks it to dial back", async () => {
   const released: { TestMember: typeof TestMember } = await import(
-    `${await checkOutRelease()}/test/store/peer/peer-bed.ts`
+    `${await checkOutRelease()}/test/store/peer/peer-fixture.ts`
   );
   await using old = await start(1n, {}, released.TestMember);
   await using today = await start(2n, { limits: { troubleLogMs: 0 } });

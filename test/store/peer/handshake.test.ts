@@ -23,7 +23,7 @@ import {
 import { PeerError } from "../../../store/peer/peer-error.ts";
 import { PEER_LIMITS } from "../../../store/peer/peer-limits.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
-import { CLUSTER, heartbeat, TestMember, until } from "./peer-bed.ts";
+import { CLUSTER, heartbeat, TestMember, until } from "./peer-fixture.ts";
 
 const HELLO: Hello = {
   kind: "messages",

@@ -4,7 +4,7 @@ import { FRAME_HEADER_BYTES, FRAME_PAYLOAD_BYTES_MAX } from "../../../store/peer
 import { MessageParts } from "../../../store/peer/message-parts.ts";
 import { PEER_LIMITS, type PeerLimits } from "../../../store/peer/peer-limits.ts";
 import type { AppendMessage, Message } from "../../../store/raft/message.ts";
-import { append, dialAs, heartbeat, pair, TestMember, until, wiredPair } from "./peer-bed.ts";
+import { append, dialAs, heartbeat, pair, TestMember, until, wiredPair } from "./peer-fixture.ts";
 
 const MIB = 1024 * 1024;
 const PONG_BYTES = FRAME_HEADER_BYTES + 1;
@@ -101,8 +101,8 @@ suite("TcpTransport and large messages", () => {
   });
 
   test("while a large message leaves, heartbeats and empty appends find room, other entries do not", async () => {
-    await using bed = await wired({ outgoingBytesMax: 10 * MIB });
-    const { one, two, wire } = bed;
+    await using fixture = await wired({ outgoingBytesMax: 10 * MIB });
+    const { one, two, wire } = fixture;
     wire.hang();
     one.transport.send([append(1n, 2n, 1, 60 * MIB)]);
     await sent(one, 1);
@@ -117,8 +117,8 @@ suite("TcpTransport and large messages", () => {
   });
 
   test("an append that waits is not sent twice", async () => {
-    await using bed = await wired({ outgoingBytesMax: 64 * MIB });
-    const { one, two, wire } = bed;
+    await using fixture = await wired({ outgoingBytesMax: 64 * MIB });
+    const { one, two, wire } = fixture;
     wire.hang();
     const large = append(1n, 2n, 1, 20 * MIB);
     one.transport.send([large]);
@@ -133,8 +133,8 @@ suite("TcpTransport and large messages", () => {
   });
 
   test("a connection that breaks in the middle of a message takes all of it along; the next one works", async () => {
-    await using bed = await wired();
-    const { one, two, wire } = bed;
+    await using fixture = await wired();
+    const { one, two, wire } = fixture;
     const large = append(1n, 2n, 1, 60 * MIB);
     for (let round = 1; round <= 3; round += 1) {
       wire.hang();

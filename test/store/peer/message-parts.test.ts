@@ -14,7 +14,7 @@ import {
 import { MessageParts, PART_HEADER_BYTES } from "../../../store/peer/message-parts.ts";
 import { PeerError } from "../../../store/peer/peer-error.ts";
 import { messageOf } from "./arbitrary-message.ts";
-import { append } from "./peer-bed.ts";
+import { append } from "./peer-fixture.ts";
 
 const MESSAGE_BYTES_MAX = 1_000_000;
 const PART_BYTES = 64;

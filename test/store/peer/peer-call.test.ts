@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { CodedError } from "../../../base/errors.ts";
 import { ANSWER_BYTES_MAX, callPeer, QUESTION_BYTES_MAX } from "../../../store/peer/peer-call.ts";
 import { StoreError } from "../../../store/proto/errors.ts";
-import { TestMember } from "./peer-bed.ts";
+import { TestMember } from "./peer-fixture.ts";
 
 const call = (method: string, body = "") => ({ method, body: Buffer.from(body) });
 const within = (timeoutMs: number, signal = new AbortController().signal) => ({ timeoutMs, signal });

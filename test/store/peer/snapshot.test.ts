@@ -9,7 +9,7 @@ import { PEER_LIMITS } from "../../../store/peer/peer-limits.ts";
 import type { TcpTransportOptions } from "../../../store/peer/tcp-transport.ts";
 import type { SnapshotContent } from "../../../store/peer/transport.ts";
 import type { SnapshotMessage } from "../../../store/raft/message.ts";
-import { CLUSTER, heartbeat, pair, TestMember, until } from "./peer-bed.ts";
+import { CLUSTER, heartbeat, pair, TestMember, until } from "./peer-fixture.ts";
 
 const MIB = 1024 * 1024;
 const never = new AbortController().signal;
@@ -56,7 +56,7 @@ class GeneratedContent implements SnapshotContent {
 }
 
 /** Two connected members; what the second takes in is summed up. */
-async function bed(options: Partial<TcpTransportOptions> = {}) {
+async function fixture(options: Partial<TcpTransportOptions> = {}) {
   const [one, two] = await pair(options);
   const taken = { messages: [] as SnapshotMessage[], bytes: 0, crc: 0, errors: [] as unknown[] };
   two.onSnapshot = async (message, body) => {
@@ -80,7 +80,7 @@ async function bed(options: Partial<TcpTransportOptions> = {}) {
 
 suite("sendSnapshot()", () => {
   test("resolves when the receiver has taken all of it", async () => {
-    await using members = await bed();
+    await using members = await fixture();
     const { one, two, taken } = members;
     for (const bytes of [0, 1, 5 * MIB + 17]) {
       taken.bytes = 0;
@@ -96,7 +96,7 @@ suite("sendSnapshot()", () => {
   });
 
   test("heartbeats flow while 200 MB are under way, and no more is read than the receiver takes", async () => {
-    await using members = await bed();
+    await using members = await fixture();
     const { one, two } = members;
     const content = new GeneratedContent(200 * MIB);
     let bytes = 0;
@@ -126,7 +126,7 @@ suite("sendSnapshot()", () => {
   });
 
   test("aborted half way rejects with the signal's reason, and the receiver's body throws", async () => {
-    await using members = await bed();
+    await using members = await fixture();
     const { one, two, taken } = members;
     const content = new GeneratedContent(100 * MIB);
     const controller = new AbortController();
@@ -146,7 +146,7 @@ suite("sendSnapshot()", () => {
   });
 
   test("aborted before it began sends nothing and closes the body", async () => {
-    await using members = await bed();
+    await using members = await fixture();
     const content = new GeneratedContent(MIB);
     const reason = new Error("no longer wanted");
     const sent = members.one.transport.sendSnapshot(SNAPSHOT, content, { signal: AbortSignal.abort(reason) });
@@ -155,7 +155,7 @@ suite("sendSnapshot()", () => {
   });
 
   test("rejects with the receiver's reason, at once, when it does not want any more", async () => {
-    await using members = await bed();
+    await using members = await fixture();
     const { one, two } = members;
     two.onSnapshot = async (_message, body) => {
       for await (const _piece of body) throw new Error("Cannot write snapshot: no space left on device");
@@ -172,7 +172,7 @@ suite("sendSnapshot()", () => {
   });
 
   test("rejects when the receiver refuses behind the last byte", async () => {
-    await using members = await bed();
+    await using members = await fixture();
     const { one, two } = members;
     two.onSnapshot = async (_message, body) => {
       for await (const _piece of body);
@@ -184,7 +184,7 @@ suite("sendSnapshot()", () => {
   });
 
   test("rejects when the receiver goes away half way", async () => {
-    await using members = await bed();
+    await using members = await fixture();
     const { one, two, taken } = members;
     const content = new GeneratedContent(500 * MIB);
     const sent = one.transport.sendSnapshot(SNAPSHOT, content, { signal: never });
@@ -197,7 +197,7 @@ suite("sendSnapshot()", () => {
   });
 
   test("rejects when the peer leaves the cluster half way", async () => {
-    await using members = await bed();
+    await using members = await fixture();
     const { one, taken } = members;
     const sent = one.transport.sendSnapshot(SNAPSHOT, new GeneratedContent(500 * MIB), { signal: never });
     const rejected = assert.rejects(sent, { message: /no longer talked with/ });
@@ -220,7 +220,7 @@ suite("sendSnapshot()", () => {
   });
 
   test("rejects content that is not as long as it says", async () => {
-    await using members = await bed();
+    await using members = await fixture();
     const { one, taken } = members;
     for (const claimed of [3 * MIB - 1, 3 * MIB + 1]) {
       const content = new GeneratedContent(3 * MIB, { claimed });
@@ -233,7 +233,7 @@ suite("sendSnapshot()", () => {
   });
 
   test("rejects when the source of the content fails", async () => {
-    await using members = await bed();
+    await using members = await fixture();
     const body = (async function* () {
       yield Buffer.alloc(MIB);
       throw new Error("EIO: i/o error, read");
@@ -248,7 +248,7 @@ suite("sendSnapshot()", () => {
   });
 
   test("a second one from the same peer is refused while the first is under way", async () => {
-    await using members = await bed();
+    await using members = await fixture();
     const { one, two, taken } = members;
     const go = Promise.withResolvers<void>();
     const take = two.onSnapshot;
@@ -268,7 +268,7 @@ suite("sendSnapshot()", () => {
 
 suite("a snapshot that does not move", () => {
   test("is given up by the sender when the receiver does not take it", async () => {
-    await using members = await bed({ limits: { snapshotStallMs: 100 } });
+    await using members = await fixture({ limits: { snapshotStallMs: 100 } });
     const { one, two } = members;
     const end = Promise.withResolvers<void>();
     two.onSnapshot = () => end.promise;
@@ -278,7 +278,7 @@ suite("a snapshot that does not move", () => {
   });
 
   test("is given up when its source gives nothing more", async () => {
-    await using members = await bed({ limits: { snapshotStallMs: 100 } });
+    await using members = await fixture({ limits: { snapshotStallMs: 100 } });
     const { one, taken } = members;
     const end = Promise.withResolvers<void>();
     const body = (async function* () {
@@ -292,7 +292,7 @@ suite("a snapshot that does not move", () => {
   });
 
   test("is waited for while the receiver says that it is still at it", async () => {
-    await using members = await bed({ limits: { snapshotStallMs: 50 } });
+    await using members = await fixture({ limits: { snapshotStallMs: 50 } });
     const { one, two } = members;
     const go = Promise.withResolvers<void>();
     two.onSnapshot = async (_message, body) => {
@@ -308,7 +308,7 @@ suite("a snapshot that does not move", () => {
   });
 
   test("is not waited for without end", async () => {
-    await using members = await bed({ limits: { snapshotStallMs: 100, snapshotTakeMs: 150 } });
+    await using members = await fixture({ limits: { snapshotStallMs: 100, snapshotTakeMs: 150 } });
     const { one, two } = members;
     const end = Promise.withResolvers<void>();
     two.onSnapshot = async (_message, body) => {

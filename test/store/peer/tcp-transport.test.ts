@@ -8,7 +8,7 @@ import { PeerError } from "../../../store/peer/peer-error.ts";
 import type { Message } from "../../../store/raft/message.ts";
 import { TcpProxy } from "../../support/tcp-proxy.ts";
 import { anyMessage } from "./arbitrary-message.ts";
-import { append, dialAs, heartbeat, pair, TestMember, until, wiredPair } from "./peer-bed.ts";
+import { append, dialAs, heartbeat, pair, TestMember, until, wiredPair } from "./peer-fixture.ts";
 
 function indexesOf(messages: readonly Message[]): number[] {
   return messages.flatMap((message) => (message.kind === "append" ? [message.prev.index + 1] : []));
@@ -181,8 +181,8 @@ suite("TcpTransport", () => {
 suite("TcpTransport under pressure", () => {
   test("a buffer that is full of bytes drops what comes, and holds no more than its limit", async () => {
     const outgoingBytesMax = 1_000_000;
-    await using bed = await wiredPair({ one: { outgoingBytesMax } });
-    const { one, two, wire } = bed;
+    await using fixture = await wiredPair({ one: { outgoingBytesMax } });
+    const { one, two, wire } = fixture;
     wire.hang();
     let most = 0;
     for (let index = 1; index <= 600; index += 1) {
@@ -213,8 +213,8 @@ suite("TcpTransport under pressure", () => {
   });
 
   test("a buffer that is full of messages drops what comes", async () => {
-    await using bed = await wiredPair({ one: { outgoingMessagesMax: 10 } });
-    const { one, two } = bed;
+    await using fixture = await wiredPair({ one: { outgoingMessagesMax: 10 } });
+    const { one, two } = fixture;
     one.transport.send(Array.from({ length: 25 }, (_, commit) => heartbeat(1n, 2n, commit)));
     assert.equal(one.countersOf(2n).droppedMessages, 15);
     await until(() => two.received.length === 10, "the first ones arrived");
@@ -224,8 +224,8 @@ suite("TcpTransport under pressure", () => {
   });
 
   test("a message larger than the buffer passes alone", async () => {
-    await using bed = await wiredPair({ one: { outgoingBytesMax: 1_000 } });
-    const { one, two } = bed;
+    await using fixture = await wiredPair({ one: { outgoingBytesMax: 1_000 } });
+    const { one, two } = fixture;
     one.transport.send([append(1n, 2n, 1, 3_000_000), append(1n, 2n, 2, 10)]);
     await until(() => two.received.length === 1, "it arrived");
     assert.deepEqual(two.received, [append(1n, 2n, 1, 3_000_000)]);
@@ -233,8 +233,8 @@ suite("TcpTransport under pressure", () => {
   });
 
   test("a message larger than a peer takes is dropped, and an error in the log", async () => {
-    await using bed = await wiredPair({ one: { messageBytesMax: 1_000 } });
-    const { one, two } = bed;
+    await using fixture = await wiredPair({ one: { messageBytesMax: 1_000 } });
+    const { one, two } = fixture;
     one.transport.send([heartbeat(1n, 2n, 1), append(1n, 2n, 1, 1_000), heartbeat(1n, 2n, 2)]);
     await until(() => two.received.length === 2, "the others arrived");
     assert.deepEqual(two.received, [heartbeat(1n, 2n, 1), heartbeat(1n, 2n, 2)]);

@@ -19,7 +19,7 @@ function entries(from: number, to: number): Entry[] {
 }
 
 /** A queue in front of a list; an entry takes `entryMs` to apply. */
-class Bed {
+class Fixture {
   readonly clock = new ManualClock();
   readonly state = new ListState();
   readonly applied: bigint[] = [];
@@ -54,91 +54,91 @@ class Bed {
 
 suite("ApplyQueue", () => {
   test("applySome() goes through the rounds in order, and reports each entry once", () => {
-    const bed = new Bed({ applyMs: 10, entryMs: 0 });
-    bed.queue.add(entries(1, 3));
-    bed.queue.add(entries(4, 4));
-    bed.queue.add(entries(5, 7));
-    assert.deepEqual(bed.drain(), [7]);
-    assert.deepEqual(bed.applied, [1n, 2n, 3n, 4n, 5n, 6n, 7n]);
+    const fixture = new Fixture({ applyMs: 10, entryMs: 0 });
+    fixture.queue.add(entries(1, 3));
+    fixture.queue.add(entries(4, 4));
+    fixture.queue.add(entries(5, 7));
+    assert.deepEqual(fixture.drain(), [7]);
+    assert.deepEqual(fixture.applied, [1n, 2n, 3n, 4n, 5n, 6n, 7n]);
   });
 
   test("a stretch ends with the entry that takes it over its time, wherever that is in the rounds", () => {
-    const bed = new Bed({ applyMs: 10, entryMs: 4 });
-    bed.queue.add(entries(1, 2));
-    bed.queue.add(entries(3, 3));
-    bed.queue.add(entries(4, 8));
-    assert.deepEqual(bed.drain(), [3, 6, 8]);
+    const fixture = new Fixture({ applyMs: 10, entryMs: 4 });
+    fixture.queue.add(entries(1, 2));
+    fixture.queue.add(entries(3, 3));
+    fixture.queue.add(entries(4, 8));
+    assert.deepEqual(fixture.drain(), [3, 6, 8]);
   });
 
   test("an entry that takes longer than a stretch is one", () => {
-    const bed = new Bed({ applyMs: 10, entryMs: 100 });
-    bed.queue.add(entries(1, 2));
-    bed.queue.add(entries(3, 3));
-    assert.deepEqual(bed.drain(), [1, 2, 3]);
+    const fixture = new Fixture({ applyMs: 10, entryMs: 100 });
+    fixture.queue.add(entries(1, 2));
+    fixture.queue.add(entries(3, 3));
+    assert.deepEqual(fixture.drain(), [1, 2, 3]);
   });
 
   test("an entry of many steps takes many stretches, and the next one waits for its end", () => {
-    const bed = new Bed({ applyMs: 10, entryMs: 4 });
-    bed.state.stepsOf = ({ index }) => (index === 2 ? 7 : 1);
-    bed.queue.add(entries(1, 3));
-    assert.deepEqual(bed.drain(), [1, 1, 2, 3]);
-    assert.deepEqual(bed.applied, [1n, 2n, 3n]);
+    const fixture = new Fixture({ applyMs: 10, entryMs: 4 });
+    fixture.state.stepsOf = ({ index }) => (index === 2 ? 7 : 1);
+    fixture.queue.add(entries(1, 3));
+    assert.deepEqual(fixture.drain(), [1, 1, 2, 3]);
+    assert.deepEqual(fixture.applied, [1n, 2n, 3n]);
   });
 
   test("a stretch ends with an entry that it goes on with: under long ones a flush waited for seconds to find an end", () => {
-    const bed = new Bed({ applyMs: 10, entryMs: 4 });
-    bed.state.stepsOf = () => 4;
-    bed.queue.add(entries(1, 4));
+    const fixture = new Fixture({ applyMs: 10, entryMs: 4 });
+    fixture.state.stepsOf = () => 4;
+    fixture.queue.add(entries(1, 4));
     // Three steps a stretch: without it the second one ends in the middle of the next entry, and so does the third.
-    assert.deepEqual(bed.drain(), [0, 1, 1, 2, 2, 3, 3, 4]);
+    assert.deepEqual(fixture.drain(), [0, 1, 1, 2, 2, 3, 3, 4]);
   });
 
   test("isEmpty is false in the middle of the last entry, until it is abandoned", () => {
-    const bed = new Bed({ applyMs: 10, entryMs: 10 });
-    bed.state.stepsOf = () => 3;
-    bed.queue.add(entries(1, 1));
-    bed.queue.applySome();
-    assert.equal(bed.queue.isEmpty, false);
-    bed.queue.abandon();
-    assert.equal(bed.queue.isEmpty, true);
-    bed.queue.applySome();
-    assert.deepEqual([bed.applied, bed.state.appliedIndex], [[], 0]);
+    const fixture = new Fixture({ applyMs: 10, entryMs: 10 });
+    fixture.state.stepsOf = () => 3;
+    fixture.queue.add(entries(1, 1));
+    fixture.queue.applySome();
+    assert.equal(fixture.queue.isEmpty, false);
+    fixture.queue.abandon();
+    assert.equal(fixture.queue.isEmpty, true);
+    fixture.queue.applySome();
+    assert.deepEqual([fixture.applied, fixture.state.appliedIndex], [[], 0]);
   });
 
   test("takes rounds between stretches, also in the middle of one", () => {
-    const bed = new Bed({ applyMs: 10, entryMs: 5 });
-    bed.queue.add(entries(1, 3));
-    bed.queue.applySome();
-    assert.equal(bed.state.appliedIndex, 2);
-    bed.queue.add(entries(4, 5));
-    bed.queue.add([]);
-    assert.deepEqual(bed.drain(), [4, 5]);
-    bed.queue.add(entries(6, 6));
-    assert.equal(bed.queue.isEmpty, false);
-    assert.deepEqual(bed.drain(), [6]);
+    const fixture = new Fixture({ applyMs: 10, entryMs: 5 });
+    fixture.queue.add(entries(1, 3));
+    fixture.queue.applySome();
+    assert.equal(fixture.state.appliedIndex, 2);
+    fixture.queue.add(entries(4, 5));
+    fixture.queue.add([]);
+    assert.deepEqual(fixture.drain(), [4, 5]);
+    fixture.queue.add(entries(6, 6));
+    assert.equal(fixture.queue.isEmpty, false);
+    assert.deepEqual(fixture.drain(), [6]);
   });
 
   test("applySome() returns the bytes of the entries that it has applied", () => {
-    const bed = new Bed({ applyMs: 10, entryMs: 5 });
+    const fixture = new Fixture({ applyMs: 10, entryMs: 5 });
     const round = entries(1, 3);
-    bed.queue.add(round);
+    fixture.queue.add(round);
     const bytes = (from: number, to: number) =>
       round.slice(from, to).reduce((sum, { data }) => sum + data.byteLength, 0);
-    assert.equal(bed.queue.applySome(), bytes(0, 2));
-    assert.equal(bed.queue.applySome(), bytes(2, 3));
-    assert.equal(bed.queue.applySome(), 0);
-    assert.equal(bed.queue.isEmpty, true);
+    assert.equal(fixture.queue.applySome(), bytes(0, 2));
+    assert.equal(fixture.queue.applySome(), bytes(2, 3));
+    assert.equal(fixture.queue.applySome(), 0);
+    assert.equal(fixture.queue.isEmpty, true);
   });
 
   test("gives the state what makes a change of the configuration take effect", () => {
-    const bed = new Bed({ applyMs: 10, entryMs: 0 });
+    const fixture = new Fixture({ applyMs: 10, entryMs: 0 });
     const change: ConfChange = {
       transition: "auto",
       changes: [{ kind: "addVoter", id: 3n }],
       context: new Uint8Array(0),
     };
-    bed.queue.add([{ index: 1, term: 1, kind: "confChange", data: encodeConfChange(change) }]);
-    bed.drain();
-    assert.deepEqual(bed.changes, [change]);
+    fixture.queue.add([{ index: 1, term: 1, kind: "confChange", data: encodeConfChange(change) }]);
+    fixture.drain();
+    assert.deepEqual(fixture.changes, [change]);
   });
 });

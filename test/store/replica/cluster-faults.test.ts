@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { type Random, seededRandom } from "../../../base/random.ts";
 import type { Message } from "../../../store/raft/message.ts";
-import { ClusterBed, type Member } from "./cluster-bed.ts";
-import { put, withoutSync } from "./replica-bed.ts";
+import { ClusterFixture, type Member } from "./cluster-fixture.ts";
+import { put, withoutSync } from "./replica-fixture.ts";
 
 const SEEDS = 24;
 const ROUNDS = 60;
@@ -58,15 +58,15 @@ class History {
   reads = 0;
   snapshots = 0;
   violation: string | undefined;
-  readonly #bed: ClusterBed;
+  readonly #fixture: ClusterFixture;
   readonly #random: Random;
   readonly #mutation: Mutation;
   /** Of all calls: those to members that crash are never settled. */
   readonly #waits = { signal: new AbortController().signal };
   readonly #calls = new Set<Promise<void>>();
 
-  private constructor(bed: ClusterBed, seed: number, mutation: Mutation) {
-    this.#bed = bed;
+  private constructor(fixture: ClusterFixture, seed: number, mutation: Mutation) {
+    this.#fixture = fixture;
     this.#random = seededRandom(seed * 7919);
     this.#mutation = mutation;
   }
@@ -82,52 +82,53 @@ class History {
       inflightMessages: 4,
       requestTimeoutMs: 3000,
     };
-    const bed = await ClusterBed.open({
+    const fixture = await ClusterFixture.open({
       seed,
       limits,
       prepare: (member) => {
         if (mutation.isSyncing === false) member.inFront = withoutSync;
       },
     });
-    const history = new History(bed, seed, mutation);
+    const history = new History(fixture, seed, mutation);
     try {
       await history.#live();
     } catch (error) {
       history.violation ??= String(error);
     }
-    history.snapshots = bed.network.snapshots;
+    history.snapshots = fixture.network.snapshots;
     // Some of it may be beyond closing in order.
-    for (const member of bed.running) member.crash();
+    for (const member of fixture.running) member.crash();
     return history;
   }
 
   async #live(): Promise<void> {
-    const bed = this.#bed;
+    const fixture = this.#fixture;
     for (let round = 0; round < ROUNDS && this.violation === undefined; round += 1) {
       for (let i = 0; i < CLIENTS; i += 1) this.#call();
-      await bed.run(10 + this.#below(120));
+      await fixture.run(10 + this.#below(120));
       await this.#fault();
       this.#checkFatal();
     }
-    bed.network.heal();
-    bed.network.filter = () => true;
-    for (const member of bed.members) if (!member.isRunning) await member.start();
-    await bed.elected();
-    await bed.result(Promise.all(this.#calls));
+    fixture.network.heal();
+    fixture.network.filter = () => true;
+    for (const member of fixture.members) if (!member.isRunning) await member.start();
+    await fixture.elected();
+    await fixture.result(Promise.all(this.#calls));
     this.#checkFatal();
-    this.violation ??= this.#check(await bed.settled());
+    this.violation ??= this.#check(await fixture.settled());
   }
 
   async #fault(): Promise<void> {
-    const bed = this.#bed;
-    const member = this.#any(bed.members);
+    const fixture = this.#fixture;
+    const member = this.#any(fixture.members);
     const chance = this.#random.next();
     if (chance < 0.12 && member.isRunning) member.crash();
     else if (chance < 0.3 && !member.isRunning) await member.start();
-    else if (chance < 0.4) bed.isolate(member);
-    else if (chance < 0.46) bed.network.cutOneWay(member.id, this.#any(bed.members).id);
-    else if (chance < 0.6) bed.network.heal();
-    else if (chance < 0.66) bed.leader?.replica.transferLeader(member.id, this.#waits).catch(() => undefined);
+    else if (chance < 0.4) fixture.isolate(member);
+    else if (chance < 0.46) fixture.network.cutOneWay(member.id, this.#any(fixture.members).id);
+    else if (chance < 0.6) fixture.network.heal();
+    else if (chance < 0.66)
+      fixture.leader?.replica.transferLeader(member.id, this.#waits).catch(() => undefined);
     else if (chance < 0.72) this.#loseSome();
   }
 
@@ -142,11 +143,11 @@ class History {
       "timeoutNow",
     ];
     const lost = this.#any(kinds);
-    this.#bed.network.filter = ({ kind }) => kind !== lost || this.#random.next() < 0.6;
+    this.#fixture.network.filter = ({ kind }) => kind !== lost || this.#random.next() < 0.6;
   }
 
   #call(): void {
-    const member = this.#any(this.#bed.members);
+    const member = this.#any(this.#fixture.members);
     if (!member.isRunning) return;
     const call = this.#random.next() < 0.3 ? this.#read(member) : this.#put(member);
     // A crashed member answers nobody.
@@ -180,7 +181,7 @@ class History {
   }
 
   #checkFatal(): void {
-    for (const { id, fatal, isRunning } of this.#bed.members) {
+    for (const { id, fatal, isRunning } of this.#fixture.members) {
       if (isRunning && fatal.length > 0) this.violation ??= `member ${id} has failed: ${fatal[0]}`;
     }
   }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { ConfChange } from "../../../store/raft/conf-change.ts";
-import { ClusterBed, ELECTION_MS, type Member, TICK_MS } from "./cluster-bed.ts";
-import { put, read } from "./replica-bed.ts";
+import { ClusterFixture, ELECTION_MS, type Member, TICK_MS } from "./cluster-fixture.ts";
+import { put, read } from "./replica-fixture.ts";
 
 function votersOf({ state }: Member): readonly bigint[] {
   return state.confState.voters;
@@ -10,65 +10,65 @@ function votersOf({ state }: Member): readonly bigint[] {
 
 suite("ReadyLoop.proposeConfChange()", () => {
   test("a follower is removed: the others go on, and it disturbs nobody", async () => {
-    await using bed = await ClusterBed.open();
-    const leader = await bed.elected();
-    const [removed, other] = bed.followers;
+    await using fixture = await ClusterFixture.open();
+    const leader = await fixture.elected();
+    const [removed, other] = fixture.followers;
     assert.ok(removed !== undefined && other !== undefined);
-    await bed.result(leader.change({ kind: "remove", id: removed.id }));
+    await fixture.result(leader.change({ kind: "remove", id: removed.id }));
     assert.deepEqual(votersOf(leader), [leader.id, other.id].sort());
     const { term } = leader.replica.status;
     assert.deepEqual([...leader.replica.progress().keys()], votersOf(leader));
-    await bed.run(5 * ELECTION_MS);
-    assert.deepEqual([bed.leader, leader.replica.status.term], [leader, term]);
-    await bed.result(put(other.replica, "a"));
+    await fixture.run(5 * ELECTION_MS);
+    assert.deepEqual([fixture.leader, leader.replica.status.term], [leader, term]);
+    await fixture.result(put(other.replica, "a"));
     assert.deepEqual(leader.state.values, ["a"]);
-    await bed.result(removed.close());
+    await fixture.result(removed.close());
   });
 
   test("asked of a follower, it takes effect there and everywhere", async () => {
-    await using bed = await ClusterBed.open();
-    const leader = await bed.elected();
-    const [asked, removed] = bed.followers;
+    await using fixture = await ClusterFixture.open();
+    const leader = await fixture.elected();
+    const [asked, removed] = fixture.followers;
     assert.ok(asked !== undefined && removed !== undefined);
-    await bed.result(asked.change({ kind: "remove", id: removed.id }));
+    await fixture.result(asked.change({ kind: "remove", id: removed.id }));
     assert.deepEqual(votersOf(asked), [asked.id, leader.id].sort());
     removed.crash();
-    await bed.result(put(asked.replica, "a"));
+    await fixture.result(put(asked.replica, "a"));
   });
 
   test("a leader that removes itself answers, and another one leads before an election would be due", async () => {
     for (const seed of [1, 2, 3]) {
-      await using bed = await ClusterBed.open({ seed });
-      const leader = await bed.elected();
-      const others = bed.followers;
-      const sinceMs = bed.clock.monotonicMs();
-      await bed.result(leader.change({ kind: "remove", id: leader.id }));
+      await using fixture = await ClusterFixture.open({ seed });
+      const leader = await fixture.elected();
+      const others = fixture.followers;
+      const sinceMs = fixture.clock.monotonicMs();
+      await fixture.result(leader.change({ kind: "remove", id: leader.id }));
       await assert.rejects(put(leader.replica, "too late"), { code: "Stopped" });
-      await bed.until("another leads", () => others.includes(bed.leader as Member));
-      const tookMs = bed.clock.monotonicMs() - sinceMs;
+      await fixture.until("another leads", () => others.includes(fixture.leader as Member));
+      const tookMs = fixture.clock.monotonicMs() - sinceMs;
       assert.ok(tookMs <= 3 * TICK_MS, `seed ${seed}: ${tookMs} ms`);
-      for (const member of others) await bed.result(put(member.replica, `at ${member.id}`));
-      const { term } = (bed.leader as Member).replica.status;
-      await bed.run(3 * ELECTION_MS);
-      assert.equal((bed.leader as Member).replica.status.term, term);
+      for (const member of others) await fixture.result(put(member.replica, `at ${member.id}`));
+      const { term } = (fixture.leader as Member).replica.status;
+      await fixture.run(3 * ELECTION_MS);
+      assert.equal((fixture.leader as Member).replica.status.term, term);
       assert.deepEqual(votersOf(others[0] as Member), others.map(({ id }) => id).sort());
-      await bed.result(leader.close(), 3 * ELECTION_MS);
+      await fixture.result(leader.close(), 3 * ELECTION_MS);
     }
   });
 
   test("down to one: who is left leads at once", async () => {
-    await using bed = await ClusterBed.open();
-    const first = await bed.elected();
-    const [second, third] = bed.followers;
+    await using fixture = await ClusterFixture.open();
+    const first = await fixture.elected();
+    const [second, third] = fixture.followers;
     assert.ok(second !== undefined && third !== undefined);
-    await bed.result(first.change({ kind: "remove", id: third.id }));
-    await bed.result(first.change({ kind: "remove", id: first.id }));
-    await bed.until("the last one leads", () => second.replica.status.role === "leader", 3 * TICK_MS);
+    await fixture.result(first.change({ kind: "remove", id: third.id }));
+    await fixture.result(first.change({ kind: "remove", id: first.id }));
+    await fixture.until("the last one leads", () => second.replica.status.role === "leader", 3 * TICK_MS);
     first.crash();
     third.crash();
-    await bed.result(put(second.replica, "alone"));
-    await bed.result(read(second.replica));
-    await bed.until("it is flushed", () => second.state.flushedIndex === second.replica.status.applied);
+    await fixture.result(put(second.replica, "alone"));
+    await fixture.result(read(second.replica));
+    await fixture.until("it is flushed", () => second.state.flushedIndex === second.replica.status.applied);
     second.crash();
     await second.start();
     assert.deepEqual(
@@ -81,24 +81,24 @@ suite("ReadyLoop.proposeConfChange()", () => {
   for (const isSnapshot of [false, true]) {
     test(`a learner joins by ${isSnapshot ? "a snapshot" : "the log"}, does not vote, and is promoted`, async () => {
       const kept = isSnapshot ? { keptEntries: 2, flushBytes: 1 } : {};
-      await using bed = await ClusterBed.open({ limits: kept });
-      const leader = await bed.elected();
-      for (let i = 0; i < 20; i += 1) await bed.result(put(leader.replica, `v${i}`));
-      await bed.until("it is flushed", () => leader.state.flushedIndex === leader.replica.status.applied);
-      await bed.result(leader.change({ kind: "addLearner", id: 4n }));
-      const joined = await bed.join(4n);
-      await bed.settled();
-      assert.equal(bed.network.snapshots, isSnapshot ? 1 : 0);
+      await using fixture = await ClusterFixture.open({ limits: kept });
+      const leader = await fixture.elected();
+      for (let i = 0; i < 20; i += 1) await fixture.result(put(leader.replica, `v${i}`));
+      await fixture.until("it is flushed", () => leader.state.flushedIndex === leader.replica.status.applied);
+      await fixture.result(leader.change({ kind: "addLearner", id: 4n }));
+      const joined = await fixture.join(4n);
+      await fixture.settled();
+      assert.equal(fixture.network.snapshots, isSnapshot ? 1 : 0);
       assert.deepEqual(joined.state.confState.learners, [4n]);
       assert.equal(joined.replica.status.isLearner, true);
-      await bed.result(put(joined.replica, "by the learner"));
-      await bed.result(read(joined.replica));
+      await fixture.result(put(joined.replica, "by the learner"));
+      await fixture.result(read(joined.replica));
 
       // It does not count: with one voter of three nothing is committed, and it does not lead.
-      const [a, b] = bed.followers.filter((member) => member !== joined);
+      const [a, b] = fixture.followers.filter((member) => member !== joined);
       assert.ok(a !== undefined && b !== undefined);
-      bed.isolate(a);
-      bed.isolate(b);
+      fixture.isolate(a);
+      fixture.isolate(b);
       const waiting = put(joined.replica, "later");
       let isAnswered = false;
       waiting.then(
@@ -107,63 +107,63 @@ suite("ReadyLoop.proposeConfChange()", () => {
         },
         () => undefined,
       );
-      await bed.run(ELECTION_MS / 2);
+      await fixture.run(ELECTION_MS / 2);
       assert.equal(isAnswered, false);
-      bed.network.heal();
-      await bed.result(waiting);
+      fixture.network.heal();
+      await fixture.result(waiting);
 
-      const now = await bed.elected();
-      await bed.result(now.change({ kind: "addVoter", id: 4n }));
+      const now = await fixture.elected();
+      await fixture.result(now.change({ kind: "addVoter", id: 4n }));
       assert.deepEqual([...votersOf(now)].sort(), [1n, 2n, 3n, 4n]);
-      await bed.settled();
+      await fixture.settled();
       assert.equal(joined.replica.status.isLearner, false);
       // Three of four are a majority only with the new one.
       a.crash();
-      await bed.elected();
-      await bed.result(put(joined.replica, "of three"));
+      await fixture.elected();
+      await fixture.result(put(joined.replica, "of three"));
       const { signal } = new AbortController();
-      await bed.result((bed.leader as Member).replica.transferLeader(4n, { signal }));
-      assert.equal(bed.leader, joined);
+      await fixture.result((fixture.leader as Member).replica.transferLeader(4n, { signal }));
+      assert.equal(fixture.leader, joined);
     });
   }
 
   test("several at once go through a joint configuration, which is left by itself", async () => {
-    await using bed = await ClusterBed.open();
-    const leader = await bed.elected();
-    const [removed] = bed.followers;
+    await using fixture = await ClusterFixture.open();
+    const leader = await fixture.elected();
+    const [removed] = fixture.followers;
     assert.ok(removed !== undefined);
     const change: ConfChange["changes"] = [
       { kind: "remove", id: removed.id },
       { kind: "addVoter", id: 4n },
     ];
-    const joined = await bed.join(4n);
-    await bed.result(leader.change(...change));
-    await bed.until("it is left", () => leader.state.confState.votersOutgoing.length === 0);
-    await bed.result(put(joined.replica, "by the new one"));
+    const joined = await fixture.join(4n);
+    await fixture.result(leader.change(...change));
+    await fixture.until("it is left", () => leader.state.confState.votersOutgoing.length === 0);
+    await fixture.result(put(joined.replica, "by the new one"));
     assert.deepEqual(
       [...votersOf(joined)].sort(),
       [1n, 2n, 3n, 4n].filter((id) => id !== removed.id),
     );
-    await bed.result(removed.close());
+    await fixture.result(removed.close());
   });
 
   test("a member that was away over the changes, and over its log, comes to know of them", async () => {
-    await using bed = await ClusterBed.open({ limits: { keptEntries: 2, flushBytes: 1 } });
-    const leader = await bed.elected();
-    const [away, other] = bed.followers;
+    await using fixture = await ClusterFixture.open({ limits: { keptEntries: 2, flushBytes: 1 } });
+    const leader = await fixture.elected();
+    const [away, other] = fixture.followers;
     assert.ok(away !== undefined && other !== undefined);
     away.crash();
-    const joined = await bed.join(4n);
-    await bed.result(leader.change({ kind: "addVoter", id: 4n }));
-    await bed.result(leader.change({ kind: "remove", id: other.id }));
-    await bed.result(other.close());
-    for (let i = 0; i < 20; i += 1) await bed.result(put(joined.replica, `v${i}`));
-    await bed.until("it is flushed", () => leader.state.flushedIndex === leader.replica.status.applied);
+    const joined = await fixture.join(4n);
+    await fixture.result(leader.change({ kind: "addVoter", id: 4n }));
+    await fixture.result(leader.change({ kind: "remove", id: other.id }));
+    await fixture.result(other.close());
+    for (let i = 0; i < 20; i += 1) await fixture.result(put(joined.replica, `v${i}`));
+    await fixture.until("it is flushed", () => leader.state.flushedIndex === leader.replica.status.applied);
     await away.start();
-    await bed.settled();
+    await fixture.settled();
     assert.deepEqual([...votersOf(away)].sort(), [leader.id, away.id, 4n].sort());
     leader.crash();
-    await bed.elected();
-    await bed.result(put(away.replica, "on"));
+    await fixture.elected();
+    await fixture.result(put(away.replica, "on"));
   });
 });

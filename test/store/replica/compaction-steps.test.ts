@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { CompactionSteps } from "../../../store/replica/compaction-steps.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
-import { ClusterBed } from "./cluster-bed.ts";
-import { put } from "./replica-bed.ts";
+import { ClusterFixture } from "./cluster-fixture.ts";
+import { put } from "./replica-fixture.ts";
 
 const { signal } = new AbortController();
 const pace = { clock: new ManualClock(), onRested: () => undefined };
@@ -72,13 +72,13 @@ suite("CompactionSteps", () => {
 
 test("ReadyLoop goes on with the compaction that a snapshot brings", async () => {
   const limits = { keptEntries: 2, flushBytes: 1, segmentBytes: 2048 };
-  await using bed = await ClusterBed.open({ limits });
-  const leader = await bed.elected();
-  const [away] = bed.followers;
+  await using fixture = await ClusterFixture.open({ limits });
+  const leader = await fixture.elected();
+  const [away] = fixture.followers;
   assert.ok(away !== undefined);
   away.crash();
-  for (let i = 0; i < 10; i += 1) await bed.result(put(leader.replica, `${i}`.padEnd(200, ".")));
-  await bed.until("it is flushed", () => leader.state.flushedIndex === leader.replica.status.applied);
+  for (let i = 0; i < 10; i += 1) await fixture.result(put(leader.replica, `${i}`.padEnd(200, ".")));
+  await fixture.until("it is flushed", () => leader.state.flushedIndex === leader.replica.status.applied);
   let lastInstalled = 0;
   away.prepareState = (state) => {
     const install = state.install.bind(state);
@@ -89,8 +89,8 @@ test("ReadyLoop goes on with the compaction that a snapshot brings", async () =>
     };
   };
   await away.start();
-  await bed.until("the snapshot is installed", () => lastInstalled > 0);
-  await bed.until("the compaction is done", () => away.state.compactSteps === 0);
+  await fixture.until("the snapshot is installed", () => lastInstalled > 0);
+  await fixture.until("the compaction is done", () => away.state.compactSteps === 0);
   // Nothing that was applied behind it has done it.
   assert.equal(away.replica.status.applied, lastInstalled);
 });

@@ -5,7 +5,7 @@ import type { Entry } from "../../../store/raft/types.ts";
 import { Wal } from "../../../store/wal/wal.ts";
 import { ListState, proposal } from "../../support/list-state.ts";
 import { firstEntries } from "../../support/no-peers.ts";
-import { FOLDER, put, ReplicaBed } from "./replica-bed.ts";
+import { FOLDER, put, ReplicaFixture } from "./replica-fixture.ts";
 
 const [A, B, C] = [0xa1n, 0xb1n, 0xc1n];
 
@@ -20,12 +20,12 @@ const value = (index: number, term: number, text: string): Entry => ({
 });
 
 test("a forced member keeps all of its log, known to be committed or not, and leads alone", async () => {
-  const bed = new ReplicaBed();
+  const fixture = new ReplicaFixture();
   const { wal } = await Wal.open({
-    disk: bed.memory.forProcess(),
+    disk: fixture.memory.forProcess(),
     folder: FOLDER,
-    random: bed.random,
-    logger: bed.logger,
+    random: fixture.random,
+    logger: fixture.logger,
     identity: { clusterId: 0xc1n, memberId: A },
     after: { index: 0, term: 0 },
     keep: { entries: 100, bytes: 1024 },
@@ -37,7 +37,7 @@ test("a forced member keeps all of its log, known to be committed or not, and le
   await wal.close();
 
   const told: number[] = [];
-  const replica = await bed.open({
+  const replica = await fixture.open({
     state: new ListState(),
     force: (unapplied) => {
       told.push(...unapplied.map(({ index }) => index));
@@ -45,7 +45,7 @@ test("a forced member keeps all of its log, known to be committed or not, and le
     },
   });
   while (replica.status.role !== "leader") {
-    bed.clock.advance(100);
+    fixture.clock.advance(100);
     await new Promise((resolve) => setImmediate(resolve));
   }
   assert.deepEqual(told, [1, 2, 3, 4, 5, 6]);
@@ -56,7 +56,7 @@ test("a forced member keeps all of its log, known to be committed or not, and le
   await replica.close();
 
   // Without the flag, and with nothing but the log.
-  await using again = await bed.open({ state: new ListState() });
+  await using again = await fixture.open({ state: new ListState() });
   await put(again, "newer");
   assert.deepEqual(again.state.values, ["committed", "maybe", "maybe too", "new", "newer"]);
 });

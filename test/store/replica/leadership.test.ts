@@ -17,7 +17,7 @@ interface Follower {
 }
 
 /** A core that says what the test wants, and notes what it is asked. */
-class Bed {
+class Fixture {
   readonly clock = new SettlingClock();
   readonly transfers: bigint[] = [];
   campaigns = 0;
@@ -53,24 +53,24 @@ class Bed {
   }
 
   #core(): RaftCore {
-    const bed = this;
+    const fixture = this;
     const core: Pick<RaftCore, "status" | "confState" | "progress" | "transferLeader" | "campaign"> = {
       get status(): RaftStatus {
-        const { role, leader, transferee } = bed;
+        const { role, leader, transferee } = fixture;
         const rest = { term: 1, vote: 0n, commit: 9, applied: 9, lastIndex: 9, isLearner: false };
         return { id: 1n, role, leader, transferee, ...rest };
       },
       get confState(): ConfState {
-        const { voters, votersOutgoing } = bed;
+        const { voters, votersOutgoing } = fixture;
         return { voters, votersOutgoing, learners: [], learnersNext: [], autoLeave: false };
       },
-      progress: () => new Map(Object.entries(bed.followers).map(([id, one]) => [BigInt(id), view(one)])),
+      progress: () => new Map(Object.entries(fixture.followers).map(([id, one]) => [BigInt(id), view(one)])),
       transferLeader: (to) => {
-        bed.transfers.push(to);
-        bed.onTransfer(to);
+        fixture.transfers.push(to);
+        fixture.onTransfer(to);
       },
       campaign: () => {
-        bed.campaigns += 1;
+        fixture.campaigns += 1;
       },
     };
     return core as RaftCore;
@@ -83,78 +83,78 @@ function view({ match, isLearner = false, isActive = true }: Follower): Progress
 
 suite("Leadership.timeoutSince()", () => {
   test("puts down to the failed leader what came up to two election timeouts before the next one", async () => {
-    const bed = new Bed();
-    bed.learns(2n);
-    await bed.after(10_000);
-    bed.learns(0n);
-    await bed.after(500);
-    bed.learns(3n);
+    const fixture = new Fixture();
+    fixture.learns(2n);
+    await fixture.after(10_000);
+    fixture.learns(0n);
+    await fixture.after(500);
+    fixture.learns(3n);
     const electedMs = 10_500;
     const codes = [-2 * ELECTION_MS, -2 * ELECTION_MS + 1, -1, 0, 1].map(
-      (ms) => bed.leadership.timeoutSince(electedMs + ms).code,
+      (ms) => fixture.leadership.timeoutSince(electedMs + ms).code,
     );
     assert.deepEqual(codes, ["Timeout", "TimeoutLeaderFail", "TimeoutLeaderFail", "Timeout", "Timeout"]);
     assert.equal(
-      bed.leadership.timeoutSince(electedMs - 1).message,
+      fixture.leadership.timeoutSince(electedMs - 1).message,
       "etcdserver: request timed out, possibly due to previous leader failure",
     );
   });
 
   test("knows of no failure before there was a leader, nor while there is none", async () => {
-    const bed = new Bed();
-    await bed.after(5000);
-    assert.equal(bed.leadership.timeoutSince(4000).code, "Timeout");
-    bed.learns(0n);
-    assert.equal(bed.leadership.timeoutSince(4000).code, "Timeout");
+    const fixture = new Fixture();
+    await fixture.after(5000);
+    assert.equal(fixture.leadership.timeoutSince(4000).code, "Timeout");
+    fixture.learns(0n);
+    assert.equal(fixture.leadership.timeoutSince(4000).code, "Timeout");
   });
 
   test("does not take news of the same leader for another one", async () => {
-    const bed = new Bed();
-    bed.learns(2n);
-    await bed.after(10_000);
-    bed.learns(2n);
-    assert.equal(bed.leadership.timeoutSince(9_900).code, "Timeout");
-    bed.learns(0n);
-    bed.learns(2n);
-    assert.equal(bed.leadership.timeoutSince(9_900).code, "TimeoutLeaderFail", "it was lost in between");
+    const fixture = new Fixture();
+    fixture.learns(2n);
+    await fixture.after(10_000);
+    fixture.learns(2n);
+    assert.equal(fixture.leadership.timeoutSince(9_900).code, "Timeout");
+    fixture.learns(0n);
+    fixture.learns(2n);
+    assert.equal(fixture.leadership.timeoutSince(9_900).code, "TimeoutLeaderFail", "it was lost in between");
   });
 });
 
 suite("Leadership.reached()", () => {
   test("resolves when the member leads, whoever did in between", async () => {
-    const bed = new Bed();
+    const fixture = new Fixture();
     let isReached = false;
-    const reached = bed.leadership.reached(3n, { signal }).then(() => {
+    const reached = fixture.leadership.reached(3n, { signal }).then(() => {
       isReached = true;
     });
-    bed.leader = 2n;
-    await bed.after(300);
+    fixture.leader = 2n;
+    await fixture.after(300);
     assert.equal(isReached, false);
-    bed.leader = 3n;
-    await bed.after(TICK_MS);
+    fixture.leader = 3n;
+    await fixture.after(TICK_MS);
     assert.equal(isReached, true);
     await reached;
-    await bed.leadership.reached(3n, { signal });
+    await fixture.leadership.reached(3n, { signal });
   });
 
   test("rejects with TimeoutLeaderTransfer after an election timeout", async () => {
-    const bed = new Bed();
-    const reached = bed.leadership.reached(3n, { signal });
+    const fixture = new Fixture();
+    const reached = fixture.leadership.reached(3n, { signal });
     let isOver = false;
     const rejected = assert.rejects(reached, { code: "TimeoutLeaderTransfer" }).then(() => {
       isOver = true;
     });
-    await bed.after(ELECTION_MS - 1);
+    await fixture.after(ELECTION_MS - 1);
     assert.equal(isOver, false);
-    await bed.after(1);
+    await fixture.after(1);
     await rejected;
   });
 
   test("rejects with the signal's reason", async () => {
-    const bed = new Bed();
+    const fixture = new Fixture();
     const controller = new AbortController();
     const reason = new Error("gone");
-    const rejected = assert.rejects(bed.leadership.reached(3n, { signal: controller.signal }), reason);
+    const rejected = assert.rejects(fixture.leadership.reached(3n, { signal: controller.signal }), reason);
     controller.abort(reason);
     await rejected;
   });
@@ -162,8 +162,8 @@ suite("Leadership.reached()", () => {
 
 suite("Leadership.handOver()", () => {
   test("picks the voter with the longest log, of those that are heard of, and waits for it", async () => {
-    const bed = new Bed();
-    bed.followers = {
+    const fixture = new Fixture();
+    fixture.followers = {
       1: { match: 9 },
       2: { match: 5 },
       3: { match: 8 },
@@ -171,91 +171,95 @@ suite("Leadership.handOver()", () => {
       5: { match: 9, isActive: false },
     };
     let isOver = false;
-    const over = bed.leadership.handOver().then(() => {
+    const over = fixture.leadership.handOver().then(() => {
       isOver = true;
     });
-    assert.deepEqual(bed.transfers, [3n]);
-    await bed.after(TICK_MS);
+    assert.deepEqual(fixture.transfers, [3n]);
+    await fixture.after(TICK_MS);
     assert.equal(isOver, false);
-    bed.leader = 3n;
-    await bed.after(TICK_MS);
+    fixture.leader = 3n;
+    await fixture.after(TICK_MS);
     await over;
   });
 
   test("gives up after an election timeout, without an error", async () => {
-    const bed = new Bed();
-    bed.followers = { 2: { match: 5 } };
-    const over = bed.leadership.handOver();
-    await bed.after(ELECTION_MS);
+    const fixture = new Fixture();
+    fixture.followers = { 2: { match: 5 } };
+    const over = fixture.leadership.handOver();
+    await fixture.after(ELECTION_MS);
     await over;
-    assert.deepEqual(bed.transfers, [2n]);
+    assert.deepEqual(fixture.transfers, [2n]);
   });
 
   test("does nothing where nobody can take over, and at a follower", async () => {
-    const bed = new Bed();
-    bed.followers = { 1: { match: 9 }, 2: { match: 9, isActive: false }, 3: { match: 9, isLearner: true } };
-    await bed.leadership.handOver();
-    bed.followers = { 2: { match: 9 } };
-    bed.role = "follower";
-    await bed.leadership.handOver();
-    assert.deepEqual(bed.transfers, []);
+    const fixture = new Fixture();
+    fixture.followers = {
+      1: { match: 9 },
+      2: { match: 9, isActive: false },
+      3: { match: 9, isLearner: true },
+    };
+    await fixture.leadership.handOver();
+    fixture.followers = { 2: { match: 9 } };
+    fixture.role = "follower";
+    await fixture.leadership.handOver();
+    assert.deepEqual(fixture.transfers, []);
   });
 });
 
 suite("Leadership.tick()", () => {
   test("lets somebody else lead when this leader is no voter any more, asking one at a time", () => {
-    const bed = new Bed();
-    bed.voters = [2n, 3n];
-    bed.onTransfer = (to) => {
-      bed.transferee = to;
+    const fixture = new Fixture();
+    fixture.voters = [2n, 3n];
+    fixture.onTransfer = (to) => {
+      fixture.transferee = to;
     };
-    bed.leadership.tick();
-    assert.deepEqual(bed.transfers, [], "nobody is heard of");
-    bed.followers = { 2: { match: 5 }, 3: { match: 4 } };
-    bed.leadership.tick();
-    bed.leadership.tick();
-    assert.deepEqual(bed.transfers, [2n]);
-    bed.transferee = 0n;
-    bed.followers = { 2: { match: 5, isActive: false }, 3: { match: 4 } };
-    bed.leadership.tick();
-    assert.deepEqual(bed.transfers, [2n, 3n], "the core gave up on the first");
+    fixture.leadership.tick();
+    assert.deepEqual(fixture.transfers, [], "nobody is heard of");
+    fixture.followers = { 2: { match: 5 }, 3: { match: 4 } };
+    fixture.leadership.tick();
+    fixture.leadership.tick();
+    assert.deepEqual(fixture.transfers, [2n]);
+    fixture.transferee = 0n;
+    fixture.followers = { 2: { match: 5, isActive: false }, 3: { match: 4 } };
+    fixture.leadership.tick();
+    assert.deepEqual(fixture.transfers, [2n, 3n], "the core gave up on the first");
   });
 
   test("does nothing at a leader that votes, nor at a removed follower", () => {
-    const bed = new Bed();
-    bed.followers = { 2: { match: 5 } };
-    bed.leadership.tick();
-    bed.voters = [2n, 3n];
-    bed.role = "follower";
-    bed.leadership.tick();
-    assert.deepEqual(bed.transfers, []);
+    const fixture = new Fixture();
+    fixture.followers = { 2: { match: 5 } };
+    fixture.leadership.tick();
+    fixture.voters = [2n, 3n];
+    fixture.role = "follower";
+    fixture.leadership.tick();
+    assert.deepEqual(fixture.transfers, []);
   });
 });
 
 suite("Leadership.membersChanged()", () => {
   test("campaigns when there is one voter, and not before a joint configuration is left", () => {
-    const bed = new Bed();
-    bed.leadership.membersChanged();
-    bed.voters = [1n];
-    bed.votersOutgoing = [1n, 2n, 3n];
-    bed.leadership.membersChanged();
-    assert.equal(bed.campaigns, 0);
-    bed.votersOutgoing = [];
-    bed.leadership.membersChanged();
-    assert.equal(bed.campaigns, 1);
+    const fixture = new Fixture();
+    fixture.leadership.membersChanged();
+    fixture.voters = [1n];
+    fixture.votersOutgoing = [1n, 2n, 3n];
+    fixture.leadership.membersChanged();
+    assert.equal(fixture.campaigns, 0);
+    fixture.votersOutgoing = [];
+    fixture.leadership.membersChanged();
+    assert.equal(fixture.campaigns, 1);
   });
 });
 
 suite("Leadership.on()", () => {
   test("tells each change, until it is ended, also from within", () => {
-    const bed = new Bed();
+    const fixture = new Fixture();
     const [all, some]: [bigint[], bigint[]] = [[], []];
-    bed.leadership.on(({ leader }) => void all.push(leader));
-    const end = bed.leadership.on(({ leader }) => {
+    fixture.leadership.on(({ leader }) => void all.push(leader));
+    const end = fixture.leadership.on(({ leader }) => {
       some.push(leader);
       if (leader === 0n) end();
     });
-    for (const leader of [2n, 0n, 3n]) bed.learns(leader);
+    for (const leader of [2n, 0n, 3n]) fixture.learns(leader);
     assert.deepEqual(
       [all, some],
       [
@@ -267,32 +271,32 @@ suite("Leadership.on()", () => {
 });
 
 test("timeoutSince() puts what waited down to a connection that was lost meanwhile: a follower's to its leader", async () => {
-  const bed = new Bed();
-  bed.learns(2n);
-  await bed.after(60_000);
-  const before = bed.clock.monotonicMs();
-  bed.away.add(2n);
-  bed.leadership.tick();
-  assert.equal(bed.leadership.timeoutSince(before - 1).code, "TimeoutConnectionLost");
-  bed.away.clear();
-  await bed.after(TICK_MS);
-  bed.leadership.tick();
-  assert.equal(bed.leadership.timeoutSince(before - 1).code, "TimeoutConnectionLost");
-  assert.equal(bed.leadership.timeoutSince(before + 1).code, "Timeout");
-  bed.away.add(3n);
-  bed.leadership.tick();
-  assert.equal(bed.leadership.timeoutSince(before + 1).code, "Timeout");
+  const fixture = new Fixture();
+  fixture.learns(2n);
+  await fixture.after(60_000);
+  const before = fixture.clock.monotonicMs();
+  fixture.away.add(2n);
+  fixture.leadership.tick();
+  assert.equal(fixture.leadership.timeoutSince(before - 1).code, "TimeoutConnectionLost");
+  fixture.away.clear();
+  await fixture.after(TICK_MS);
+  fixture.leadership.tick();
+  assert.equal(fixture.leadership.timeoutSince(before - 1).code, "TimeoutConnectionLost");
+  assert.equal(fixture.leadership.timeoutSince(before + 1).code, "Timeout");
+  fixture.away.add(3n);
+  fixture.leadership.tick();
+  assert.equal(fixture.leadership.timeoutSince(before + 1).code, "Timeout");
 });
 
 test("timeoutSince() puts what waited down to lost connections where a leader has no quorum of them", async () => {
-  const bed = new Bed();
-  bed.learns(1n);
-  await bed.after(60_000);
-  const before = bed.clock.monotonicMs() - 1;
-  bed.away.add(2n);
-  bed.leadership.tick();
-  assert.equal(bed.leadership.timeoutSince(before).code, "Timeout");
-  bed.away.add(3n);
-  bed.leadership.tick();
-  assert.equal(bed.leadership.timeoutSince(before).code, "TimeoutConnectionLost");
+  const fixture = new Fixture();
+  fixture.learns(1n);
+  await fixture.after(60_000);
+  const before = fixture.clock.monotonicMs() - 1;
+  fixture.away.add(2n);
+  fixture.leadership.tick();
+  assert.equal(fixture.leadership.timeoutSince(before).code, "Timeout");
+  fixture.away.add(3n);
+  fixture.leadership.tick();
+  assert.equal(fixture.leadership.timeoutSince(before).code, "TimeoutConnectionLost");
 });

@@ -4,7 +4,7 @@ import type { Disk } from "../../../base/disk.ts";
 import { type Random, seededRandom } from "../../../base/random.ts";
 import type { ReadyLoop } from "../../../store/replica/ready-loop.ts";
 import { EMPTY_LIST, type ListImage, ListState } from "../../support/list-state.ts";
-import { put, ReplicaBed, read, turns, withoutSync } from "./replica-bed.ts";
+import { put, ReplicaFixture, read, turns, withoutSync } from "./replica-fixture.ts";
 
 const SEEDS = 60;
 const LIVES = 6;
@@ -61,7 +61,7 @@ async function firstViolation(
 class History {
   acknowledged = 0;
   unsure = 0;
-  readonly #bed: ReplicaBed;
+  readonly #fixture: ReplicaFixture;
   readonly #random: Random;
   readonly #makeState: (image: ListImage) => ListState;
   /** Values whose proposal resolved, in the order of resolving; and those that were proposed. */
@@ -75,8 +75,8 @@ class History {
     inFront: (disk: Disk) => Disk = (disk) => disk,
     makeState: (image: ListImage) => ListState = (image) => new ListState(image),
   ) {
-    this.#bed = new ReplicaBed(seed);
-    this.#bed.inFront = inFront;
+    this.#fixture = new ReplicaFixture(seed);
+    this.#fixture.inFront = inFront;
     this.#random = seededRandom(seed * 104_729);
     this.#makeState = makeState;
   }
@@ -88,19 +88,19 @@ class History {
       // Nothing stays in the log for others: what a premature cut takes is missed.
       const kept = { keptEntries: 0, keptBytes: 0 };
       const limits = { flushBytes: 2000, segmentBytes: 4096, applyingBytes: 1000, writeBytes: 1500, ...kept };
-      if (life > 0 && this.#random.next() < 0.3) this.#bed.memory.powerOffAfter(this.#below(20));
+      if (life > 0 && this.#random.next() < 0.3) this.#fixture.memory.powerOffAfter(this.#below(20));
       try {
-        const replica = await this.#bed.open({ state, limits });
+        const replica = await this.#fixture.open({ state, limits });
         const violation = this.#check(state.values);
         if (violation !== undefined) return violation;
-        this.#bed.memory.powerOffAfter(this.#below(150));
+        this.#fixture.memory.powerOffAfter(this.#below(150));
         await this.#load(replica);
       } catch (error) {
-        if (!this.#bed.memory.isPowerOff) return String(error);
+        if (!this.#fixture.memory.isPowerOff) return String(error);
       }
       // The power goes for the backend as for the log.
       this.#image = state.image;
-      this.#bed.memory.crash({ random: this.#random });
+      this.#fixture.memory.crash({ random: this.#random });
     }
     return undefined;
   }
@@ -124,7 +124,7 @@ class History {
     const client = async () => {
       for (let i = 0; i < 12; i += 1) {
         await turns(this.#below(4));
-        if (this.#random.next() < 0.2) this.#bed.clock.advance(this.#below(120));
+        if (this.#random.next() < 0.2) this.#fixture.clock.advance(this.#below(120));
         await this.#call(replica);
       }
     };

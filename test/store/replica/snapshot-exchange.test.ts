@@ -7,7 +7,7 @@ import type { HardState, SnapshotMeta } from "../../../store/raft/types.ts";
 import { type OutgoingSnapshot, SnapshotExchange } from "../../../store/replica/snapshot-exchange.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { NO_PEERS, NO_SNAPSHOTS } from "../../support/no-peers.ts";
-import { turns } from "./replica-bed.ts";
+import { turns } from "./replica-fixture.ts";
 
 const CONF_STATE = {
   voters: [1n, 2n],
@@ -32,7 +32,7 @@ interface Delivery {
 }
 
 /** Snapshots whose making and sending end when the test says so. */
-class Bed {
+class Fixture {
   readonly events: string[] = [];
   readonly logged: Record<string, unknown>[] = [];
   readonly deliveries: Delivery[] = [];
@@ -96,109 +96,109 @@ const CONTENT: SnapshotContent = {
 
 suite("SnapshotExchange.send()", () => {
   test("sends what is made now with what it holds, removes the copy, and tells", async () => {
-    const bed = new Bed();
-    bed.exchange.send(message(2n));
+    const fixture = new Fixture();
+    fixture.exchange.send(message(2n));
     await turns(1);
-    const [delivery] = bed.deliveries;
+    const [delivery] = fixture.deliveries;
     assert.deepEqual(delivery?.message, { ...message(2n), snapshot: at(7) });
-    assert.deepEqual(bed.events, []);
+    assert.deepEqual(fixture.events, []);
     delivery?.done.resolve();
     await turns(1);
-    assert.deepEqual(bed.events, ["removed", "delivered to 2"]);
+    assert.deepEqual(fixture.events, ["removed", "delivered to 2"]);
   });
 
   test("fails a second one to the same follower at once, and lets one to another go", async () => {
-    const bed = new Bed();
-    bed.exchange.send(message(2n));
+    const fixture = new Fixture();
+    fixture.exchange.send(message(2n));
     await turns(1);
-    bed.exchange.send(message(2n));
-    assert.deepEqual(bed.events, ["failed to 2"]);
-    bed.exchange.send(message(3n));
+    fixture.exchange.send(message(2n));
+    assert.deepEqual(fixture.events, ["failed to 2"]);
+    fixture.exchange.send(message(3n));
     await turns(1);
-    assert.equal(bed.deliveries.length, 2);
-    for (const { done } of bed.deliveries) done.resolve();
+    assert.equal(fixture.deliveries.length, 2);
+    for (const { done } of fixture.deliveries) done.resolve();
     await turns(1);
-    bed.exchange.send(message(2n));
+    fixture.exchange.send(message(2n));
     await turns(1);
-    assert.equal(bed.deliveries.length, 3, "the first is over");
+    assert.equal(fixture.deliveries.length, 3, "the first is over");
   });
 
   test("tells of one that is not taken, and of one that cannot be made, with the reason in the log", async () => {
-    const bed = new Bed();
-    bed.exchange.send(message(2n));
+    const fixture = new Fixture();
+    fixture.exchange.send(message(2n));
     await turns(1);
-    bed.deliveries[0]?.done.reject(new Error("it is full there"));
+    fixture.deliveries[0]?.done.reject(new Error("it is full there"));
     await turns(1);
-    assert.deepEqual(bed.events, ["removed", "failed to 2"]);
-    bed.isMadeAtOnce = false;
-    bed.exchange.send(message(2n));
-    bed.making[1]?.reject(new Error("it is full here"));
+    assert.deepEqual(fixture.events, ["removed", "failed to 2"]);
+    fixture.isMadeAtOnce = false;
+    fixture.exchange.send(message(2n));
+    fixture.making[1]?.reject(new Error("it is full here"));
     await turns(1);
-    bed.clock.advance(100);
+    fixture.clock.advance(100);
     await turns(1);
-    assert.deepEqual(bed.events, ["removed", "failed to 2", "failed to 2"]);
-    assert.deepEqual(bed.warnings, ["it is full there", "it is full here"]);
+    assert.deepEqual(fixture.events, ["removed", "failed to 2", "failed to 2"]);
+    assert.deepEqual(fixture.warnings, ["it is full there", "it is full here"]);
   });
 
   test("tells of failures in a row ever later, so that a follower with a full disk is not sent one after the other", async () => {
-    const bed = new Bed();
+    const fixture = new Fixture();
     const fail = async () => {
-      bed.exchange.send(message(2n));
+      fixture.exchange.send(message(2n));
       await turns(1);
-      bed.deliveries.at(-1)?.done.reject(new Error("it is full there"));
+      fixture.deliveries.at(-1)?.done.reject(new Error("it is full there"));
       await turns(1);
     };
     const toldAfter = async (waitMs: number) => {
-      bed.events.length = 0;
-      bed.clock.advance(waitMs - 1);
+      fixture.events.length = 0;
+      fixture.clock.advance(waitMs - 1);
       await turns(1);
-      assert.deepEqual(bed.events, []);
-      bed.clock.advance(1);
+      assert.deepEqual(fixture.events, []);
+      fixture.clock.advance(1);
       await turns(1);
-      assert.deepEqual(bed.events, ["failed to 2"]);
+      assert.deepEqual(fixture.events, ["failed to 2"]);
     };
     await fail();
-    assert.deepEqual(bed.events, ["removed", "failed to 2"], "the first one at once");
+    assert.deepEqual(fixture.events, ["removed", "failed to 2"], "the first one at once");
     for (const waitMs of [100, 200, 400, 800, 1_600, 3_200, 5_000, 5_000]) {
       await fail();
       await toldAfter(waitMs);
     }
-    bed.exchange.send(message(2n));
+    fixture.exchange.send(message(2n));
     await turns(1);
-    bed.deliveries.at(-1)?.done.resolve();
+    fixture.deliveries.at(-1)?.done.resolve();
     await turns(1);
-    bed.events.length = 0;
+    fixture.events.length = 0;
     await fail();
-    assert.deepEqual(bed.events, ["removed", "failed to 2"], "one that arrived ends the row");
+    assert.deepEqual(fixture.events, ["removed", "failed to 2"], "one that arrived ends the row");
   });
 });
 
 suite("SnapshotExchange.close()", () => {
   test("breaks off what is made and what is sent, removes the copies, and tells nobody", async () => {
-    const bed = new Bed();
-    bed.exchange.send(message(2n));
+    const fixture = new Fixture();
+    fixture.exchange.send(message(2n));
     await turns(1);
-    bed.isMadeAtOnce = false;
-    bed.exchange.send(message(3n));
+    fixture.isMadeAtOnce = false;
+    fixture.exchange.send(message(3n));
     let isClosed = false;
-    const closing = bed.exchange.close().then(() => {
+    const closing = fixture.exchange.close().then(() => {
       isClosed = true;
     });
     await turns(1);
     assert.equal(isClosed, false, "the transport still has one");
-    const [delivery] = bed.deliveries;
+    const [delivery] = fixture.deliveries;
     assert.equal(delivery?.signal.aborted, true);
     delivery?.done.reject(delivery.signal.reason);
     await closing;
-    assert.deepEqual([bed.events, bed.warnings], [["removed"], []]);
-    await bed.exchange.close();
+    assert.deepEqual([fixture.events, fixture.warnings], [["removed"], []]);
+    await fixture.exchange.close();
   });
 });
 
 suite("SnapshotExchange.install()", () => {
   test("starts the log over first, and then replaces the state", async () => {
-    const bed = new Bed();
-    await bed.exchange.install(at(9), { term: 4, vote: 0n, commit: 9 });
-    assert.deepEqual(bed.events, ["reset to 9, commit 9", "install 9"]);
+    const fixture = new Fixture();
+    await fixture.exchange.install(at(9), { term: 4, vote: 0n, commit: 9 });
+    assert.deepEqual(fixture.events, ["reset to 9, commit 9", "install 9"]);
   });
 });

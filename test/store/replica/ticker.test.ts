@@ -5,7 +5,7 @@ import { LoopDelay } from "../../../store/replica/loop-delay.ts";
 import { Ticker } from "../../../store/replica/ticker.ts";
 import { SettlingClock } from "../../support/settling-clock.ts";
 
-class Bed {
+class Fixture {
   readonly clock = new SettlingClock();
   readonly loopDelay = new LoopDelay();
   readonly ticks: number[] = [];
@@ -29,51 +29,51 @@ class Bed {
 
 suite("Ticker", () => {
   test("ticks at once and then each period, and tells the time", async () => {
-    const bed = new Bed();
-    await bed.clock.advance(350);
-    assert.deepEqual(bed.ticks, [0, 100, 200, 300]);
-    await bed.ticker.stop();
+    const fixture = new Fixture();
+    await fixture.clock.advance(350);
+    assert.deepEqual(fixture.ticks, [0, 100, 200, 300]);
+    await fixture.ticker.stop();
   });
 
   test("stop() ends it without an error, also twice, and nothing ticks after it", async () => {
-    const bed = new Bed();
-    await bed.clock.advance(100);
-    await Promise.all([bed.ticker.stop(), bed.ticker.stop()]);
-    await bed.clock.advance(1000);
-    assert.deepEqual([bed.ticks, bed.errors], [[0, 100], []]);
+    const fixture = new Fixture();
+    await fixture.clock.advance(100);
+    await Promise.all([fixture.ticker.stop(), fixture.ticker.stop()]);
+    await fixture.clock.advance(1000);
+    assert.deepEqual([fixture.ticks, fixture.errors], [[0, 100], []]);
   });
 
   test("a late tick is one, not many, and its delay is noted", async () => {
     const clock = new SettlingClock();
     // The event loop is held for 270 ms each time.
-    const bed = new Bed(lateBy(clock, 270));
+    const fixture = new Fixture(lateBy(clock, 270));
     await clock.advance(380);
-    assert.deepEqual(bed.ticks, [0, 370]);
-    assert.equal(bed.loopDelay.lastMs, 270);
-    await bed.ticker.stop();
+    assert.deepEqual(fixture.ticks, [0, 370]);
+    assert.equal(fixture.loopDelay.lastMs, 270);
+    await fixture.ticker.stop();
   });
 
   test("what a tick throws ends it, and is told once", async () => {
-    const bed = new Bed();
+    const fixture = new Fixture();
     const error = new Error("cannot tick");
-    bed.onTick = () => {
-      if (bed.ticks.length === 2) throw error;
+    fixture.onTick = () => {
+      if (fixture.ticks.length === 2) throw error;
     };
-    await bed.clock.advance(1000);
-    assert.deepEqual([bed.ticks, bed.errors], [[0, 100], [error]]);
-    await bed.ticker.stop();
+    await fixture.clock.advance(1000);
+    assert.deepEqual([fixture.ticks, fixture.errors], [[0, 100], [error]]);
+    await fixture.ticker.stop();
   });
 
   test("an error of the clock is no stop", async () => {
     const error = new Error("the clock broke");
     const clock = new SettlingClock();
-    const bed = new Bed({
+    const fixture = new Fixture({
       monotonicMs: () => clock.monotonicMs(),
       wallMs: () => clock.wallMs(),
       sleep: () => Promise.reject(error),
     });
     await clock.advance(100);
-    assert.deepEqual([bed.ticks, bed.errors], [[0], [error]]);
+    assert.deepEqual([fixture.ticks, fixture.errors], [[0], [error]]);
   });
 });
 

@@ -37,7 +37,7 @@ interface Batch {
 }
 
 /** A log whose writes end when the test says so. */
-class Bed {
+class Fixture {
   readonly batches: Batch[] = [];
   /** What was begun, in order: entries as "1 2", an installation as "install 5". */
   readonly begun: string[] = [];
@@ -110,27 +110,27 @@ class Bed {
 
 suite("WalWriter", () => {
   test("start() writes one batch at a time, and what came meanwhile goes into the next", async () => {
-    const bed = new Bed();
+    const fixture = new Fixture();
     const hardState = { term: 2, vote: 1n, commit: 1 };
     const writes = [round([[1, 1]]), round([[2, 1]]), round([], { hardState }), round([[3, 2]])] as const;
-    bed.add(...writes);
-    assert.deepEqual(bed.indexes, [[1]]);
-    await bed.finish();
-    assert.deepEqual(bed.indexes, [[1], [2, 3]]);
-    assert.deepEqual(bed.batches[1]?.hardState, hardState);
-    assert.deepEqual(bed.persisted, [[writes[0]]]);
-    await bed.finish();
+    fixture.add(...writes);
+    assert.deepEqual(fixture.indexes, [[1]]);
+    await fixture.finish();
+    assert.deepEqual(fixture.indexes, [[1], [2, 3]]);
+    assert.deepEqual(fixture.batches[1]?.hardState, hardState);
+    assert.deepEqual(fixture.persisted, [[writes[0]]]);
+    await fixture.finish();
     assert.deepEqual(
-      bed.persisted,
+      fixture.persisted,
       [[writes[0]], [writes[1], writes[2], writes[3]]],
       "in the order of rounds",
     );
-    assert.equal(bed.writer.isIdle, true);
+    assert.equal(fixture.writer.isIdle, true);
   });
 
   test("start() begins a new batch with a round that replaces a tail", async () => {
-    const bed = new Bed();
-    bed.add(
+    const fixture = new Fixture();
+    fixture.add(
       round([[1, 1]]),
       round([
         [2, 1],
@@ -138,76 +138,76 @@ suite("WalWriter", () => {
       ]),
       round([[2, 2]]),
     );
-    await bed.finish();
-    await bed.finish();
-    assert.deepEqual(bed.indexes, [[1], [2, 3], [2]]);
+    await fixture.finish();
+    await fixture.finish();
+    assert.deepEqual(fixture.indexes, [[1], [2, 3], [2]]);
   });
 
   test("start() takes rounds into a batch until it has its bytes", async () => {
-    const bed = new Bed(20);
-    bed.add(round([[1, 1]]));
-    for (let index = 2; index <= 6; index += 1) bed.add(round([[index, 1]]));
-    for (let i = 0; i < 3; i += 1) await bed.finish();
-    assert.deepEqual(bed.indexes, [[1], [2, 3], [4, 5], [6]]);
+    const fixture = new Fixture(20);
+    fixture.add(round([[1, 1]]));
+    for (let index = 2; index <= 6; index += 1) fixture.add(round([[index, 1]]));
+    for (let i = 0; i < 3; i += 1) await fixture.finish();
+    assert.deepEqual(fixture.indexes, [[1], [2, 3], [4, 5], [6]]);
   });
 
   test("rounds that need no sync are done at once, without a write", () => {
-    const bed = new Bed();
+    const fixture = new Fixture();
     const writes = [idle(), idle({ term: 1, vote: 1n, commit: 3 })];
-    for (const write of writes) bed.writer.add(write);
-    assert.deepEqual(bed.writer.start(), writes);
-    assert.deepEqual([bed.begun, bed.persisted, bed.writer.isIdle], [[], [], true]);
+    for (const write of writes) fixture.writer.add(write);
+    assert.deepEqual(fixture.writer.start(), writes);
+    assert.deepEqual([fixture.begun, fixture.persisted, fixture.writer.isIdle], [[], [], true]);
   });
 
   test("rounds that need no sync are never done ahead of an earlier one", async () => {
-    const bed = new Bed();
+    const fixture = new Fixture();
     const [first, second, third] = [round([[1, 1]]), idle(), idle()];
-    assert.deepEqual(bed.add(first, second, third), []);
-    assert.deepEqual(bed.persisted, []);
+    assert.deepEqual(fixture.add(first, second, third), []);
+    assert.deepEqual(fixture.persisted, []);
     let doneAtOnce: readonly Write[] = [];
-    const start = bed.start.bind(bed);
-    bed.start = () => {
+    const start = fixture.start.bind(fixture);
+    fixture.start = () => {
       doneAtOnce = start();
       return doneAtOnce;
     };
-    await bed.finish();
-    assert.deepEqual([bed.persisted, doneAtOnce], [[[first]], [second, third]]);
-    assert.deepEqual(bed.begun, ["1"]);
+    await fixture.finish();
+    assert.deepEqual([fixture.persisted, doneAtOnce], [[[first]], [second, third]]);
+    assert.deepEqual(fixture.begun, ["1"]);
   });
 
   test("the hard state of rounds that need no sync rides with the next that does, the newest of them", async () => {
-    const bed = new Bed();
-    bed.add(idle({ term: 1, vote: 1n, commit: 3 }), idle({ term: 1, vote: 1n, commit: 4 }), idle());
-    bed.add(round([[5, 1]]));
-    assert.deepEqual(bed.batches[0]?.hardState, { term: 1, vote: 1n, commit: 4 });
-    bed.add(idle({ term: 1, vote: 1n, commit: 5 }));
-    bed.add(round([[6, 1]], { hardState: { term: 2, vote: 1n, commit: 5 } }));
-    await bed.finish();
-    assert.deepEqual(bed.batches[1]?.hardState, { term: 2, vote: 1n, commit: 5 });
-    bed.add(round([[7, 1]]));
-    await bed.finish();
-    assert.equal(bed.batches[2]?.hardState, undefined, "it is there already");
+    const fixture = new Fixture();
+    fixture.add(idle({ term: 1, vote: 1n, commit: 3 }), idle({ term: 1, vote: 1n, commit: 4 }), idle());
+    fixture.add(round([[5, 1]]));
+    assert.deepEqual(fixture.batches[0]?.hardState, { term: 1, vote: 1n, commit: 4 });
+    fixture.add(idle({ term: 1, vote: 1n, commit: 5 }));
+    fixture.add(round([[6, 1]], { hardState: { term: 2, vote: 1n, commit: 5 } }));
+    await fixture.finish();
+    assert.deepEqual(fixture.batches[1]?.hardState, { term: 2, vote: 1n, commit: 5 });
+    fixture.add(round([[7, 1]]));
+    await fixture.finish();
+    assert.equal(fixture.batches[2]?.hardState, undefined, "it is there already");
   });
 
   test("a snapshot waits until it may be installed, and so does what follows it", async () => {
-    const bed = new Bed();
+    const fixture = new Fixture();
     const hardState = { term: 3, vote: 0n, commit: 9 };
     const snapshot = round([], { snapshot: at(9), hardState });
     const idleBehind = idle();
-    bed.mayInstall = false;
-    assert.deepEqual(bed.add(snapshot, idleBehind), []);
-    assert.deepEqual([bed.begun, bed.writer.isIdle], [[], false]);
-    bed.mayInstall = true;
-    bed.start();
-    assert.deepEqual(bed.installed, [{ snapshot: at(9), hardState }]);
-    assert.deepEqual(bed.persisted, []);
-    await bed.finish();
-    assert.deepEqual(bed.persisted, [[snapshot]]);
-    assert.equal(bed.writer.isIdle, true);
+    fixture.mayInstall = false;
+    assert.deepEqual(fixture.add(snapshot, idleBehind), []);
+    assert.deepEqual([fixture.begun, fixture.writer.isIdle], [[], false]);
+    fixture.mayInstall = true;
+    fixture.start();
+    assert.deepEqual(fixture.installed, [{ snapshot: at(9), hardState }]);
+    assert.deepEqual(fixture.persisted, []);
+    await fixture.finish();
+    assert.deepEqual(fixture.persisted, [[snapshot]]);
+    assert.equal(fixture.writer.isIdle, true);
   });
 
   test("a snapshot is a batch of its own, behind what came before and ahead of what came after", async () => {
-    const bed = new Bed();
+    const fixture = new Fixture();
     const hardState = { term: 3, vote: 0n, commit: 9 };
     const writes = [
       round([[1, 1]]),
@@ -215,36 +215,36 @@ suite("WalWriter", () => {
       round([], { snapshot: at(9), hardState }),
       round([[10, 3]]),
     ];
-    bed.add(...writes);
-    for (let i = 0; i < 4; i += 1) await bed.finish();
-    assert.deepEqual(bed.begun, ["1", "2", "install 9", "10"]);
+    fixture.add(...writes);
+    for (let i = 0; i < 4; i += 1) await fixture.finish();
+    assert.deepEqual(fixture.begun, ["1", "2", "install 9", "10"]);
     assert.deepEqual(
-      bed.persisted,
+      fixture.persisted,
       writes.map((write) => [write]),
     );
   });
 
   test("a snapshot's hard state is the newest there is", async () => {
-    const bed = new Bed();
-    bed.add(idle({ term: 3, vote: 2n, commit: 9 }), round([], { snapshot: at(9) }));
-    assert.deepEqual(bed.installed[0]?.hardState, { term: 3, vote: 2n, commit: 9 });
-    await bed.finish();
-    bed.add(idle({ term: 3, vote: 2n, commit: 10 }));
-    bed.add(round([], { snapshot: at(20), hardState: { term: 4, vote: 0n, commit: 20 } }));
-    assert.deepEqual(bed.installed[1]?.hardState, { term: 4, vote: 0n, commit: 20 });
-    await bed.finish();
-    bed.add(round([[21, 4]]));
-    assert.equal(bed.batches[0]?.hardState, undefined, "an older one must not come behind it");
+    const fixture = new Fixture();
+    fixture.add(idle({ term: 3, vote: 2n, commit: 9 }), round([], { snapshot: at(9) }));
+    assert.deepEqual(fixture.installed[0]?.hardState, { term: 3, vote: 2n, commit: 9 });
+    await fixture.finish();
+    fixture.add(idle({ term: 3, vote: 2n, commit: 10 }));
+    fixture.add(round([], { snapshot: at(20), hardState: { term: 4, vote: 0n, commit: 20 } }));
+    assert.deepEqual(fixture.installed[1]?.hardState, { term: 4, vote: 0n, commit: 20 });
+    await fixture.finish();
+    fixture.add(round([[21, 4]]));
+    assert.equal(fixture.batches[0]?.hardState, undefined, "an older one must not come behind it");
   });
 
   test("the entries of a snapshot's round follow it, before the round is done", async () => {
-    const bed = new Bed();
+    const fixture = new Fixture();
     const write = round([[10, 3]], { snapshot: at(9), hardState: { term: 3, vote: 0n, commit: 9 } });
-    bed.add(write);
-    await bed.finish();
-    assert.deepEqual([bed.begun, bed.persisted], [["install 9", "10"], []]);
-    await bed.finish();
-    assert.deepEqual(bed.persisted, [[write]]);
+    fixture.add(write);
+    await fixture.finish();
+    assert.deepEqual([fixture.begun, fixture.persisted], [["install 9", "10"], []]);
+    await fixture.finish();
+    assert.deepEqual(fixture.persisted, [[write]]);
   });
 
   test("start() writes nothing after an error of a write or of an installation", async () => {
@@ -252,27 +252,27 @@ suite("WalWriter", () => {
       round([[1, 1]]),
       round([], { snapshot: at(9), hardState: { term: 1, vote: 0n, commit: 9 } }),
     ]) {
-      const bed = new Bed();
+      const fixture = new Fixture();
       const error = new Error("EIO");
-      bed.add(first, round([[10, 1]]), idle());
-      await bed.finish(error);
-      assert.deepEqual(bed.start(), []);
-      assert.deepEqual([bed.begun.length, bed.errors, bed.persisted], [1, [error], []]);
-      await bed.writer.stop();
+      fixture.add(first, round([[10, 1]]), idle());
+      await fixture.finish(error);
+      assert.deepEqual(fixture.start(), []);
+      assert.deepEqual([fixture.begun.length, fixture.errors, fixture.persisted], [1, [error], []]);
+      await fixture.writer.stop();
     }
   });
 
   test("stop() waits for the write under way, and begins no other", async () => {
-    const bed = new Bed();
-    bed.add(round([[1, 1]]), round([[2, 1]]));
+    const fixture = new Fixture();
+    fixture.add(round([[1, 1]]), round([[2, 1]]));
     let stopped = false;
-    const stopping = bed.writer.stop().then(() => {
+    const stopping = fixture.writer.stop().then(() => {
       stopped = true;
     });
     await Promise.resolve();
     assert.equal(stopped, false);
-    await bed.finish();
+    await fixture.finish();
     await stopping;
-    assert.deepEqual(bed.indexes, [[1]]);
+    assert.deepEqual(fixture.indexes, [[1]]);
   });
 });

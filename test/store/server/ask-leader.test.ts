@@ -7,8 +7,8 @@ import type { SoftState } from "../../../store/raft/types.ts";
 import { leaderAsker } from "../../../store/server/ask-leader.ts";
 import { callMember } from "../../../store/server/call-member.ts";
 import { SettlingClock } from "../../support/settling-clock.ts";
-import { TestMember } from "../peer/peer-bed.ts";
-import { ClusterBed, started } from "./cluster-bed.ts";
+import { TestMember } from "../peer/peer-fixture.ts";
+import { ClusterFixture, started } from "./cluster-fixture.ts";
 
 const { signal } = new AbortController();
 const CALL = { method: "what", body: Buffer.from("ever") };
@@ -16,13 +16,13 @@ const nobody = () => assert.fail("nobody else is asked");
 
 /** A member, 1n, whose leader the test names. */
 function memberAmong(members = [started(1n), started(2n), started(3n)]) {
-  const bed = new ClusterBed([started(1n)]);
+  const fixture = new ClusterFixture([started(1n)]);
   const listeners = new Set<(state: SoftState) => void>();
   return {
     memberId: 1n,
     state: { members },
     get status() {
-      return bed.replica.status;
+      return fixture.replica.status;
     },
     onLeadership: (listener: (state: SoftState) => void) => {
       listeners.add(listener);
@@ -30,8 +30,8 @@ function memberAmong(members = [started(1n), started(2n), started(3n)]) {
     },
     listeners,
     follow(leader: bigint) {
-      bed.leader = leader;
-      for (const listener of listeners) listener(bed.replica.status);
+      fixture.leader = leader;
+      for (const listener of listeners) listener(fixture.replica.status);
     },
   };
 }

@@ -8,7 +8,7 @@ import type { CallContext, Handler } from "../../../store/server/service.ts";
 import { eventually } from "../../support/process.ts";
 import { recordedLog } from "../../support/recorded-log.ts";
 import { keys, METHODS, type Message, method } from "../auth/methods.ts";
-import { LiveStream, MemberBed } from "./member-bed.ts";
+import { LiveStream, MemberFixture } from "./member-fixture.ts";
 
 interface Who {
   readonly commonName?: string;
@@ -29,9 +29,9 @@ function contextOf({ commonName, metadata = {} }: Who): CallContext {
 }
 
 /** Of a stream it gives the first answer. */
-async function call(bed: MemberBed, who: Who, name: string, request: object = {}): Promise<Message> {
+async function call(fixture: MemberFixture, who: Who, name: string, request: object = {}): Promise<Message> {
   const { path, encode, decode } = method(name);
-  const handler = bed.services.table.get(path) ?? assert.fail(`no ${path}`);
+  const handler = fixture.services.table.get(path) ?? assert.fail(`no ${path}`);
   if (handler.kind === "unary") return decode(await handler.call(encode(request), contextOf(who)));
   const answers: Message[] = [];
   async function* requests(): AsyncGenerator<Uint8Array> {
@@ -42,28 +42,28 @@ async function call(bed: MemberBed, who: Who, name: string, request: object = {}
 }
 
 /** Ann may read and write from "a" to "b". */
-async function withUsers(options: Parameters<typeof MemberBed.open>[0] = {}): Promise<MemberBed> {
-  const bed = await MemberBed.open({ authSetup, ...options });
-  await call(bed, {}, "UserAdd", { name: "root", options: { noPassword: true } });
-  await call(bed, {}, "UserGrantRole", { user: "root", role: "root" });
-  await call(bed, {}, "UserAdd", { name: "ann", password: "ann's secret" });
-  await call(bed, {}, "RoleAdd", { name: "r" });
-  await grant(bed, Permission_Type.READWRITE);
-  await call(bed, {}, "UserGrantRole", { user: "ann", role: "r" });
-  return bed;
+async function withUsers(options: Parameters<typeof MemberFixture.open>[0] = {}): Promise<MemberFixture> {
+  const fixture = await MemberFixture.open({ authSetup, ...options });
+  await call(fixture, {}, "UserAdd", { name: "root", options: { noPassword: true } });
+  await call(fixture, {}, "UserGrantRole", { user: "root", role: "root" });
+  await call(fixture, {}, "UserAdd", { name: "ann", password: "ann's secret" });
+  await call(fixture, {}, "RoleAdd", { name: "r" });
+  await grant(fixture, Permission_Type.READWRITE);
+  await call(fixture, {}, "UserGrantRole", { user: "ann", role: "r" });
+  return fixture;
 }
 
-function grant(bed: MemberBed, permType: Permission_Type): Promise<Message> {
-  return call(bed, ROOT, "RoleGrantPermission", { name: "r", perm: { ...keys("a", "b"), permType } });
+function grant(fixture: MemberFixture, permType: Permission_Type): Promise<Message> {
+  return call(fixture, ROOT, "RoleGrantPermission", { name: "r", perm: { ...keys("a", "b"), permType } });
 }
 
-async function logIn(bed: MemberBed): Promise<Who> {
-  const { token } = await call(bed, {}, "Authenticate", { name: "ann", password: "ann's secret" });
+async function logIn(fixture: MemberFixture): Promise<Who> {
+  const { token } = await call(fixture, {}, "Authenticate", { name: "ann", password: "ann's secret" });
   return { metadata: { token: String(token) } };
 }
 
-async function watch(bed: MemberBed, who: Who): Promise<LiveStream<WatchResponse>> {
-  const handler = bed.services.table.get(method("Watch").path);
+async function watch(fixture: MemberFixture, who: Who): Promise<LiveStream<WatchResponse>> {
+  const handler = fixture.services.table.get(method("Watch").path);
   assert.ok(handler?.kind === "stream");
   const stream = new LiveStream(
     (requests, respond, { signal }) => handler.call(requests, respond, { ...contextOf(who), signal }),
@@ -84,10 +84,10 @@ test("requireRights() refuses a table with a method that has no rule", () => {
 });
 
 test("each method of rpc.proto is refused without a login, and without rights, but for those that are named here", async () => {
-  await using bed = await withUsers();
-  await call(bed, {}, "LeaseGrant", { ID: 7n, TTL: 600 });
-  await call(bed, {}, "Put", { ...keys("z"), lease: 7n });
-  await call(bed, {}, "AuthEnable");
+  await using fixture = await withUsers();
+  await call(fixture, {}, "LeaseGrant", { ID: 7n, TTL: 600 });
+  await call(fixture, {}, "Put", { ...keys("z"), lease: 7n });
+  await call(fixture, {}, "AuthEnable");
   const request = {
     ...keys("z"),
     ID: 7n,
@@ -101,7 +101,7 @@ test("each method of rpc.proto is refused without a login, and without rights, b
     const names = [];
     for (const name of METHODS.keys()) {
       if (name === "Watch" || name === "Authenticate") continue;
-      const code = await call(bed, who, name, request).then(
+      const code = await call(fixture, who, name, request).then(
         () => "done",
         (error) => error.code,
       );
@@ -120,17 +120,17 @@ test("each method of rpc.proto is refused without a login, and without rights, b
 });
 
 test("a token goes before the certificate, and a gateway's certificate does not count", async () => {
-  await using bed = await withUsers();
-  await call(bed, {}, "AuthEnable");
-  const { metadata = {} } = await logIn(bed);
-  await call(bed, ROOT, "Put", keys("z"));
-  await call(bed, { metadata: { authorization: `Bearer ${metadata.token}` } }, "Put", keys("a"));
-  await assert.rejects(call(bed, { ...ROOT, metadata }, "Put", keys("z")), { code: "PermissionDenied" });
-  await assert.rejects(call(bed, { commonName: "stranger" }, "Range", keys("a")), {
+  await using fixture = await withUsers();
+  await call(fixture, {}, "AuthEnable");
+  const { metadata = {} } = await logIn(fixture);
+  await call(fixture, ROOT, "Put", keys("z"));
+  await call(fixture, { metadata: { authorization: `Bearer ${metadata.token}` } }, "Put", keys("a"));
+  await assert.rejects(call(fixture, { ...ROOT, metadata }, "Put", keys("z")), { code: "PermissionDenied" });
+  await assert.rejects(call(fixture, { commonName: "stranger" }, "Range", keys("a")), {
     code: "PermissionDenied",
   });
   await assert.rejects(
-    call(bed, { ...ROOT, metadata: { "grpcgateway-accept": "*/*" } }, "Range", keys("a")),
+    call(fixture, { ...ROOT, metadata: { "grpcgateway-accept": "*/*" } }, "Range", keys("a")),
     { code: "UserEmpty" },
   );
 });
@@ -152,11 +152,11 @@ const LOSSES: readonly (readonly [method: string, request: object, reason: strin
 
 for (const [name, request, reason] of LOSSES) {
   test(`a watch ends at ${name}, and gets no later event`, async () => {
-    await using bed = await withUsers();
-    await call(bed, {}, "AuthEnable");
-    const [losing, keeping] = [await watch(bed, await logIn(bed)), await watch(bed, ROOT)];
-    await call(bed, ROOT, name, request);
-    await call(bed, ROOT, "Put", keys("a"));
+    await using fixture = await withUsers();
+    await call(fixture, {}, "AuthEnable");
+    const [losing, keeping] = [await watch(fixture, await logIn(fixture)), await watch(fixture, ROOT)];
+    await call(fixture, ROOT, name, request);
+    await call(fixture, ROOT, "Put", keys("a"));
     assert.equal((await keeping.next()).events.length, 1);
     const { watchId, canceled, cancelReason } = await losing.next();
     assert.deepEqual(
@@ -169,11 +169,11 @@ for (const [name, request, reason] of LOSSES) {
 }
 
 test("when logins become required, a watch without a name ends and one with a certificate goes on", async () => {
-  await using bed = await withUsers();
-  const [nameless, named] = [await watch(bed, {}), await watch(bed, ANN)];
-  await call(bed, {}, "AuthEnable");
-  await grant(bed, Permission_Type.READ);
-  await call(bed, ROOT, "Put", keys("a"));
+  await using fixture = await withUsers();
+  const [nameless, named] = [await watch(fixture, {}), await watch(fixture, ANN)];
+  await call(fixture, {}, "AuthEnable");
+  await grant(fixture, Permission_Type.READ);
+  await call(fixture, ROOT, "Put", keys("a"));
   assert.match(
     (await nameless.next()).cancelReason,
     /InvalidArgument desc = etcdserver: user name is empty$/,
@@ -184,38 +184,40 @@ test("when logins become required, a watch without a name ends and one with a ce
 
 // etcd-io/etcd issues 11123 and 13975: leases never ran out, because the member's own token was refused.
 test("a lease runs out while logins are required", async () => {
-  await using bed = await withUsers();
-  await call(bed, {}, "AuthEnable");
-  await call(bed, ANN, "LeaseGrant", { ID: 7n, TTL: 1 });
-  await eventually(async () => assert.deepEqual((await call(bed, ROOT, "LeaseLeases")).leases, []), {
+  await using fixture = await withUsers();
+  await call(fixture, {}, "AuthEnable");
+  await call(fixture, ANN, "LeaseGrant", { ID: 7n, TTL: 1 });
+  await eventually(async () => assert.deepEqual((await call(fixture, ROOT, "LeaseLeases")).leases, []), {
     timeoutMs: 60_000,
   });
 });
 
 test("a user who is no root raises the alarm of a full store", async () => {
-  await using bed = await withUsers({ quotaBytes: 1 });
-  await call(bed, {}, "AuthEnable");
-  await assert.rejects(call(bed, await logIn(bed), "Put", keys("a")), { code: "NoSpace" });
-  assert.equal(bed.member.replica.state.alarms.length, 1);
+  await using fixture = await withUsers({ quotaBytes: 1 });
+  await call(fixture, {}, "AuthEnable");
+  await assert.rejects(call(fixture, await logIn(fixture), "Put", keys("a")), { code: "NoSpace" });
+  assert.equal(fixture.member.replica.state.alarms.length, 1);
 });
 
 test("the log tells of a refused login, without the password or an unknown name", async () => {
   const { log, lines } = recordedLog();
-  await using bed = await withUsers({ logger: log });
-  await call(bed, {}, "AuthEnable");
-  await assert.rejects(call(bed, {}, "Authenticate", { name: "hunter2", password: "hunter3" }), {
+  await using fixture = await withUsers({ logger: log });
+  await call(fixture, {}, "AuthEnable");
+  await assert.rejects(call(fixture, {}, "Authenticate", { name: "hunter2", password: "hunter3" }), {
     code: "AuthFailed",
   });
-  await logIn(bed);
+  await logIn(fixture);
   assert.match(JSON.stringify(lines), /a login was refused/);
   assert.doesNotMatch(JSON.stringify(lines), /hunter|secret/);
 });
 
 test("UserAdd takes a hash in place of a password", async () => {
-  await using bed = await withUsers();
-  const hashedPassword = bed.member.replica.state.auth.users.get("ann")?.password.toString("base64");
-  await call(bed, {}, "UserAdd", { name: "bob", hashedPassword });
-  await call(bed, {}, "AuthEnable");
-  await call(bed, {}, "Authenticate", { name: "bob", password: "ann's secret" });
-  await assert.rejects(call(bed, {}, "Authenticate", { name: "bob", password: "" }), { code: "AuthFailed" });
+  await using fixture = await withUsers();
+  const hashedPassword = fixture.member.replica.state.auth.users.get("ann")?.password.toString("base64");
+  await call(fixture, {}, "UserAdd", { name: "bob", hashedPassword });
+  await call(fixture, {}, "AuthEnable");
+  await call(fixture, {}, "Authenticate", { name: "bob", password: "ann's secret" });
+  await assert.rejects(call(fixture, {}, "Authenticate", { name: "bob", password: "" }), {
+    code: "AuthFailed",
+  });
 });

@@ -14,15 +14,15 @@ import {
 import { CompactionHashCheck } from "../../../store/server/corruption-check-compactions.ts";
 import { COMPACTION_HASH_CALL } from "../../../store/server/peer-calls.ts";
 import { eventually } from "../../support/process.ts";
-import { started } from "./cluster-bed.ts";
+import { started } from "./cluster-fixture.ts";
 import { damage } from "./damage.ts";
-import { type BedMember, MembersBed } from "./members-bed.ts";
+import { type FixtureMember, MembersFixture } from "./members-fixture.ts";
 
 /** By revision of a compaction: hash, and the compaction before it. */
 type Hashes = Readonly<Record<number, readonly [hash: number, compactRevision: number]>>;
 
 /** What a leader, 1n, makes of what others answer; a member without hashes is away. */
-class CheckBed {
+class CheckFixture {
   readonly asked: string[] = [];
   readonly alarms: bigint[] = [];
   members: readonly (Hashes | undefined)[];
@@ -95,25 +95,25 @@ suite("CompactionHashCheck.check()", () => {
   ];
   for (const [what, members, alarms] of table) {
     test(what, async () => {
-      const bed = new CheckBed(...members);
-      await bed.check();
-      assert.deepEqual(bed.alarms, alarms);
+      const fixture = new CheckFixture(...members);
+      await fixture.check();
+      assert.deepEqual(fixture.alarms, alarms);
     });
   }
 
   test("asks for what was compared no more, and again while somebody is missing", async () => {
     const old: Hashes = { 4: [1, -1] };
     const both: Hashes = { ...old, 9: [5, 4] };
-    const bed = new CheckBed(both, both, old);
-    await bed.check();
-    assert.deepEqual(bed.asked.splice(0), ["2 at 9", "3 at 9", "2 at 4", "3 at 4"]);
-    await bed.check();
-    assert.deepEqual(bed.asked.splice(0), ["2 at 9", "3 at 9"]);
-    bed.members = [both, both, both];
-    await bed.check();
-    assert.deepEqual(bed.asked.splice(0), ["2 at 9", "3 at 9"]);
-    await bed.check();
-    assert.deepEqual(bed.asked, []);
+    const fixture = new CheckFixture(both, both, old);
+    await fixture.check();
+    assert.deepEqual(fixture.asked.splice(0), ["2 at 9", "3 at 9", "2 at 4", "3 at 4"]);
+    await fixture.check();
+    assert.deepEqual(fixture.asked.splice(0), ["2 at 9", "3 at 9"]);
+    fixture.members = [both, both, both];
+    await fixture.check();
+    assert.deepEqual(fixture.asked.splice(0), ["2 at 9", "3 at 9"]);
+    await fixture.check();
+    assert.deepEqual(fixture.asked, []);
   });
 });
 
@@ -123,21 +123,21 @@ test("a member whose file was damaged is found by what its compaction hashed", a
     "--feature-gates=CompactHashCheck=true",
     "--compact-hash-check-time=100ms",
   ];
-  await using bed = await MembersBed.open({ flags });
-  const leader = await bed.leader();
+  await using fixture = await MembersFixture.open({ flags });
+  const leader = await fixture.leader();
   for (const key of ["k", "sound", "k"]) await leader.put(key, "v");
   const compact = async (revision: number) =>
-    (await bed.leader()).call("KV/Compact", [CompactionRequest, CompactionResponse], { revision });
+    (await fixture.leader()).call("KV/Compact", [CompactionRequest, CompactionResponse], { revision });
   await compact(3);
   await eventually(() => assert.ok(leader.logged.includes("members' compactions hashed the same data")));
-  const [victim] = (await bed.followers()) as [BedMember];
+  const [victim] = (await fixture.followers()) as [FixtureMember];
   const { id } = victim;
   await victim.stop();
   assert.equal(await damage(victim, "k"), "v");
   await victim.start();
-  await bed.leader();
+  await fixture.leader();
   await compact(4);
-  for (const member of bed.members) {
+  for (const member of fixture.members) {
     const shown = `memberID:${id} alarm:CORRUPT`;
     await eventually(async () => assert.deepEqual((await member.status()).errors, [shown]));
   }

@@ -7,20 +7,20 @@ import { StoreError } from "../../../store/proto/errors.ts";
 import { HashKVRequest, HashKVResponse } from "../../../store/proto/gen/rpc.ts";
 import { idText } from "../../../store/raft/id-text.ts";
 import { checkInitialCorruption } from "../../../store/server/corruption-check-initial.ts";
-import { StateBed } from "../apply/state-bed.ts";
-import { started } from "./cluster-bed.ts";
+import { StateFixture } from "../apply/state-fixture.ts";
+import { started } from "./cluster-fixture.ts";
 import { damage } from "./damage.ts";
-import { type BedMember, MembersBed } from "./members-bed.ts";
+import { type FixtureMember, MembersFixture } from "./members-fixture.ts";
 
 /** Of a member 1n, to which 2n and 3n answer. */
 async function check(answers: Readonly<Record<string, (own: KvHash) => Partial<KvHash>>>): Promise<string[]> {
-  const bed = new StateBed();
-  bed.put("a");
-  const own = bed.hash();
+  const fixture = new StateFixture();
+  fixture.put("a");
+  const own = fixture.hash();
   const logged: string[] = [];
   await checkInitialCorruption({
     memberId: 1n,
-    state: { members: [1n, 2n, 3n].map((id) => started(id)), hashKv: (at) => bed.state.hashKv(at) },
+    state: { members: [1n, 2n, 3n].map((id) => started(id)), hashKv: (at) => fixture.state.hashKv(at) },
     run: async (steps) => runAtOnce(steps),
     callMember: async ({ peerUrls: [url = ""] }, { body }) => {
       assert.equal(HashKVRequest.decode(body).revision, 2);
@@ -63,11 +63,11 @@ test("checkInitialCorruption() names revision, hashes and every member that hold
 });
 
 test("a member whose file was damaged does not start, and does when the file is as it was", async () => {
-  await using bed = await MembersBed.open({ flags: ["--feature-gates=InitialCorruptCheck=true"] });
-  const leader = await bed.leader();
+  await using fixture = await MembersFixture.open({ flags: ["--feature-gates=InitialCorruptCheck=true"] });
+  const leader = await fixture.leader();
   await leader.put("k", "v");
-  for (const member of bed.members) await member.get("k");
-  const [victim] = (await bed.followers()) as [BedMember];
+  for (const member of fixture.members) await member.get("k");
+  const [victim] = (await fixture.followers()) as [FixtureMember];
   const member = idText(victim.id);
   assert.ok(!victim.logged.includes("starting initial corruption check"), "there was nothing to compare");
   await victim.stop();
@@ -81,9 +81,9 @@ test("a member whose file was damaged does not start, and does when the file is 
   assert.equal(await damage(victim, "k", "v"), "damaged");
   await victim.start();
   assert.ok(victim.logged.includes("initial corruption checking passed; no corruption"));
-  await bed.leader();
+  await fixture.leader();
   assert.equal(await victim.get("k"), "v");
-  await Promise.all(bed.members.map((one) => one.stop()));
-  await Promise.all(bed.members.map((one) => one.start()));
-  assert.equal(await (await bed.leader()).get("k"), "v", "all of them start with nobody to compare with");
+  await Promise.all(fixture.members.map((one) => one.stop()));
+  await Promise.all(fixture.members.map((one) => one.start()));
+  assert.equal(await (await fixture.leader()).get("k"), "v", "all of them start with nobody to compare with");
 });

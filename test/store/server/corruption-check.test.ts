@@ -9,7 +9,7 @@ import {
 import { corruptMembers } from "../../../store/server/corrupt-members.ts";
 import { eventually } from "../../support/process.ts";
 import { damage } from "./damage.ts";
-import { type BedMember, MembersBed } from "./members-bed.ts";
+import { type FixtureMember, MembersFixture } from "./members-fixture.ts";
 
 const held = (id: number, hash: number) => ({ id: BigInt(id), hash, compactRevision: 1 });
 
@@ -29,32 +29,32 @@ suite("corruption check", () => {
 
   for (const role of ["follower", "leader"] as const) {
     test(`a ${role} whose file was damaged is found; then every member refuses, until the alarm is disarmed`, async () => {
-      await using bed = await MembersBed.open({ flags: ["--corrupt-check-time=500ms"] });
-      const leader = await bed.leader();
+      await using fixture = await MembersFixture.open({ flags: ["--corrupt-check-time=500ms"] });
+      const leader = await fixture.leader();
       await leader.put("sound", "v");
       await leader.put("k", "v");
-      for (const member of bed.members) await member.get("k");
+      for (const member of fixture.members) await member.get("k");
       await eventually(() =>
         assert.ok(leader.logged.includes("members hold the same data"), "it was checked"),
       );
-      const [victim] = (await bed.followers()) as [BedMember];
+      const [victim] = (await fixture.followers()) as [FixtureMember];
       const { id } = victim;
       await victim.stop();
       await damage(victim, "k");
       await victim.start();
       if (role === "leader") {
         const { signal } = new AbortController();
-        await (await bed.leader()).replica.transferLeader(id, { signal });
+        await (await fixture.leader()).replica.transferLeader(id, { signal });
       }
       const shown = `memberID:${id} alarm:CORRUPT`;
-      for (const member of bed.members) {
+      for (const member of fixture.members) {
         await eventually(async () => assert.deepEqual((await member.status()).errors, [shown]));
         const corrupt = { code: 15, details: "etcdserver: corrupt cluster" };
         await assert.rejects(member.get("sound"), corrupt);
         await assert.rejects(member.put("k"), corrupt);
       }
       await victim.stop();
-      const rest = await bed.leader();
+      const rest = await fixture.leader();
       await rest.call("Maintenance/Alarm", [AlarmRequest, AlarmResponse], {
         action: AlarmRequest_AlarmAction.DEACTIVATE,
         memberID: id,

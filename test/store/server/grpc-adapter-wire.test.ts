@@ -7,8 +7,8 @@ import { GRPC_CODE } from "../../../store/proto/errors.ts";
 import { CallError, type Handler } from "../../../store/server/service.ts";
 import { eventually } from "../../support/process.ts";
 import { message } from "../http2/client-frames.ts";
-import { HANDLERS } from "../http2/connection-bed.ts";
-import { ADAPTERS, failure, MIB, patterned, unary } from "./adapter-bed.ts";
+import { HANDLERS } from "../http2/connection-fixture.ts";
+import { ADAPTERS, failure, MIB, patterned, unary } from "./adapter-fixture.ts";
 
 const BYTES = patterned(300);
 const PLAIN = message(BYTES);

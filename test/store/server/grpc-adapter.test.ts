@@ -10,7 +10,7 @@ import type { RaftStatus } from "../../../store/raft/types.ts";
 import { requireLeader } from "../../../store/server/require-leader.ts";
 import { CallError, type Handler } from "../../../store/server/service.ts";
 import { TcpProxy } from "../../support/tcp-proxy.ts";
-import { ADAPTERS, failure, identity, MIB, patterned, REQUEST_BYTES_MAX, unary } from "./adapter-bed.ts";
+import { ADAPTERS, failure, identity, MIB, patterned, REQUEST_BYTES_MAX, unary } from "./adapter-fixture.ts";
 
 for (const { name, withAdapter } of ADAPTERS) {
   test(`${name} carries a unary handler's bytes, metadata and peer`, async () => {

@@ -12,7 +12,7 @@ import { SettlingClock } from "../../support/settling-clock.ts";
 const PAUSE_MS = 1_000;
 
 /** A member with real leases, whose place in the cluster the test decides. */
-class ExpiryBed {
+class ExpiryFixture {
   readonly clock = new SettlingClock();
   readonly lessor = new ReplicatedLessor(new MemBackend(), { minTtlSeconds: 1 });
   readonly proposed: { readonly id: bigint; readonly leaderTerm: number | undefined }[] = [];
@@ -81,77 +81,77 @@ class ExpiryBed {
 }
 
 test("LeaseExpiry revokes what expires, in its leader's term, from the moment it is told that it leads", async () => {
-  const bed = new ExpiryBed();
-  await using expiry = bed.expiry;
-  bed.grant(7n, 5);
-  await bed.clock.advance(60_000);
-  assert.deepEqual(bed.proposed, []);
-  bed.become("leader", 3);
-  await bed.clock.advance(4_900);
-  assert.deepEqual(bed.proposed, []);
-  await bed.clock.advance(700);
-  assert.deepEqual(bed.proposed, [{ id: 7n, leaderTerm: 3 }]);
+  const fixture = new ExpiryFixture();
+  await using expiry = fixture.expiry;
+  fixture.grant(7n, 5);
+  await fixture.clock.advance(60_000);
+  assert.deepEqual(fixture.proposed, []);
+  fixture.become("leader", 3);
+  await fixture.clock.advance(4_900);
+  assert.deepEqual(fixture.proposed, []);
+  await fixture.clock.advance(700);
+  assert.deepEqual(fixture.proposed, [{ id: 7n, leaderTerm: 3 }]);
   await expiry.close();
 });
 
 test("LeaseExpiry starts every deadline anew when the same member is elected again", async () => {
-  const bed = new ExpiryBed();
-  await using _ = bed.expiry;
-  bed.grant(7n, 5);
-  bed.become("leader", 3);
-  await bed.clock.advance(4_000);
-  bed.become("follower", 4);
-  await bed.clock.advance(100);
-  bed.become("leader", 5);
-  await bed.clock.advance(4_900);
-  assert.deepEqual(bed.proposed, []);
-  await bed.clock.advance(700);
-  assert.deepEqual(bed.proposed, [{ id: 7n, leaderTerm: 5 }]);
+  const fixture = new ExpiryFixture();
+  await using _ = fixture.expiry;
+  fixture.grant(7n, 5);
+  fixture.become("leader", 3);
+  await fixture.clock.advance(4_000);
+  fixture.become("follower", 4);
+  await fixture.clock.advance(100);
+  fixture.become("leader", 5);
+  await fixture.clock.advance(4_900);
+  assert.deepEqual(fixture.proposed, []);
+  await fixture.clock.advance(700);
+  assert.deepEqual(fixture.proposed, [{ id: 7n, leaderTerm: 5 }]);
 });
 
 test("LeaseExpiry revokes nothing while no quorum confirms that this member leads, nor when that comes too late", async () => {
-  const bed = new ExpiryBed();
-  await using _ = bed.expiry;
+  const fixture = new ExpiryFixture();
+  await using _ = fixture.expiry;
   const confirmed = Promise.withResolvers<void>();
-  bed.confirm = () => confirmed.promise;
-  bed.grant(7n, 5);
-  bed.become("leader", 3);
-  await bed.clock.advance(10_000);
-  assert.deepEqual(bed.proposed, []);
+  fixture.confirm = () => confirmed.promise;
+  fixture.grant(7n, 5);
+  fixture.become("leader", 3);
+  await fixture.clock.advance(10_000);
+  assert.deepEqual(fixture.proposed, []);
   // Replaced, and elected again: the answer is of another reign.
-  bed.become("follower", 4);
-  bed.become("leader", 5);
+  fixture.become("follower", 4);
+  fixture.become("leader", 5);
   confirmed.resolve();
-  await bed.clock.advance(4_000);
-  assert.deepEqual(bed.proposed, []);
+  await fixture.clock.advance(4_000);
+  assert.deepEqual(fixture.proposed, []);
 });
 
 test("LeaseExpiry asks again when it is not confirmed, and revokes again what failed", async () => {
-  const bed = new ExpiryBed();
-  await using _ = bed.expiry;
+  const fixture = new ExpiryFixture();
+  await using _ = fixture.expiry;
   let asked = 0;
-  bed.confirm = async () => {
+  fixture.confirm = async () => {
     asked += 1;
     if (asked === 1) throw new StoreError("Timeout");
   };
-  bed.propose = async () => {
-    if (bed.proposed.length === 1) throw new StoreError("NotLeader");
+  fixture.propose = async () => {
+    if (fixture.proposed.length === 1) throw new StoreError("NotLeader");
   };
-  bed.grant(7n, 5);
-  bed.become("leader", 3);
-  await bed.clock.advance(20_000);
-  assert.ok(bed.proposed.length >= 2, `proposed ${bed.proposed.length} times`);
+  fixture.grant(7n, 5);
+  fixture.become("leader", 3);
+  await fixture.clock.advance(20_000);
+  assert.ok(fixture.proposed.length >= 2, `proposed ${fixture.proposed.length} times`);
 });
 
 test("LeaseExpiry extends every lease when the process stood still: renewals of that time were not heard", async () => {
-  const bed = new ExpiryBed();
-  await using _ = bed.expiry;
-  bed.grant(7n, 5);
-  bed.become("leader", 3);
-  await bed.clock.advance(1_000);
-  bed.clock.jump(30_000);
-  await bed.clock.advance(4_500);
-  assert.deepEqual(bed.proposed, []);
-  await bed.clock.advance(1_500);
-  assert.deepEqual(bed.proposed, [{ id: 7n, leaderTerm: 3 }]);
+  const fixture = new ExpiryFixture();
+  await using _ = fixture.expiry;
+  fixture.grant(7n, 5);
+  fixture.become("leader", 3);
+  await fixture.clock.advance(1_000);
+  fixture.clock.jump(30_000);
+  await fixture.clock.advance(4_500);
+  assert.deepEqual(fixture.proposed, []);
+  await fixture.clock.advance(1_500);
+  assert.deepEqual(fixture.proposed, [{ id: 7n, leaderTerm: 3 }]);
 });

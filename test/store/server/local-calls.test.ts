@@ -3,7 +3,7 @@ import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { answersOf, LocalCalls, only } from "../../../store/server/local-calls.ts";
 import type { CallContext, StreamHandler } from "../../../store/server/service.ts";
-import { MemberBed } from "./member-bed.ts";
+import { MemberFixture } from "./member-fixture.ts";
 
 const key = Buffer.from("k");
 
@@ -12,9 +12,9 @@ function callerWith(signal = new AbortController().signal): CallContext {
 }
 
 test("LocalCalls writes, reads, renews and watches", async () => {
-  await using bed = await MemberBed.open();
+  await using fixture = await MemberFixture.open();
   const caller = callerWith();
-  const calls = new LocalCalls(bed.services.table, caller);
+  const calls = new LocalCalls(fixture.services.table, caller);
   const { ID } = await calls.leaseGrant({ TTL: 100 });
   await calls.put({ key, value: Buffer.from("v"), lease: ID });
   assert.equal((await calls.range({ key })).kvs[0]?.lease, ID);
@@ -31,9 +31,9 @@ test("LocalCalls writes, reads, renews and watches", async () => {
 });
 
 test("LocalCalls.watch() ends after a refusal, and throws when the caller leaves", async () => {
-  await using bed = await MemberBed.open();
+  await using fixture = await MemberFixture.open();
   const leaving = new AbortController();
-  const calls = new LocalCalls(bed.services.table, callerWith(leaving.signal));
+  const calls = new LocalCalls(fixture.services.table, callerWith(leaving.signal));
   const refused = calls.watch({ key, rangeEnd: Buffer.from("a") });
   assert.equal((await refused.next()).value?.cancelReason, "mvcc: watcher range is empty");
   assert.equal((await refused.next()).done, true);

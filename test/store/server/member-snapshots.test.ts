@@ -7,14 +7,14 @@ import type { SnapshotStore } from "../../../store/replica/snapshot-exchange.ts"
 import { memberSnapshots } from "../../../store/server/member-snapshots.ts";
 import { SnapshotFolder } from "../../../store/snap/snapshot-folder.ts";
 import { MemoryDisk } from "../../support/memory-disk.ts";
-import { Log, MemberBed } from "../apply/install-bed.ts";
-import { logger } from "../snap/snap-bed.ts";
+import { Log, MemberFixture } from "../apply/install-fixture.ts";
+import { logger } from "../snap/snap-fixture.ts";
 
 const { signal } = new AbortController();
 const FOLDER = "/member/snap";
 
-async function open(bed: MemberBed): Promise<SnapshotStore> {
-  const { disk, backend, state } = bed;
+async function open(fixture: MemberFixture): Promise<SnapshotStore> {
+  const { disk, backend, state } = fixture;
   const folder = await SnapshotFolder.open({
     disk,
     folder: FOLDER,
@@ -32,8 +32,8 @@ function grow(log: Log, count: number): Log {
 
 test("memberSnapshots() makes one of all that is applied, and installs what it received", async () => {
   const log = grow(new Log(), 60);
-  const leader = new MemberBed(new MemoryDisk());
-  const member = new MemberBed(new MemoryDisk());
+  const leader = new MemberFixture(new MemoryDisk());
+  const member = new MemberFixture(new MemoryDisk());
   leader.applyUpTo(log);
   member.applyUpTo(log, 20);
   const [leaders, members] = [await open(leader), await open(member)];
@@ -44,13 +44,13 @@ test("memberSnapshots() makes one of all that is applied, and installs what it r
   assert.equal(member.state.appliedIndex, 20);
   await members.install(meta);
   assert.equal(member.describe(), leader.describe());
-  for (const bed of [leader, member]) assert.deepEqual(await bed.disk.list(FOLDER), []);
+  for (const fixture of [leader, member]) assert.deepEqual(await fixture.disk.list(FOLDER), []);
 });
 
 test("memberSnapshots().receive() makes room of those that the state has passed", async () => {
   const log = grow(new Log(), 10);
-  const leader = new MemberBed(new MemoryDisk());
-  const member = new MemberBed(new MemoryDisk());
+  const leader = new MemberFixture(new MemoryDisk());
+  const member = new MemberFixture(new MemoryDisk());
   const [leaders, members] = [await open(leader), await open(member)];
   for (let round = 0; round < 5; round += 1) {
     leader.applyUpTo(log);
@@ -65,9 +65,9 @@ test("memberSnapshots().receive() makes room of those that the state has passed"
 });
 
 test("memberSnapshots().install() of one that was not received says so", async () => {
-  const bed = new MemberBed(new MemoryDisk());
-  bed.applyUpTo(grow(new Log(), 3));
-  const snapshots = await open(bed);
+  const fixture = new MemberFixture(new MemoryDisk());
+  fixture.applyUpTo(grow(new Log(), 3));
+  const snapshots = await open(fixture);
   const { meta } = await snapshots.make({ signal });
   await assert.rejects(snapshots.install(meta), { code: "ESNAPSHOT" });
 });

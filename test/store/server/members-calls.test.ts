@@ -17,7 +17,7 @@ import {
   TxnResponse,
 } from "../../../store/proto/gen/rpc.ts";
 import { eventually } from "../../support/process.ts";
-import { type BedMember, MembersBed } from "./members-bed.ts";
+import { type FixtureMember, MembersFixture } from "./members-fixture.ts";
 
 const TXN = [TxnRequest, TxnResponse] as const;
 const ALARM = [AlarmRequest, AlarmResponse] as const;
@@ -33,11 +33,11 @@ function readTxn(key: string, serializable: boolean): object {
 
 suite("calls at members of a cluster", () => {
   test("without a leader a member serves serializable reads, its status and its hash, and nothing else", async () => {
-    await using bed = await MembersBed.open();
-    await (await bed.leader()).put("k", "v");
-    const [follower] = (await bed.followers()) as [BedMember];
+    await using fixture = await MembersFixture.open();
+    await (await fixture.leader()).put("k", "v");
+    const [follower] = (await fixture.followers()) as [FixtureMember];
     await eventually(async () => assert.equal(await follower.get("k", { serializable: true }), "v"));
-    bed.part(follower);
+    fixture.part(follower);
     await eventually(() => assert.equal(follower.replica.status.leader, 0n));
     assert.equal(await follower.get("k", { serializable: true }), "v");
     const { responses } = await follower.call("KV/Txn", TXN, readTxn("k", true));
@@ -59,23 +59,23 @@ suite("calls at members of a cluster", () => {
   });
 
   test("a linearizable read on any member sees what was acknowledged before it", async () => {
-    await using bed = await MembersBed.open();
+    await using fixture = await MembersFixture.open();
     for (let round = 0; round < 60; round += 1) {
-      const [writer, reader] = [bed.members[round % 3], bed.members[(round + 1 + (round >> 4)) % 3]];
+      const [writer, reader] = [fixture.members[round % 3], fixture.members[(round + 1 + (round >> 4)) % 3]];
       await writer?.put("k", `${round}`);
       assert.equal(await reader?.get("k"), `${round}`);
       if (round % 20 === 10) {
-        const leader = await bed.leader();
-        const [next] = (await bed.followers()) as [BedMember];
+        const leader = await fixture.leader();
+        const [next] = (await fixture.followers()) as [FixtureMember];
         await leader.call("Maintenance/MoveLeader", MOVE_LEADER, { targetID: next.id });
       }
     }
   });
 
   test("writes at followers whose leader dies end with etcd's error, or happen once", async () => {
-    await using bed = await MembersBed.open();
-    const old = await bed.leader();
-    const [follower] = (await bed.followers()) as [BedMember];
+    await using fixture = await MembersFixture.open();
+    const old = await fixture.leader();
+    const [follower] = (await fixture.followers()) as [FixtureMember];
     const writes: Promise<string>[] = [];
     const outcome = (write: Promise<unknown>) =>
       write.then(
@@ -94,10 +94,10 @@ suite("calls at members of a cluster", () => {
     };
     for (let index = 0; index < 40; index += 1) {
       writes.push(outcome(follower.call("KV/Txn", TXN, deleteOnce(`w${index}`))));
-      if (index === 20) bed.part(old);
+      if (index === 20) fixture.part(old);
     }
     const ends = await Promise.all(writes);
-    const leader = await bed.leader();
+    const leader = await fixture.leader();
     const allowed = ["done", "etcdserver: request timed out, possibly due to previous leader failure"];
     for (const [index, end] of ends.entries()) {
       assert.ok(allowed.includes(end), end);
@@ -108,22 +108,22 @@ suite("calls at members of a cluster", () => {
   });
 
   test("maintenance: hashes are equal, alarms show everywhere, snapshots and defragmentation work on each", async () => {
-    await using bed = await MembersBed.open();
-    const leader = await bed.leader();
+    await using fixture = await MembersFixture.open();
+    const leader = await fixture.leader();
     for (let key = 0; key < 20; key += 1) await leader.put(`k${key}`);
     const revision = leader.replica.state.revision;
     const hashes = await Promise.all(
-      bed.members.map(async (member) => {
+      fixture.members.map(async (member) => {
         await member.get("k0");
         const { hash, hashRevision } = await member.call("Maintenance/HashKV", HASH_KV, { revision });
         return `${hash} ${hashRevision}`;
       }),
     );
     assert.equal(new Set(hashes).size, 1, `${hashes}`);
-    const [follower, other] = (await bed.followers()) as [BedMember, BedMember];
+    const [follower, other] = (await fixture.followers()) as [FixtureMember, FixtureMember];
     const alarm = { memberID: other.id, alarm: AlarmType.NOSPACE };
     await follower.call("Maintenance/Alarm", ALARM, { action: AlarmRequest_AlarmAction.ACTIVATE, ...alarm });
-    for (const member of bed.members) {
+    for (const member of fixture.members) {
       await member.get("k0");
       assert.deepEqual((await member.status()).errors, [`memberID:${other.id} alarm:NOSPACE`]);
       await assert.rejects(member.put("k"), {
@@ -132,7 +132,7 @@ suite("calls at members of a cluster", () => {
       });
     }
     await other.call("Maintenance/Alarm", ALARM, { action: AlarmRequest_AlarmAction.DEACTIVATE, ...alarm });
-    for (const member of bed.members) {
+    for (const member of fixture.members) {
       await member.put("k");
       await member.call("Maintenance/Defragment", DEFRAGMENT);
       using snapshot = member.stream("Maintenance/Snapshot", SNAPSHOT);
@@ -142,14 +142,14 @@ suite("calls at members of a cluster", () => {
   });
 
   test("MoveLeader is the leader's to carry out, to a voter", async () => {
-    await using bed = await MembersBed.open();
-    const leader = await bed.leader();
-    const [follower, other] = (await bed.followers()) as [BedMember, BedMember];
-    const move = (member: BedMember, targetID: bigint) =>
+    await using fixture = await MembersFixture.open();
+    const leader = await fixture.leader();
+    const [follower, other] = (await fixture.followers()) as [FixtureMember, FixtureMember];
+    const move = (member: FixtureMember, targetID: bigint) =>
       member.call("Maintenance/MoveLeader", MOVE_LEADER, { targetID });
     await assert.rejects(move(follower, other.id), { code: 9, details: "etcdserver: not leader" });
     await assert.rejects(move(leader, 99n), { code: 9, details: "etcdserver: bad leader transferee" });
     await move(leader, other.id);
-    assert.equal(await bed.leader(), other);
+    assert.equal(await fixture.leader(), other);
   });
 });

@@ -7,14 +7,18 @@ import {
   WatchResponse,
 } from "../../../store/proto/gen/rpc.ts";
 import { eventually } from "../../support/process.ts";
-import { type BedMember, type BedStream, MembersBed } from "./members-bed.ts";
+import { type FixtureMember, type FixtureStream, MembersFixture } from "./members-fixture.ts";
 
 const WATCH = [WatchRequest, WatchResponse] as const;
 const ALL = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
 
-type WatchStream = BedStream<WatchRequest, WatchResponse>;
+type WatchStream = FixtureStream<WatchRequest, WatchResponse>;
 
-function watch(member: BedMember, fields: object = {}, metadata: Record<string, string> = {}): WatchStream {
+function watch(
+  member: FixtureMember,
+  fields: object = {},
+  metadata: Record<string, string> = {},
+): WatchStream {
   const stream = member.stream("Watch/Watch", WATCH, { metadata });
   stream.send({ requestUnion: { $case: "createRequest", value: { ...ALL, ...fields } } });
   return stream;
@@ -47,25 +51,25 @@ async function keysUntil(stream: WatchStream, key: string): Promise<string[]> {
 
 suite("watches", () => {
   test("watches on every member see every event once and in order, over changes of the leader", async () => {
-    await using bed = await MembersBed.open();
-    const streams = bed.members.map((member) => watch(member));
+    await using fixture = await MembersFixture.open();
+    const streams = fixture.members.map((member) => watch(member));
     await Promise.all(streams.map(created));
     const expected: string[] = [];
     for (let change = 0; change < 3; change += 1) {
-      for (const [index, member] of bed.members.entries()) {
+      for (const [index, member] of fixture.members.entries()) {
         for (let put = 0; put < 10; put += 1) {
           const key = `${change}.${index}.${put}`;
           await member.put(key);
           expected.push(key);
         }
       }
-      const leader = await bed.leader();
-      bed.part(leader);
+      const leader = await fixture.leader();
+      fixture.part(leader);
       const key = `${change}.parted`;
-      await (await bed.leader()).put(key);
+      await (await fixture.leader()).put(key);
       expected.push(key);
-      bed.heal();
-      await bed.leader();
+      fixture.heal();
+      await fixture.leader();
     }
     for (const stream of streams) {
       assert.deepEqual(await keysUntil(stream, "2.parted"), expected);
@@ -74,32 +78,32 @@ suite("watches", () => {
   });
 
   test("a watch that requires a leader ends when it is lost; another goes on when it is back", async () => {
-    await using bed = await MembersBed.open();
-    const [follower, other] = (await bed.followers()) as [BedMember, BedMember];
+    await using fixture = await MembersFixture.open();
+    const [follower, other] = (await fixture.followers()) as [FixtureMember, FixtureMember];
     using led = watch(follower, {}, { hasleader: "true" });
     using free = watch(follower);
     using elsewhere = watch(other, {}, { hasleader: "true" });
     await Promise.all([led, free, elsewhere].map(created));
-    bed.part(follower);
+    fixture.part(follower);
     assert.deepEqual(await led.ended, { code: 14, details: "etcdserver: no leader" });
     using refused = watch(follower, {}, { hasleader: "true" });
     assert.deepEqual(await refused.ended, { code: 14, details: "etcdserver: no leader" });
-    await (await bed.leader()).put("while it was away");
-    bed.heal();
+    await (await fixture.leader()).put("while it was away");
+    fixture.heal();
     assert.deepEqual(await keysUntil(free, "while it was away"), ["while it was away"]);
     assert.deepEqual(await keysUntil(elsewhere, "while it was away"), ["while it was away"]);
   });
 
   test("progress tells a follower's own revision, and only when all before it was given", async () => {
-    await using bed = await MembersBed.open({ flags: ["--watch-progress-notify-interval=200ms"] });
-    const [follower] = (await bed.followers()) as [BedMember];
+    await using fixture = await MembersFixture.open({ flags: ["--watch-progress-notify-interval=200ms"] });
+    const [follower] = (await fixture.followers()) as [FixtureMember];
     using quiet = watch(follower, {
       key: Buffer.from("nothing"),
       rangeEnd: Buffer.alloc(0),
       progressNotify: true,
     });
     const from = await created(quiet);
-    const { header } = await (await bed.leader()).put("k");
+    const { header } = await (await fixture.leader()).put("k");
     const revision = header?.revision ?? 0;
     assert.equal(revision, from + 1);
     for (;;) {
@@ -109,20 +113,20 @@ suite("watches", () => {
       assert.ok(told === from || told === revision, `${told}`);
       if (told === revision) break;
     }
-    bed.part(follower);
-    await (await bed.leader()).put("k");
+    fixture.part(follower);
+    await (await fixture.leader()).put("k");
     quiet.send({ requestUnion: { $case: "progressRequest", value: {} } });
     assert.equal((await quiet.next())?.header?.revision, revision);
   });
 
   test("watches on a member that takes a snapshot catch up, or are told of the compaction", async () => {
-    await using bed = await MembersBed.open({ flags: ["--snapshot-count=20"] });
-    const [follower] = (await bed.followers()) as [BedMember];
+    await using fixture = await MembersFixture.open({ flags: ["--snapshot-count=20"] });
+    const [follower] = (await fixture.followers()) as [FixtureMember];
     using stream = watch(follower);
     await created(stream);
     const expected: string[] = [];
     const write = async (prefix: string) => {
-      const leader = await bed.leader();
+      const leader = await fixture.leader();
       const keys = Array.from({ length: 150 }, (_, index) => `${prefix}${index}`);
       await Promise.all(keys.map((key) => leader.put(key)));
       await leader.put(`${prefix} last`);
@@ -132,22 +136,22 @@ suite("watches", () => {
       expected.push(...keys, `${prefix} last`);
     };
     const installed = () => follower.logged.filter((message) => message === "snapshot was installed").length;
-    bed.part(follower);
+    fixture.part(follower);
     await write("a");
-    bed.heal();
+    fixture.heal();
     await eventually(() => assert.equal(installed(), 1));
     assert.deepEqual((await keysUntil(stream, "a last")).sort(), expected.sort());
     await follower.put("after");
     assert.deepEqual(await keysUntil(stream, "after"), ["after"]);
 
-    bed.part(follower);
+    fixture.part(follower);
     await write("b");
-    const leader = await bed.leader();
+    const leader = await fixture.leader();
     const { header } = await leader.put("last");
     const revision = header?.revision ?? 0;
     await leader.call("KV/Compact", [CompactionRequest, CompactionResponse], { revision });
     await Promise.all(Array.from({ length: 50 }, () => leader.put("more")));
-    bed.heal();
+    fixture.heal();
     await eventually(() => assert.equal(installed(), 2));
     const response = await stream.next();
     assert.deepEqual([response?.canceled, response?.compactRevision], [true, revision]);

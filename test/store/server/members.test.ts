@@ -2,31 +2,31 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseRevokeRequest } from "../../../store/proto/gen/rpc.ts";
 import { encodeRaftRequest } from "../../../store/server/raft-request.ts";
-import { MembersBed } from "./members-bed.ts";
+import { MembersFixture } from "./members-fixture.ts";
 
 test("members serve writes and linearizable reads, whichever is asked, and go on when the leader is parted from them", async () => {
-  await using bed = await MembersBed.open();
-  for (const { name } of bed.members) {
-    const member = bed.members.find((one) => one.name === name);
+  await using fixture = await MembersFixture.open();
+  for (const { name } of fixture.members) {
+    const member = fixture.members.find((one) => one.name === name);
     await member?.put(name, "here");
   }
-  for (const reader of bed.members) {
-    for (const { name } of bed.members) assert.equal(await reader.get(name), "here");
+  for (const reader of fixture.members) {
+    for (const { name } of fixture.members) assert.equal(await reader.get(name), "here");
   }
-  const old = await bed.leader();
-  bed.part(old);
-  const leader = await bed.leader();
+  const old = await fixture.leader();
+  fixture.part(old);
+  const leader = await fixture.leader();
   assert.notEqual(leader, old);
   await leader.put("after", "the change");
   assert.equal(await old.get("after", { serializable: true }), undefined);
-  bed.heal();
+  fixture.heal();
   assert.equal(await old.get("after"), "the change");
 });
 
 test("a proposal for one leader's term goes into that leader's log, or nowhere", async () => {
-  await using bed = await MembersBed.open();
-  const leader = await bed.leader();
-  const [follower] = await bed.followers();
+  await using fixture = await MembersFixture.open();
+  const leader = await fixture.leader();
+  const [follower] = await fixture.followers();
   const { signal } = new AbortController();
   const { term } = leader.replica.status;
   const propose = (member = leader, leaderTerm = term) => {

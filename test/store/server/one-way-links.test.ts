@@ -7,20 +7,20 @@ import {
   LeaseKeepAliveResponse,
 } from "../../../store/proto/gen/rpc.ts";
 import { eventually } from "../../support/process.ts";
-import { type BedMember, MembersBed } from "./members-bed.ts";
+import { type FixtureMember, MembersFixture } from "./members-fixture.ts";
 
 const PATIENT = { timeoutMs: 30_000 };
 
 test("a leader that nobody can dial takes puts and renews leases for its followers", async () => {
-  await using bed = await MembersBed.open();
-  const leader = await bed.leader();
-  const [follower] = (await bed.followers()) as [BedMember];
+  await using fixture = await MembersFixture.open();
+  const leader = await fixture.leader();
+  const [follower] = (await fixture.followers()) as [FixtureMember];
   const { ID } = await leader.call("Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], { TTL: 600 });
   leader.wires.allow(() => false);
   await eventually(() => assert.match(follower.logged.join("\n"), /so it has dialled back/), PATIENT);
   await eventually(async () => {
     // A busy machine may have caused an election.
-    const present = await bed.leader();
+    const present = await fixture.leader();
     if (present !== leader) await present.replica.transferLeader(leader.id, new AbortController());
     await follower.put("k", "v");
     using renewals = follower.stream("Lease/LeaseKeepAlive", [LeaseKeepAliveRequest, LeaseKeepAliveResponse]);
@@ -31,15 +31,15 @@ test("a leader that nobody can dial takes puts and renews leases for its followe
 });
 
 test("a follower that nobody can dial catches up by a snapshot", async () => {
-  await using bed = await MembersBed.open({ flags: ["--snapshot-count=20"] });
-  const [follower] = (await bed.followers()) as [BedMember];
+  await using fixture = await MembersFixture.open({ flags: ["--snapshot-count=20"] });
+  const [follower] = (await fixture.followers()) as [FixtureMember];
   await follower.stop();
-  const leader = await bed.leader();
+  const leader = await fixture.leader();
   await Promise.all(Array.from({ length: 150 }, (_, index) => leader.put(`k${index}`)));
   await leader.put("last", "one");
   // Until then the log keeps them all.
   await eventually(() => {
-    for (const { replica } of bed.running)
+    for (const { replica } of fixture.running)
       assert.equal(replica.state.flushedIndex, leader.replica.state.appliedIndex);
   });
   follower.wires.allow(() => false);

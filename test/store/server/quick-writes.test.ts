@@ -4,7 +4,7 @@ import type { Disk, DiskFile } from "../../../base/disk.ts";
 import { withQuickWrites } from "../../../store/server/quick-writes.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
-async function diskBed({ isAlone } = { isAlone: true }) {
+async function diskFixture({ isAlone } = { isAlone: true }) {
   const clock = new ManualClock();
   const calls: string[] = [];
   const disk = { writeMs: 0, syncMs: 0, bytesMax: 1e6 };
@@ -25,7 +25,7 @@ async function diskBed({ isAlone } = { isAlone: true }) {
 }
 
 test("withQuickWrites() leaves large writes, and the rest of a short one, to the thread pool", async () => {
-  const { calls, disk, file } = await diskBed();
+  const { calls, disk, file } = await diskFixture();
   await file.write([Buffer.alloc(4097)], 0);
   disk.bytesMax = 12;
   await file.write([Buffer.alloc(512)], 100);
@@ -34,7 +34,7 @@ test("withQuickWrites() leaves large writes, and the rest of a short one, to the
 
 for (const slow of ["writeMs", "syncMs"] as const) {
   test(`withQuickWrites() keeps this thread from the disk for a while after a high ${slow}`, async () => {
-    const { clock, calls, disk, file } = await diskBed();
+    const { clock, calls, disk, file } = await diskFixture();
     disk[slow] = 100;
     await file.write([Buffer.alloc(1)], 0);
     await file.sync();
@@ -46,7 +46,7 @@ for (const slow of ["writeMs", "syncMs"] as const) {
 }
 
 test("withQuickWrites() leaves each write of a member with peers to the thread pool", async () => {
-  const { calls, file } = await diskBed({ isAlone: false });
+  const { calls, file } = await diskFixture({ isAlone: false });
   await file.write([Buffer.alloc(1)], 0);
   assert.deepEqual(calls, ["pool 1 at 0"]);
 });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { RangeRequest } from "../../../store/proto/gen/rpc.ts";
 import { refuseLearner } from "../../../store/server/refuse-learner.ts";
 import type { Handler } from "../../../store/server/service.ts";
-import { ClusterBed, started } from "./cluster-bed.ts";
+import { ClusterFixture, started } from "./cluster-fixture.ts";
 
 const UNARY = [
   "KV/Range",
@@ -17,7 +17,7 @@ const UNARY = [
 const STREAMS = ["Watch/Watch", "Lease/LeaseKeepAlive", "Maintenance/Snapshot"];
 
 /** What a member answers, by method. */
-async function answered(bed: ClusterBed, range: Partial<RangeRequest>): Promise<string[]> {
+async function answered(fixture: ClusterFixture, range: Partial<RangeRequest>): Promise<string[]> {
   const methods: [string, Handler][] = [
     ...UNARY.map((name): [string, Handler] => [
       `/etcdserverpb.${name}`,
@@ -30,7 +30,7 @@ async function answered(bed: ClusterBed, range: Partial<RangeRequest>): Promise<
   ];
   const names: string[] = [];
   const context = { metadata: new Map<string, string>(), signal: new AbortController().signal, peer: "test" };
-  for (const [path, handler] of refuseLearner(new Map(methods), bed.replica)) {
+  for (const [path, handler] of refuseLearner(new Map(methods), fixture.replica)) {
     const bytes = RangeRequest.encode(RangeRequest.fromPartial(range)).finish();
     const called =
       handler.kind === "unary"
@@ -47,7 +47,7 @@ async function answered(bed: ClusterBed, range: Partial<RangeRequest>): Promise<
 }
 
 test("refuseLearner() lets a learner tell its status, its snapshot and what it has itself", async () => {
-  const learner = new ClusterBed([started(1n, true), started(2n)]);
+  const learner = new ClusterFixture([started(1n, true), started(2n)]);
   assert.deepEqual(await answered(learner, {}), ["Maintenance/Status", "Maintenance/Snapshot"]);
   assert.deepEqual(await answered(learner, { serializable: true }), [
     "KV/Range",
@@ -58,6 +58,6 @@ test("refuseLearner() lets a learner tell its status, its snapshot and what it h
 
 test("refuseLearner() refuses nothing at a voter, nor at a member that does not know of itself yet", async () => {
   const all = [...UNARY, ...STREAMS];
-  assert.deepEqual(await answered(new ClusterBed([started(1n), started(2n, true)]), {}), all);
-  assert.deepEqual(await answered(new ClusterBed([started(2n)]), {}), all);
+  assert.deepEqual(await answered(new ClusterFixture([started(1n), started(2n, true)]), {}), all);
+  assert.deepEqual(await answered(new ClusterFixture([started(2n)]), {}), all);
 });

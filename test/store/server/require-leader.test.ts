@@ -6,25 +6,25 @@ import { LeaderLoss } from "../../../store/server/leader-loss.ts";
 import { requireLeader } from "../../../store/server/require-leader.ts";
 import type { CallContext, Handler } from "../../../store/server/service.ts";
 import { SettlingClock } from "../../support/settling-clock.ts";
-import { ClusterBed, started } from "./cluster-bed.ts";
+import { ClusterFixture, started } from "./cluster-fixture.ts";
 
 const ELECTION_MS = 1_000;
 
 /** A table behind requireLeader(), at a member whose leader the test names. */
-class LeaderBed {
+class LeaderFixture {
   readonly clock = new SettlingClock();
-  readonly #bed = new ClusterBed([started(1n)]);
+  readonly #fixture = new ClusterFixture([started(1n)]);
   readonly #listeners = new Set<(state: SoftState) => void>();
   readonly leaderLoss: LeaderLoss;
   readonly table;
   answered = 0;
 
   constructor(leader: bigint) {
-    this.#bed.leader = leader;
+    this.#fixture.leader = leader;
     const self = this;
     const replica = {
       get status() {
-        return self.#bed.replica.status;
+        return self.#fixture.replica.status;
       },
       onLeadership: (listener: (state: SoftState) => void) => {
         this.#listeners.add(listener);
@@ -49,8 +49,8 @@ class LeaderBed {
   }
 
   follow(leader: bigint): void {
-    this.#bed.leader = leader;
-    for (const listener of this.#listeners) listener(this.#bed.replica.status);
+    this.#fixture.leader = leader;
+    for (const listener of this.#listeners) listener(this.#fixture.replica.status);
   }
 
   unary(context: CallContext): Promise<Uint8Array> {
@@ -86,37 +86,37 @@ async function* none(): AsyncGenerator<Uint8Array> {
 }
 
 test("requireLeader() refuses calls that ask for a leader while there is none, and passes all others", async () => {
-  const bed = new LeaderBed(0n);
-  await using _ = bed.leaderLoss;
-  await assert.rejects(bed.unary(asking(true)), { code: "NoLeader" });
-  await assert.rejects(bed.stream(none(), asking(true)), { code: "NoLeader" });
-  await bed.unary(asking(false));
-  await bed.stream(none(), asking(false));
-  bed.follow(2n);
-  await bed.unary(asking(true));
-  await bed.stream(none(), asking(true));
+  const fixture = new LeaderFixture(0n);
+  await using _ = fixture.leaderLoss;
+  await assert.rejects(fixture.unary(asking(true)), { code: "NoLeader" });
+  await assert.rejects(fixture.stream(none(), asking(true)), { code: "NoLeader" });
+  await fixture.unary(asking(false));
+  await fixture.stream(none(), asking(false));
+  fixture.follow(2n);
+  await fixture.unary(asking(true));
+  await fixture.stream(none(), asking(true));
 });
 
 test("requireLeader() ends streams that ask for a leader three election timeouts after it is lost, and only those", async () => {
-  const bed = new LeaderBed(2n);
-  await using _ = bed.leaderLoss;
+  const fixture = new LeaderFixture(2n);
+  await using _ = fixture.leaderLoss;
   const call = new AbortController();
   const ends: string[] = [];
   const open = (name: string, required: boolean) =>
-    bed.stream(silent(call.signal), asking(required, call.signal)).then(
+    fixture.stream(silent(call.signal), asking(required, call.signal)).then(
       () => ends.push(`${name}: ok`),
       (error: Error) => ends.push(`${name}: ${error.message}`),
     );
   const streams = [open("led", true), open("free", false)];
-  await bed.clock.advance(10 * ELECTION_MS);
-  assert.equal(bed.answered, 2);
-  bed.follow(0n);
-  await bed.clock.advance(2.5 * ELECTION_MS);
-  bed.follow(3n);
-  await bed.clock.advance(10 * ELECTION_MS);
+  await fixture.clock.advance(10 * ELECTION_MS);
+  assert.equal(fixture.answered, 2);
+  fixture.follow(0n);
+  await fixture.clock.advance(2.5 * ELECTION_MS);
+  fixture.follow(3n);
+  await fixture.clock.advance(10 * ELECTION_MS);
   assert.deepEqual(ends, []);
-  bed.follow(0n);
-  await bed.clock.advance(3 * ELECTION_MS);
+  fixture.follow(0n);
+  await fixture.clock.advance(3 * ELECTION_MS);
   assert.deepEqual(ends, ["led: etcdserver: no leader"]);
   call.abort(new Error("gone"));
   await Promise.all(streams);
@@ -124,13 +124,13 @@ test("requireLeader() ends streams that ask for a leader three election timeouts
 });
 
 test("requireLeader() ends a stream with its client", async () => {
-  const bed = new LeaderBed(2n);
-  await using _ = bed.leaderLoss;
+  const fixture = new LeaderFixture(2n);
+  await using _ = fixture.leaderLoss;
   const call = new AbortController();
-  const stream = assert.rejects(bed.stream(silent(call.signal), asking(true, call.signal)), {
+  const stream = assert.rejects(fixture.stream(silent(call.signal), asking(true, call.signal)), {
     message: "gone",
   });
-  await bed.clock.advance(0);
+  await fixture.clock.advance(0);
   call.abort(new Error("gone"));
   await stream;
 });

@@ -36,7 +36,7 @@ function callersWithoutLogins(): Callers {
   return new Callers({ auth: new AuthStore(new MemBackend({})), lessor: { lookup: unused }, tokens });
 }
 
-class Bed {
+class Fixture {
   readonly clock = new ManualClock();
   readonly watchers: HeldWatcher[] = [];
   readonly received: WatchResponse[] = [];
@@ -168,18 +168,18 @@ function event(revision: number, valueBytes = 1): Uint8Array {
 const batch = (revision: number, ...events: Uint8Array[]) => ({ revision, events });
 
 test("WatchStream answers a create, then gives events with the revision they are of", async () => {
-  const bed = new Bed();
-  await bed.send(create({ startRevision: 3, prevKv: true, filters: [1] }));
+  const fixture = new Fixture();
+  await fixture.send(create({ startRevision: 3, prevKv: true, filters: [1] }));
   assert.deepEqual(
-    { ...bed.watcher(0).spec, key: String(bed.watcher(0).spec.key) },
+    { ...fixture.watcher(0).spec, key: String(fixture.watcher(0).spec.key) },
     { key: "k", rangeEnd: Buffer.alloc(0), startRevision: 3, prevKv: true, noPut: false, noDelete: true },
   );
-  assert.equal(bed.catchUpSteps, 1);
+  assert.equal(fixture.catchUpSteps, 1);
   assert.ok(
-    bed.watcher(0).outlet.offer({ kind: "events", batches: [batch(3, event(3)), batch(5, event(5))] }),
+    fixture.watcher(0).outlet.offer({ kind: "events", batches: [batch(3, event(3)), batch(5, event(5))] }),
   );
-  await bed.end();
-  const [created, events] = bed.received;
+  await fixture.end();
+  const [created, events] = fixture.received;
   assert.deepEqual(created?.header, { clusterId: 5n, memberId: 6n, revision: STORE_REVISION, raftTerm: 2 });
   assert.deepEqual([created?.watchId, created?.created, created?.canceled], [0, true, false]);
   assert.equal(events?.header?.revision, 5);
@@ -187,15 +187,15 @@ test("WatchStream answers a create, then gives events with the revision they are
     events?.events.map(({ kv }) => kv?.modRevision),
     [3, 5],
   );
-  assert.ok(bed.watcher(0).cancelled, "the end of the stream ends its watchers");
+  assert.ok(fixture.watcher(0).cancelled, "the end of the stream ends its watchers");
 });
 
 test("WatchStream takes a client's watch ids and gives free ones itself", async () => {
-  const bed = new Bed();
-  await bed.send(create({}), create({ watchId: 1 }), create({}), create({ watchId: 1 }));
-  await bed.end();
+  const fixture = new Fixture();
+  await fixture.send(create({}), create({ watchId: 1 }), create({}), create({ watchId: 1 }));
+  await fixture.end();
   assert.deepEqual(
-    bed.received.map(({ watchId, created, canceled, cancelReason }) => [
+    fixture.received.map(({ watchId, created, canceled, cancelReason }) => [
       watchId,
       created,
       canceled,
@@ -211,16 +211,16 @@ test("WatchStream takes a client's watch ids and gives free ones itself", async 
 });
 
 test("WatchStream refuses an empty range and a negative revision, in etcd's words", async () => {
-  const bed = new Bed();
-  await bed.send(
+  const fixture = new Fixture();
+  await fixture.send(
     create({ rangeEnd: Buffer.from("a") }),
     create({ startRevision: -1 }),
     create({ rangeEnd: Buffer.from([0]) }),
     create({ key: Buffer.alloc(0) }),
   );
-  await bed.end();
+  await fixture.end();
   assert.deepEqual(
-    bed.received.map(({ watchId, canceled, cancelReason }) => [watchId, canceled, cancelReason]),
+    fixture.received.map(({ watchId, canceled, cancelReason }) => [watchId, canceled, cancelReason]),
     [
       [-1, true, "mvcc: watcher range is empty"],
       [-1, true, "etcdserver: mvcc: required revision has been compacted"],
@@ -228,16 +228,16 @@ test("WatchStream refuses an empty range and a negative revision, in etcd's word
       [1, false, ""],
     ],
   );
-  assert.deepEqual([...bed.watcher(1).spec.key], [0], "an empty key is the smallest one");
+  assert.deepEqual([...fixture.watcher(1).spec.key], [0], "an empty key is the smallest one");
 });
 
 test("WatchStream answers a cancel once, and nothing for a watcher it does not have", async () => {
-  const bed = new Bed();
-  await bed.send(create({}), cancel(0), cancel(0), cancel(9));
-  await bed.end();
-  assert.ok(bed.watcher(0).cancelled);
+  const fixture = new Fixture();
+  await fixture.send(create({}), cancel(0), cancel(0), cancel(9));
+  await fixture.end();
+  assert.ok(fixture.watcher(0).cancelled);
   assert.deepEqual(
-    bed.received.map(({ created, canceled }) => [created, canceled]),
+    fixture.received.map(({ created, canceled }) => [created, canceled]),
     [
       [true, false],
       [false, true],
@@ -246,12 +246,12 @@ test("WatchStream answers a cancel once, and nothing for a watcher it does not h
 });
 
 test("WatchStream tells a compacted watcher the oldest revision that is kept, and keeps its id until a cancel", async () => {
-  const bed = new Bed();
-  await bed.send(create({ startRevision: 1, watchId: 4 }));
-  assert.ok(bed.watcher(0).outlet.offer({ kind: "compacted", compactRevision: 6 }));
-  await bed.send(create({ watchId: 4 }), cancel(4), create({ watchId: 4 }));
-  await bed.end();
-  const [, ended, refused, cancelled, again] = bed.received;
+  const fixture = new Fixture();
+  await fixture.send(create({ startRevision: 1, watchId: 4 }));
+  assert.ok(fixture.watcher(0).outlet.offer({ kind: "compacted", compactRevision: 6 }));
+  await fixture.send(create({ watchId: 4 }), cancel(4), create({ watchId: 4 }));
+  await fixture.end();
+  const [, ended, refused, cancelled, again] = fixture.received;
   assert.deepEqual(
     [ended?.watchId, ended?.canceled, ended?.compactRevision, ended?.header?.revision],
     [4, true, 6, 0],
@@ -262,57 +262,57 @@ test("WatchStream tells a compacted watcher the oldest revision that is kept, an
 });
 
 test("WatchStream names the revision up to which history was read in the header", async () => {
-  const bed = new Bed();
-  await bed.send(create({ startRevision: 3 }));
-  assert.ok(bed.watcher(0).outlet.offer({ kind: "events", batches: [batch(3, event(3))], through: 6 }));
-  await bed.end();
-  assert.equal(bed.received[1]?.header?.revision, 6);
+  const fixture = new Fixture();
+  await fixture.send(create({ startRevision: 3 }));
+  assert.ok(fixture.watcher(0).outlet.offer({ kind: "events", batches: [batch(3, event(3))], through: 6 }));
+  await fixture.end();
+  assert.equal(fixture.received[1]?.header?.revision, 6);
 });
 
 test("WatchStream sets watchers aside while its client does not read, and resumes them when it does", async () => {
-  const bed = new Bed();
-  await bed.send(create({}), create({}));
+  const fixture = new Fixture();
+  await fixture.send(create({}), create({}));
   const gate = Promise.withResolvers<void>();
-  bed.stalled = gate.promise;
+  fixture.stalled = gate.promise;
   const offers = (index: number) =>
-    bed.watcher(index).outlet.offer({ kind: "events", batches: [batch(8, event(8, 300))] });
+    fixture.watcher(index).outlet.offer({ kind: "events", batches: [batch(8, event(8, 300))] });
   let taken = 0;
   while (offers(0)) taken += 1;
   assert.ok(taken <= BUFFER_BYTES_MAX / 300 + 1, `${taken} outputs were taken`);
   assert.ok(!offers(1));
   await settled();
   assert.deepEqual(
-    bed.watchers.map(({ resumed }) => resumed),
+    fixture.watchers.map(({ resumed }) => resumed),
     [0, 0],
   );
   gate.resolve();
   await settled();
   assert.deepEqual(
-    bed.watchers.map(({ resumed }) => resumed),
+    fixture.watchers.map(({ resumed }) => resumed),
     [1, 1],
   );
-  assert.equal(bed.received.length, 2 + taken, "what was taken is given");
+  assert.equal(fixture.received.length, 2 + taken, "what was taken is given");
   assert.ok(offers(0));
-  await bed.end();
+  await fixture.end();
 });
 
 test("WatchStream does not read requests of a client that does not take the answers", async () => {
-  const bed = new Bed();
-  bed.stalled = Promise.withResolvers<void>().promise;
-  await bed.send(...Array.from({ length: 200 }, () => create({})));
-  assert.ok(bed.watchers.length < 30, `${bed.watchers.length} creates were read`);
+  const fixture = new Fixture();
+  fixture.stalled = Promise.withResolvers<void>().promise;
+  await fixture.send(...Array.from({ length: 200 }, () => create({})));
+  assert.ok(fixture.watchers.length < 30, `${fixture.watchers.length} creates were read`);
 });
 
 test("WatchStream cuts large outputs between revisions, and inside one only when asked to fragment", async () => {
-  const bed = new Bed();
-  await bed.send(create({}), create({ fragment: true }));
+  const fixture = new Fixture();
+  await fixture.send(create({}), create({ fragment: true }));
   const batches = [batch(8, event(8, 200), event(8, 200), event(8, 200)), batch(9, event(9, 200))];
-  for (const { outlet } of bed.watchers) {
+  for (const { outlet } of fixture.watchers) {
     assert.ok(outlet.offer({ kind: "events", batches }));
     await settled();
   }
-  await bed.end();
-  const shape = bed.received
+  await fixture.end();
+  const shape = fixture.received
     .slice(2)
     .map(({ watchId, header, fragment, events }) => [watchId, header?.revision, fragment, events.length]);
   assert.deepEqual(shape, [
@@ -324,38 +324,38 @@ test("WatchStream cuts large outputs between revisions, and inside one only when
 });
 
 test("WatchStream answers a manual progress request for the whole stream when every watcher is synced", async () => {
-  const bed = new Bed();
-  await bed.send(progress);
-  await bed.send(create({}), create({}));
-  bed.watcher(1).synced = false;
-  await bed.send(progress);
-  assert.equal(bed.received.length, 2, "nothing without watchers, nor with one that is behind");
-  bed.watcher(1).synced = true;
-  await bed.send(progress);
-  await bed.end();
-  const last = bed.received.at(-1);
+  const fixture = new Fixture();
+  await fixture.send(progress);
+  await fixture.send(create({}), create({}));
+  fixture.watcher(1).synced = false;
+  await fixture.send(progress);
+  assert.equal(fixture.received.length, 2, "nothing without watchers, nor with one that is behind");
+  fixture.watcher(1).synced = true;
+  await fixture.send(progress);
+  await fixture.end();
+  const last = fixture.received.at(-1);
   assert.deepEqual([last?.watchId, last?.header?.revision, last?.events], [-1, STORE_REVISION, []]);
 });
 
 test("WatchStream tells progress of its own to silent watchers that asked for it, each interval", async () => {
-  const bed = new Bed();
-  await bed.send(create({ progressNotify: true }), create({}));
-  const count = () => bed.received.length - 2;
-  bed.clock.advance(PROGRESS_MS * 1.1);
+  const fixture = new Fixture();
+  await fixture.send(create({ progressNotify: true }), create({}));
+  const count = () => fixture.received.length - 2;
+  fixture.clock.advance(PROGRESS_MS * 1.1);
   await settled();
   assert.equal(count(), 1);
   assert.deepEqual(
-    [bed.received.at(-1)?.watchId, bed.received.at(-1)?.header?.revision],
+    [fixture.received.at(-1)?.watchId, fixture.received.at(-1)?.header?.revision],
     [0, STORE_REVISION],
   );
-  assert.ok(bed.watcher(0).outlet.offer({ kind: "events", batches: [batch(8, event(8))] }));
+  assert.ok(fixture.watcher(0).outlet.offer({ kind: "events", batches: [batch(8, event(8))] }));
   await settled();
   assert.equal(count(), 2);
-  bed.clock.advance(PROGRESS_MS * 1.1);
+  fixture.clock.advance(PROGRESS_MS * 1.1);
   await settled();
   assert.equal(count(), 2, "events told enough");
-  bed.clock.advance(PROGRESS_MS * 1.1);
+  fixture.clock.advance(PROGRESS_MS * 1.1);
   await settled();
   assert.equal(count(), 3);
-  await bed.end();
+  await fixture.end();
 });

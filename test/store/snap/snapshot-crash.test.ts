@@ -5,8 +5,8 @@ import { readSnapshotMeta } from "../../../store/apply/snapshot-meta.ts";
 import { readLogId, writeLogId } from "../../../store/backend/log-id.ts";
 import { MemFile } from "../../../store/backend/mem-backend.ts";
 import { MemoryDisk } from "../../support/memory-disk.ts";
-import { entry } from "../wal/wal-bed.ts";
-import { foreignSnapshot, inChunks, SNAP, startMember, stateOf, writeState } from "./snap-bed.ts";
+import { entry } from "../wal/wal-fixture.ts";
+import { foreignSnapshot, inChunks, SNAP, startMember, stateOf, writeState } from "./snap-fixture.ts";
 
 const OWN = { index: 5, term: 1 };
 const SENT = { index: 100, term: 2 };

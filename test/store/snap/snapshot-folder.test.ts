@@ -22,13 +22,13 @@ import {
   snapPath,
   stateOf,
   writeState,
-} from "./snap-bed.ts";
+} from "./snap-fixture.ts";
 
 const { signal } = new AbortController();
 const SENT = { index: 100, term: 2 };
 const NAME = "0000000000000064-0000000000000002.db";
 
-async function bed() {
+async function fixture() {
   const disk = new MemoryDisk();
   const backend = new MemBackend({ disk });
   await writeState(backend, { index: 5, term: 1 }, "own");
@@ -39,7 +39,7 @@ async function bed() {
 
 suite("SnapshotFolder", () => {
   test("make() copies what is committed and tells what it is; remove() takes it away", async () => {
-    const { disk, backend, snapshots } = await bed();
+    const { disk, backend, snapshots } = await fixture();
     const made = await snapshots.make({ signal });
     assert.deepEqual(made.meta, { index: 5, term: 1, confState: CONF });
     await writeState(backend, { index: 6, term: 1 }, "later");
@@ -52,7 +52,7 @@ suite("SnapshotFolder", () => {
   });
 
   test("make() waits while there are two copies", async () => {
-    const { snapshots } = await bed();
+    const { snapshots } = await fixture();
     const [first] = [await snapshots.make({ signal }), await snapshots.make({ signal })];
     const third = snapshots.make({ signal });
     const aborted = new AbortController();
@@ -69,7 +69,7 @@ suite("SnapshotFolder", () => {
 
   test("make() that fails leaves nothing and no place taken", async () => {
     for (const operation of ["open", "write", "read"] as const) {
-      const { disk, snapshots } = await bed();
+      const { disk, snapshots } = await fixture();
       for (let i = 0; i < 4; i += 1) {
         disk.failNth(operation, operation === "open" ? 2 : 1, "ENOSPC");
         await assert.rejects(snapshots.make({ signal }), /ENOSPC/);
@@ -80,7 +80,7 @@ suite("SnapshotFolder", () => {
   });
 
   test("receive() keeps the content under its name, of no log, through a power cut", async () => {
-    const { disk, backend, snapshots, sent } = await bed();
+    const { disk, backend, snapshots, sent } = await fixture();
     const path = await snapshots.receive(sent.meta, inChunks(sent.content));
     assert.equal(path, snapPath(NAME));
     assert.equal(snapshots.find(SENT), path);
@@ -95,7 +95,7 @@ suite("SnapshotFolder", () => {
   });
 
   test("receive() refuses content that is not what was announced, and leaves nothing of it", async () => {
-    const { disk, snapshots, sent } = await bed();
+    const { disk, snapshots, sent } = await fixture();
     const { meta, content } = sent;
     for (const other of [
       { ...meta, index: 101 },
@@ -117,7 +117,7 @@ suite("SnapshotFolder", () => {
   });
 
   test("receive() whose body or disk fails leaves nothing and no place taken", async () => {
-    const { disk, snapshots, sent } = await bed();
+    const { disk, snapshots, sent } = await fixture();
     for (let i = 0; i < 3; i += 1) {
       const broken = async function* () {
         yield sent.content.slice(0, 100);
@@ -134,7 +134,7 @@ suite("SnapshotFolder", () => {
   });
 
   test("receive() refuses a third one; removeUpTo() makes room", async () => {
-    const { disk, snapshots, sent } = await bed();
+    const { disk, snapshots, sent } = await fixture();
     const later = await foreignSnapshot(new MemoryDisk(), { index: 200, term: 2 }, "later");
     await snapshots.receive(sent.meta, inChunks(sent.content));
     await snapshots.receive(later.meta, inChunks(later.content));
@@ -150,7 +150,7 @@ suite("SnapshotFolder", () => {
   });
 
   test("forget() makes room for another one, and leaves one that is being received again", async () => {
-    const { disk, snapshots, sent } = await bed();
+    const { disk, snapshots, sent } = await fixture();
     await snapshots.receive(sent.meta, inChunks(sent.content));
     await snapshots.forget(SENT);
     assert.deepEqual([snapshots.find(SENT), await disk.list(SNAP)], [undefined, []]);
@@ -169,7 +169,7 @@ suite("SnapshotFolder", () => {
   });
 
   test("open() removes what is not whole, and keeps what was received", async () => {
-    const { disk, backend, snapshots, sent } = await bed();
+    const { disk, backend, snapshots, sent } = await fixture();
     await snapshots.receive(sent.meta, inChunks(sent.content));
     for (const name of [
       "1.send",
@@ -187,7 +187,7 @@ suite("SnapshotFolder", () => {
 
 suite("recoverSnapshot()", () => {
   test("recoverSnapshot() installs the snapshot with which the log begins, and removes the rest", async () => {
-    const { disk, backend, snapshots, sent } = await bed();
+    const { disk, backend, snapshots, sent } = await fixture();
     writeLogId(backend, 77n);
     await backend.commit();
     const other = await foreignSnapshot(new MemoryDisk(), { index: 90, term: 2 }, "stale");
@@ -202,7 +202,7 @@ suite("recoverSnapshot()", () => {
 
   test("recoverSnapshot() installs nothing when the backend has come as far, or there is no log", async () => {
     for (const walStart of [undefined, { after: { index: 5, term: 1 }, logId: 77n }]) {
-      const { disk, backend, snapshots, sent } = await bed();
+      const { disk, backend, snapshots, sent } = await fixture();
       await snapshots.receive(sent.meta, inChunks(sent.content));
       await recoverSnapshot({ snapshots, walStart, backend, readMeta: readSnapshotMeta });
       assert.equal(stateOf(backend), "own");
@@ -211,7 +211,7 @@ suite("recoverSnapshot()", () => {
   });
 
   test("recoverSnapshot() says what is missing when the snapshot is not there", async () => {
-    const { backend, snapshots } = await bed();
+    const { backend, snapshots } = await fixture();
     const walStart = { after: SENT, logId: 77n };
     await assert.rejects(recoverSnapshot({ snapshots, walStart, backend, readMeta: readSnapshotMeta }), {
       code: "ESNAPSHOT",
@@ -222,7 +222,7 @@ suite("recoverSnapshot()", () => {
   });
 
   test("recoverSnapshot() leaves a backend alone that belongs to another log", async () => {
-    const { backend, snapshots, sent } = await bed();
+    const { backend, snapshots, sent } = await fixture();
     writeLogId(backend, 78n);
     await snapshots.receive(sent.meta, inChunks(sent.content));
     const walStart = { after: SENT, logId: 77n };

@@ -10,7 +10,7 @@ import { text } from "node:stream/consumers";
 import { suite, test } from "node:test";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import { eventually, freePort, type RunningProcess, runBin } from "../../support/process.ts";
-import { Authority, ctlAt, type MemberPlace, placeOf, READY, startMember } from "./tls-bed.ts";
+import { Authority, ctlAt, type MemberPlace, placeOf, READY, startMember } from "./tls-fixture.ts";
 
 async function startOne(
   flags: readonly string[],

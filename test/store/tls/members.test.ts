@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { eventually } from "../../support/process.ts";
-import { Authority, ctlAt, initialCluster, placeOf, READY, startMember } from "./tls-bed.ts";
+import { Authority, ctlAt, initialCluster, placeOf, READY, startMember } from "./tls-fixture.ts";
 
 const PATIENCE = { timeoutMs: 60_000 };
 const ONLY_MEMBERS = "--peer-cert-allowed-cn=logstore-member";

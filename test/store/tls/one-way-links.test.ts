@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually, freePort } from "../../support/process.ts";
-import { Authority, ctlAt, initialCluster, placeOf, startMember } from "./tls-bed.ts";
+import { Authority, ctlAt, initialCluster, placeOf, startMember } from "./tls-fixture.ts";
 
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };
 

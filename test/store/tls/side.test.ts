@@ -12,7 +12,7 @@ import type { TlsSettings } from "../../../base/tls-settings.ts";
 import { openTlsSide, type TlsSide } from "../../../store/tls/side.ts";
 import { eventually } from "../../support/process.ts";
 import { recordedLog } from "../../support/recorded-log.ts";
-import { Authority } from "./tls-bed.ts";
+import { Authority } from "./tls-fixture.ts";
 
 const HOST = "127.0.0.1";
 const named = (path: string) => ({ path, flag: "flag" });

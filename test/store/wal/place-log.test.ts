@@ -20,7 +20,7 @@ import { temporaryFolder } from "../../support/process.ts";
 
 const logsIn = (folder: string) => readdirSync(folder).filter((name) => !name.includes(".owner"));
 
-function bed() {
+function fixture() {
   const root = realpathSync(temporaryFolder("place"));
   const path = join(root, "member", "wal");
   mkdirSync(path, { recursive: true });
@@ -31,7 +31,7 @@ function bed() {
 }
 
 test("placeLog() moves a log from disk to disk, removes none outside the data folder, and leaves it there without the flag", async () => {
-  const { root, path, place, segment } = bed();
+  const { root, path, place, segment } = fixture();
   await place("a");
   const first = realpathSync(path);
   assert.equal(dirname(first), join(root, "a"));
@@ -45,7 +45,7 @@ test("placeLog() moves a log from disk to disk, removes none outside the data fo
 });
 
 test("placeLog() removes no folder that an operator has linked the log to", async () => {
-  const { root, path, place, segment } = bed();
+  const { root, path, place, segment } = fixture();
   const own = join(root, "logstore-db");
   renameSync(path, own);
   symlinkSync(own, path);
@@ -58,7 +58,7 @@ test("placeLog() removes no folder that an operator has linked the log to", asyn
 });
 
 test("placeLog() gives a new member a new folder, whatever is in --wal-dir", async () => {
-  const { root, path, place } = bed();
+  const { root, path, place } = fixture();
   await place("a");
   rmSync(path);
   await place("a");
@@ -66,7 +66,7 @@ test("placeLog() gives a new member a new folder, whatever is in --wal-dir", asy
 });
 
 test("placeLog() refuses to go on without the disk of the log", async () => {
-  const { root, place } = bed();
+  const { root, place } = fixture();
   await place("a");
   rmSync(join(root, "a"), { recursive: true });
   for (const walDir of ["a", "b", undefined])
@@ -74,7 +74,7 @@ test("placeLog() refuses to go on without the disk of the log", async () => {
 });
 
 test("placeLog() refuses to move a log into itself", async () => {
-  const { place, segment } = bed();
+  const { place, segment } = fixture();
   await assert.rejects(place("member/wal/below"), /it lies inside the folder of the log/);
   assert.equal(readFileSync(segment, "utf8"), "first");
 });
@@ -82,7 +82,7 @@ test("placeLog() refuses to move a log into itself", async () => {
 test("placeLog() keeps the log when it is stopped at any step, and when the member then runs without the flag", async () => {
   let hasFinished = false;
   for (let steps = 0; !hasFinished; steps += 1) {
-    const { root, place, segment } = bed();
+    const { root, place, segment } = fixture();
     let left = steps;
     const step = () => (left-- === 0 ? Promise.reject(new Error("stopped")) : Promise.resolve());
     const dying: Disk = {
@@ -104,7 +104,7 @@ test("placeLog() keeps the log when it is stopped at any step, and when the memb
 });
 
 test("placeLog() lets no copy of a data folder use or move the original's log", async () => {
-  const { root, path, place } = bed();
+  const { root, path, place } = fixture();
   await place("a");
   cpSync(dirname(path), join(root, "copy"), { recursive: true, verbatimSymlinks: true });
   const placeCopy = (walDir?: string) =>
@@ -123,7 +123,7 @@ test("placeLog() lets no copy of a data folder use or move the original's log", 
 });
 
 test("placeLog() finds the log when both folders have new paths", async () => {
-  const { root, place } = bed();
+  const { root, place } = fixture();
   await place("a");
   renameSync(join(root, "a"), join(root, "b"));
   renameSync(join(root, "member"), join(root, "moved"));

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { crc32c } from "@node-rs/crc32";
 import { seededRandom } from "../../../base/random.ts";
-import { entry, hardState, texts, WalBed } from "./wal-bed.ts";
+import { entry, hardState, texts, WalFixture } from "./wal-fixture.ts";
 
 const SECTOR = 512;
 
 interface Written {
-  readonly bed: WalBed;
+  readonly fixture: WalFixture;
   readonly path: string;
   /** Where each frame of the segment begins, and after the last one. */
   readonly offsets: readonly number[];
@@ -15,56 +15,56 @@ interface Written {
 
 /** Three frames of four sectors each in one segment; entries 1, 2 and 3. */
 async function threeFrames(): Promise<Written> {
-  const bed = new WalBed();
-  const { wal } = await bed.open({ segmentBytes: 64 * 1024 });
+  const fixture = new WalFixture();
+  const { wal } = await fixture.open({ segmentBytes: 64 * 1024 });
   for (let i = 1; i <= 3; i += 1) {
     await wal.append({ hardState: hardState(1), entries: [entry(i, 1, "abcdefg".repeat(250))] });
   }
   await wal.close();
-  const path = await bed.lastSegment();
+  const path = await fixture.lastSegment();
   // As it is in all segments but the first: zeros behind the last frame.
-  const bytes = bed.disk.bytes(path);
-  bed.disk.overwrite(path, Buffer.concat([bytes, Buffer.alloc(64 * 1024 - bytes.length)]));
-  return { bed, path, offsets: [512, 2560, 4608, 6656] };
+  const bytes = fixture.disk.bytes(path);
+  fixture.disk.overwrite(path, Buffer.concat([bytes, Buffer.alloc(64 * 1024 - bytes.length)]));
+  return { fixture, path, offsets: [512, 2560, 4608, 6656] };
 }
 
-function damage({ bed, path }: Written, change: (bytes: Buffer) => unknown): void {
-  const bytes = Buffer.from(bed.disk.bytes(path));
+function damage({ fixture, path }: Written, change: (bytes: Buffer) => unknown): void {
+  const bytes = Buffer.from(fixture.disk.bytes(path));
   const changed = change(bytes);
-  bed.disk.overwrite(path, changed instanceof Buffer ? changed : bytes);
+  fixture.disk.overwrite(path, changed instanceof Buffer ? changed : bytes);
 }
 
 async function refuses(written: Written, message: RegExp): Promise<void> {
-  const before = Buffer.from(written.bed.disk.bytes(written.path));
-  await assert.rejects(written.bed.open(), (error: Error & { code?: string }) => {
+  const before = Buffer.from(written.fixture.disk.bytes(written.path));
+  await assert.rejects(written.fixture.open(), (error: Error & { code?: string }) => {
     assert.equal(error.code, "EWALCORRUPT");
     assert.match(error.message, message);
     assert.ok(error.message.startsWith("Cannot read WAL segment /data/wal/00000000000000"), error.message);
     return true;
   });
-  assert.ok(before.equals(written.bed.disk.bytes(written.path)), "a refused log is not touched");
+  assert.ok(before.equals(written.fixture.disk.bytes(written.path)), "a refused log is not touched");
 }
 
 async function cuts(written: Written, found: RegExp): Promise<void> {
-  const { bed, offsets } = written;
-  const { wal, entries } = await bed.open();
+  const { fixture, offsets } = written;
+  const { wal, entries } = await fixture.open();
   assert.deepEqual(
     entries.map(({ index }) => index),
     [1, 2],
   );
   assert.deepEqual(
-    [bed.logged[0]?.msg, bed.logged[0]?.offset],
+    [fixture.logged[0]?.msg, fixture.logged[0]?.offset],
     ["cut a torn frame off the end of the WAL", offsets[2]],
   );
-  assert.match(String(bed.logged[0]?.found), found);
+  assert.match(String(fixture.logged[0]?.found), found);
   for (let i = 3; i <= 9; i += 1) await wal.append({ hardState: undefined, entries: [entry(i, 2, "new")] });
-  bed.disk.crash({ random: seededRandom(1) });
-  const again = await bed.open();
+  fixture.disk.crash({ random: seededRandom(1) });
+  const again = await fixture.open();
   assert.deepEqual(
     again.entries.map(({ index, term }) => [index, term]),
     [1, 2, 3, 4, 5, 6, 7, 8, 9].map((index) => [index, index < 3 ? 1 : 2]),
   );
-  assert.equal(bed.logged.length, 1, "the torn frame is cut once");
+  assert.equal(fixture.logged.length, 1, "the torn frame is cut once");
   await again.wal.close();
 }
 
@@ -111,7 +111,7 @@ suite("Wal.open() refuses damage that no crash explains", () => {
 
   test("a changed byte in a last frame whose value holds a sector of zeros", async () => {
     const written = await threeFrames();
-    const { wal } = await written.bed.open({ segmentBytes: 64 * 1024 });
+    const { wal } = await written.fixture.open({ segmentBytes: 64 * 1024 });
     await wal.append({ hardState: undefined, entries: [entry(4, 1, Buffer.alloc(4000))] });
     await wal.append({ hardState: undefined, entries: [entry(5, 1, Buffer.alloc(4000))] });
     await wal.close();
@@ -164,7 +164,7 @@ suite("Wal.open() refuses damage that no crash explains", () => {
       bytes.writeUInt32LE(2, 8);
       bytes.writeUInt32LE(crc32c(bytes.subarray(0, 92)), 92);
     });
-    await assert.rejects(written.bed.open(), {
+    await assert.rejects(written.fixture.open(), {
       code: "EWALVERSION",
       message:
         "Cannot read WAL segment /data/wal/0000000000000000-0000000000000001.wal: format version 2, expected 1 or less",
@@ -186,14 +186,14 @@ suite("Wal.open() refuses damage that no crash explains", () => {
 });
 
 suite("Wal.open() refuses damage to a segment that is followed by another", () => {
-  async function manySegments(): Promise<WalBed> {
-    const bed = new WalBed();
-    const { wal } = await bed.open({ segmentBytes: 8192 });
+  async function manySegments(): Promise<WalFixture> {
+    const fixture = new WalFixture();
+    const { wal } = await fixture.open({ segmentBytes: 8192 });
     for (let i = 1; i <= 20; i += 1) {
       await wal.append({ hardState: hardState(1), entries: [entry(i, 1, "abcdefg".repeat(250))] });
     }
     await wal.close();
-    return bed;
+    return fixture;
   }
 
   test("its last frame zeroed, torn or cut off", async () => {
@@ -204,13 +204,13 @@ suite("Wal.open() refuses damage to a segment that is followed by another", () =
       (bytes, last) => bytes.subarray(0, last),
     ];
     for (const change of changes) {
-      const bed = await manySegments();
-      const path = (await bed.segments())[1] ?? "";
-      const bytes = Buffer.from(bed.disk.bytes(path));
+      const fixture = await manySegments();
+      const path = (await fixture.segments())[1] ?? "";
+      const bytes = Buffer.from(fixture.disk.bytes(path));
       const frames = Math.floor((8192 - 512) / 2048);
       const last = 512 + (frames - 1) * 2048;
-      bed.disk.overwrite(path, change(bytes, last));
-      await assert.rejects(bed.open(), (error: Error) => {
+      fixture.disk.overwrite(path, change(bytes, last));
+      await assert.rejects(fixture.open(), (error: Error) => {
         assert.match(error.message, new RegExp(`${path}: at offset ${last} `));
         return true;
       });
@@ -218,20 +218,20 @@ suite("Wal.open() refuses damage to a segment that is followed by another", () =
   });
 
   test("a segment that is missing", async () => {
-    const bed = await manySegments();
-    const [, second = "", third = ""] = await bed.segments();
-    await bed.disk.remove(second);
-    await assert.rejects(bed.open(), {
+    const fixture = await manySegments();
+    const [, second = "", third = ""] = await fixture.segments();
+    await fixture.disk.remove(second);
+    await assert.rejects(fixture.open(), {
       code: "EWALCORRUPT",
       message: new RegExp(`${third} goes on at frame`),
     });
   });
 
   test("a segment under another one's name", async () => {
-    const bed = await manySegments();
-    const last = await bed.lastSegment();
-    await bed.disk.rename(last, last.replace("/data/wal/00000000000000", "/data/wal/00000000000001"));
-    await assert.rejects(bed.open(), {
+    const fixture = await manySegments();
+    const last = await fixture.lastSegment();
+    await fixture.disk.rename(last, last.replace("/data/wal/00000000000000", "/data/wal/00000000000001"));
+    await assert.rejects(fixture.open(), {
       code: "EWALCORRUPT",
       message: /at offset 0 the header is of segment 6 from entry 19, expected segment 262 from entry 19/,
     });
@@ -240,21 +240,21 @@ suite("Wal.open() refuses damage to a segment that is followed by another", () =
 
 suite("Wal.open() is not deceived by values", () => {
   test("that hold a copy of the segment's own first frame, in a torn frame", async () => {
-    const bed = new WalBed();
-    const { wal } = await bed.open({ segmentBytes: 64 * 1024 });
+    const fixture = new WalFixture();
+    const { wal } = await fixture.open({ segmentBytes: 64 * 1024 });
     await wal.append({ hardState: hardState(1), entries: [entry(1, 1)] });
-    const other = new WalBed({ seed: 2 });
+    const other = new WalFixture({ seed: 2 });
     const foreign = await other.open({ segmentBytes: 64 * 1024 });
     await foreign.wal.append({ hardState: hardState(1), entries: [entry(1, 1)] });
     const frame = other.disk.bytes(await other.lastSegment()).subarray(512, 1024);
     // In the value, the frame of another log begins at a sector.
     const value = Buffer.concat([Buffer.alloc(512 - 88, 1), frame, Buffer.alloc(1024, 1)]);
     await wal.append({ hardState: hardState(1), entries: [entry(2, 1, value)] });
-    const path = await bed.lastSegment();
-    const bytes = Buffer.from(bed.disk.bytes(path));
+    const path = await fixture.lastSegment();
+    const bytes = Buffer.from(fixture.disk.bytes(path));
     assert.ok(bytes.subarray(1536, 2048).equals(frame));
-    bed.disk.overwrite(path, bytes.fill(0, 2048, 2560));
-    const again = await bed.open();
+    fixture.disk.overwrite(path, bytes.fill(0, 2048, 2560));
+    const again = await fixture.open();
     assert.deepEqual(texts(again.entries), ["1.1 e1.1"]);
     await again.wal.close();
   });
@@ -263,19 +263,19 @@ suite("Wal.open() is not deceived by values", () => {
 test("Wal.open() leaves the torn frame of a log that it refuses as it is", async () => {
   const written = await threeFrames();
   damage(written, (bytes) => bytes.subarray(0, 5_000));
-  const before = Buffer.from(written.bed.disk.bytes(written.path));
-  await assert.rejects(written.bed.open({ after: { index: 3, term: 1 } }), {
+  const before = Buffer.from(written.fixture.disk.bytes(written.path));
+  await assert.rejects(written.fixture.open({ after: { index: 3, term: 1 } }), {
     code: "EWALMISMATCH",
     message: "Cannot read WAL in /data/wal: it ends at entry 2, the backend has applied entry 3",
   });
-  assert.ok(before.equals(written.bed.disk.bytes(written.path)));
-  assert.deepEqual(written.bed.logged, []);
+  assert.ok(before.equals(written.fixture.disk.bytes(written.path)));
+  assert.deepEqual(written.fixture.logged, []);
 });
 
 test("Wal.open() reads a log of before there were log ids, and tells a damaged id from it", async () => {
   const written = await threeFrames();
   damage(written, (bytes) => bytes.fill(0, 96, 108));
-  const { wal, logId } = await written.bed.open();
+  const { wal, logId } = await written.fixture.open();
   assert.equal(logId, 0n);
   await wal.close();
   damage(written, (bytes) => bytes.writeUInt8(1, 100));

@@ -2,31 +2,31 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Disk } from "../../../base/disk.ts";
 import { wrappedDisk } from "../../../store/server/wrapped-disk.ts";
-import { entry, hardState, texts, WalBed } from "./wal-bed.ts";
+import { entry, hardState, texts, WalFixture } from "./wal-fixture.ts";
 
 /** The power goes, and takes with it whatever was not synced. */
 const LOSES_ALL = { random: { next: () => 0.5, uint64: () => 0n } };
 
 suite("Wal after a kill, and then a power cut", () => {
   test("open() syncs a frame that its writer was killed before it synced", async () => {
-    const bed = new WalBed();
-    const first = await bed.open();
+    const fixture = new WalFixture();
+    const first = await fixture.open();
     await first.wal.append({ hardState: hardState(1), entries: [entry(1, 1)] });
     await first.wal.close();
     const dying = { isDying: false };
-    const killed = await bed.open({ disk: syncsUnlessDying(bed.disk, dying) });
+    const killed = await fixture.open({ disk: syncsUnlessDying(fixture.disk, dying) });
     dying.isDying = true;
     void killed.wal.append({ hardState: hardState(1), entries: [entry(2, 1)] });
     await turns();
 
     // The writes of a dead process are in the system's memory: a second one reads them, and builds on them.
-    const second = await bed.open();
+    const second = await fixture.open();
     assert.deepEqual(texts(second.entries), ["1.1 e1.1", "2.1 e2.1"]);
     await second.wal.append({ hardState: hardState(1), entries: [entry(3, 1, Buffer.alloc(9000))] });
     await second.wal.append({ hardState: hardState(1), entries: [entry(4, 1)] });
-    bed.disk.crash(LOSES_ALL);
+    fixture.disk.crash(LOSES_ALL);
 
-    const third = await bed.open();
+    const third = await fixture.open();
     assert.deepEqual(
       third.entries.map(({ index }) => index),
       [1, 2, 3, 4],

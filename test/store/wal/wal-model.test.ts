@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { type Random, seededRandom } from "../../../base/random.ts";
 import type { Entry, EntryId } from "../../../store/raft/types.ts";
 import type { OpenedWal, Wal } from "../../../store/wal/wal.ts";
-import { entry, hardState, START, texts, WalBed } from "./wal-bed.ts";
+import { entry, hardState, START, texts, WalFixture } from "./wal-fixture.ts";
 
 const SEEDS = 250;
 const LIVES = 8;
@@ -28,7 +28,7 @@ suite("Wal over power cuts", () => {
 class ModelRun {
   interruptedOpens = 0;
   readonly #seed: number;
-  readonly #bed: WalBed;
+  readonly #fixture: WalFixture;
   readonly #random: Random;
   /** Acknowledged. */
   #sure: readonly Entry[] = [];
@@ -39,30 +39,30 @@ class ModelRun {
 
   constructor(seed: number) {
     this.#seed = seed;
-    this.#bed = new WalBed({ seed });
+    this.#fixture = new WalFixture({ seed });
     this.#random = seededRandom(seed * 7919);
   }
 
   get tornFrames(): number {
-    return this.#bed.logged.length;
+    return this.#fixture.logged.length;
   }
 
   async live(): Promise<void> {
     for (let life = 0; life < LIVES; life += 1) {
-      if (this.#random.next() < 0.3) this.#bed.disk.powerOffAfter(this.#below(14));
+      if (this.#random.next() < 0.3) this.#fixture.disk.powerOffAfter(this.#below(14));
       const opened = await this.#open();
       if (opened !== undefined) {
         this.#check(opened, life);
-        this.#bed.disk.powerOffAfter(this.#below(45));
+        this.#fixture.disk.powerOffAfter(this.#below(45));
         await this.#untilPowerGoes(opened.wal);
       }
-      this.#bed.disk.crash({ random: this.#random });
+      this.#fixture.disk.crash({ random: this.#random });
     }
   }
 
   async #open(): Promise<OpenedWal | undefined> {
     try {
-      return await this.#bed.open({ after: this.#flushed, segmentBytes: 4096 });
+      return await this.#fixture.open({ after: this.#flushed, segmentBytes: 4096 });
     } catch (error) {
       this.#requirePowerIsOff(error);
       this.interruptedOpens += 1;
@@ -125,6 +125,6 @@ class ModelRun {
   }
 
   #requirePowerIsOff(error: unknown): void {
-    assert.ok(this.#bed.disk.isPowerOff, `seed ${this.#seed}: failed with the power on: ${error}`);
+    assert.ok(this.#fixture.disk.isPowerOff, `seed ${this.#seed}: failed with the power on: ${error}`);
   }
 }

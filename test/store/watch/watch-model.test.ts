@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { type Random, seededRandom } from "../../../base/random.ts";
 import type { WatchOutput } from "../../../store/watch/types.ts";
-import { outputTexts, Received, type SpecText, specOf, WatchBed, type Write } from "./watch-bed.ts";
+import { outputTexts, Received, type SpecText, specOf, WatchFixture, type Write } from "./watch-fixture.ts";
 
 const SEEDS = 300;
 const STEPS = 250;
@@ -49,7 +49,7 @@ class ModelRun {
   readonly #seed: number;
   readonly #seen: Record<string, number>;
   readonly #random: Random;
-  readonly #bed = new WatchBed();
+  readonly #fixture = new WatchFixture();
   readonly #state = new Map<string, KeyState>();
   readonly #changes: ModelChange[] = [];
   #followers: Follower[] = [];
@@ -69,7 +69,7 @@ class ModelRun {
       received.room = Number.POSITIVE_INFINITY;
       received.watcher?.resume();
     }
-    this.#bed.catchUp();
+    this.#fixture.catchUp();
     this.#observe();
     for (const follower of this.#followers) {
       if (!follower.hasEnded) this.#requireComplete(follower);
@@ -81,15 +81,15 @@ class ModelRun {
     if (dice < 0.45) this.#write();
     else if (dice < 0.57) this.#watch();
     else if (dice < 0.6) this.#cancel();
-    else if (dice < 0.75) this.#bed.hub.catchUpStep();
+    else if (dice < 0.75) this.#fixture.hub.catchUpStep();
     else if (dice < 0.85) this.#makeRoom();
     else if (dice < 0.92) this.#tellProgress();
     else if (dice < 0.95) this.#compact();
-    else this.#bed.store.compactStep();
+    else this.#fixture.store.compactStep();
   }
 
   #write(): void {
-    const revision = this.#bed.store.revision + 1;
+    const revision = this.#fixture.store.revision + 1;
     const writes: Write[] = [];
     const touched = new Set<string>();
     const count = this.#random.next() < 0.6 ? 1 : this.#below(6);
@@ -113,9 +113,9 @@ class ModelRun {
         }
       }
     }
-    this.#bed.write(...writes);
+    this.#fixture.write(...writes);
     const changed = this.#changes.at(-1)?.revision === revision;
-    assert.equal(this.#bed.store.revision, changed ? revision : revision - 1, this.#at("revision"));
+    assert.equal(this.#fixture.store.revision, changed ? revision : revision - 1, this.#at("revision"));
   }
 
   #modelPut(revision: number, key: string, value: string): void {
@@ -134,7 +134,7 @@ class ModelRun {
   }
 
   #watch(): void {
-    const { revision } = this.#bed.store;
+    const { revision } = this.#fixture.store;
     const key = this.#pick(KEYS);
     const ends = [undefined, TO_THE_END, ...KEYS.filter((end) => end > key)];
     const end = this.#pick(ends);
@@ -152,13 +152,13 @@ class ModelRun {
     const sureNext = startRevision === 0 ? revision + 1 : startRevision;
     const follower: Follower = { spec, received, sureNext, hasEnded: false };
     received.onOutput = (output) => this.#check(follower, output);
-    received.watcher = this.#bed.hub.watch(specOf(spec), received);
+    received.watcher = this.#fixture.hub.watch(specOf(spec), received);
     this.#followers.push(follower);
   }
 
   /** From now on, from the oldest revision that is kept, or from any, those of the future included. */
   #startRevision(): number {
-    const { compactRevision, revision } = this.#bed.store;
+    const { compactRevision, revision } = this.#fixture.store;
     const dice = this.#random.next();
     if (dice < 0.3) return 0;
     return dice < 0.5 ? Math.max(0, compactRevision) : this.#below(revision + 8);
@@ -186,14 +186,14 @@ class ModelRun {
   }
 
   #compact(): void {
-    const { compactRevision, revision } = this.#bed.store;
+    const { compactRevision, revision } = this.#fixture.store;
     const target = compactRevision + 1 + this.#below(revision - compactRevision);
-    if (target > 0 && target <= revision) this.#bed.store.compact(target);
+    if (target > 0 && target <= revision) this.#fixture.store.compact(target);
   }
 
   /** What the hub says of each watcher from outside, and of their number. */
   #observe(): void {
-    const { revision } = this.#bed.store;
+    const { revision } = this.#fixture.store;
     this.#followers = this.#followers.filter(({ hasEnded }) => !hasEnded);
     let synced = 0;
     for (const follower of this.#followers) {
@@ -204,7 +204,7 @@ class ModelRun {
       this.#count("refused", follower.received.refusals);
       follower.received.refusals = 0;
     }
-    const { counts } = this.#bed.hub;
+    const { counts } = this.#fixture.hub;
     assert.equal(counts.synced, synced, this.#at("synced watchers"));
     const total = counts.synced + counts.unsynced + counts.slow;
     assert.equal(total, this.#followers.length, this.#at("watchers"));
@@ -212,7 +212,7 @@ class ModelRun {
 
   /** Checks an output when it is given: what is expected next depends on what is compacted now. */
   #check(follower: Follower, output: WatchOutput): void {
-    const { compactRevision, revision } = this.#bed.store;
+    const { compactRevision, revision } = this.#fixture.store;
     assert.ok(!follower.hasEnded, this.#at(`${output.kind} after the end`));
     this.#count(output.kind, 1);
     switch (output.kind) {
@@ -247,14 +247,14 @@ class ModelRun {
 
   /** The watcher has every event up to the store's revision. */
   #requireComplete(follower: Follower): void {
-    const { revision } = this.#bed.store;
+    const { revision } = this.#fixture.store;
     const missing = this.#eventsBetween(follower.spec, follower.sureNext, revision);
     assert.deepEqual(missing, [], this.#at(`missed by ${JSON.stringify(follower.spec)}`));
     follower.sureNext = Math.max(follower.sureNext, revision + 1);
   }
 
   #eventsBetween(spec: SpecText, from: number, through: number): readonly string[] {
-    const { compactRevision } = this.#bed.store;
+    const { compactRevision } = this.#fixture.store;
     const texts: string[] = [];
     for (const change of this.#changes) {
       const { revision, after, before } = change;
@@ -273,7 +273,7 @@ class ModelRun {
   }
 
   #at(what: string): string {
-    return `seed ${this.#seed}, revision ${this.#bed.store.revision}: ${what}`;
+    return `seed ${this.#seed}, revision ${this.#fixture.store.revision}: ${what}`;
   }
 
   #pick<T>(list: readonly T[]): T {

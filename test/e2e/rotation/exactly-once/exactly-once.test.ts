@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startBed } from "./bed.ts";
+import { startFixture } from "./fixture.ts";
 import type { Plan } from "./plan.ts";
 import { playRound } from "./round.ts";
 
@@ -34,10 +34,10 @@ const PLANS: readonly Plan[] = [
 ];
 
 test("a read_committed consumer sees each line once and in order, through kills, a cut, lost and stale folders and a zombie", async (t) => {
-  await using bed = await startBed({ wires: PLANS.length, transactionVersion: 2 });
-  const options = { bed, delivery: "exactly-once", bytesPerSecond: BYTES_PER_SECOND } as const;
+  await using fixture = await startFixture({ wires: PLANS.length, transactionVersion: 2 });
+  const options = { fixture, delivery: "exactly-once", bytesPerSecond: BYTES_PER_SECOND } as const;
   const rounds = await Promise.all(
-    PLANS.map((plan, index) => playRound({ ...options, plan, wire: bed.wires[index] ?? assert.fail() })),
+    PLANS.map((plan, index) => playRound({ ...options, plan, wire: fixture.wires[index] ?? assert.fail() })),
   );
   for (const { figures } of rounds) t.diagnostic(JSON.stringify(figures));
   assert.deepEqual(

@@ -10,7 +10,7 @@ import { prepareLogrotate } from "../logrotate.ts";
 import { MODES, type Mode } from "../modes.ts";
 import { startWriter, type Writer } from "../running-writer.ts";
 import type { Agent } from "./agent.ts";
-import type { Bed } from "./bed.ts";
+import type { Fixture } from "./fixture.ts";
 import type { CommittedRecord } from "./java-consumer.ts";
 import { LogCount, recordsOf } from "./log-count.ts";
 import type { Plan } from "./plan.ts";
@@ -27,7 +27,7 @@ const ROTATIONS_MAX = 25;
 const LEASE_SECONDS = 15;
 
 export interface RoundOptions {
-  readonly bed: Bed;
+  readonly fixture: Fixture;
   readonly wire: TcpProxy;
   readonly plan: Plan;
   readonly delivery: "exactly-once" | "at-least-once";
@@ -43,7 +43,7 @@ export interface RoundResult {
 
 /** A program writes, logrotate rotates, and the plan's faults happen. Then each line must be in the topic once and in order. */
 export async function playRound(options: RoundOptions): Promise<RoundResult> {
-  const { bed, plan, keepIn } = options;
+  const { fixture, plan, keepIn } = options;
   // It is the identity, the topic and the transactional id.
   const name = uniqueTopic(`round-${plan.seed}`);
   const folder = temporaryFolder("round");
@@ -55,17 +55,17 @@ export async function playRound(options: RoundOptions): Promise<RoundResult> {
   const records: CommittedRecord[] = [];
   // An agent that loses its folder before its first commit is a new one, and leaves the files that were rotated before it came.
   await eventually(async () => {
-    records.push(...(await bed.consumer.committed(name)));
+    records.push(...(await fixture.consumer.committed(name)));
     assert.equal(new Set(records.map(logOf)).size, 2, `no line of both logs: ${scene.current.output()}`);
     assert.ok(scene.current.checkpoints(), `no checkpoints: ${scene.current.output()}`);
   }, START);
   await scene.backUp();
-  const killsBefore = bed.broker.kills;
+  const killsBefore = fixture.broker.kills;
   const rotations = await trouble(options, { scene, rotate });
   const journal = await writer.finish();
   scene.note("the writer has ended");
-  const roundsWithBrokerKill = Number(bed.broker.kills > killsBefore);
-  const { figures, violations } = await judge(bed, { name, scene, journal, records });
+  const roundsWithBrokerKill = Number(fixture.broker.kills > killsBefore);
+  const { figures, violations } = await judge(fixture, { name, scene, journal, records });
   if (violations.length > 0 && keepIn !== undefined) {
     writeFileSync(
       path.join(folder, "round.json"),
@@ -78,23 +78,23 @@ export async function playRound(options: RoundOptions): Promise<RoundResult> {
 }
 
 async function setUp(
-  { bed, wire, plan, delivery }: RoundOptions,
+  { fixture, wire, plan, delivery }: RoundOptions,
   { name, folder, logs }: Readonly<Record<"name" | "folder" | "logs", string>>,
 ): Promise<Scene> {
   const mode: Mode = MODES[plan.mode];
   const isExact = delivery === "exactly-once";
-  await bed.broker.createTopic(name);
+  await fixture.broker.createTopic(name);
   const entry = { path: `${logs}/${mode.pattern}`, topic: name, ...mode.entry, ...(isExact && { delivery }) };
   const signal = AbortSignal.timeout(START.timeoutMs);
-  await bed.store.put(`/logagent/${name}/collect_config`, JSON.stringify([entry]), { signal });
+  await fixture.store.put(`/logagent/${name}/collect_config`, JSON.stringify([entry]), { signal });
   const transactions = { id: name, timeoutMs: plan.transactionTimeoutMs };
   const config = {
     ip: name,
-    store: { endpoints: [bed.storeEndpoint], leaseSeconds: LEASE_SECONDS },
+    store: { endpoints: [fixture.storeEndpoint], leaseSeconds: LEASE_SECONDS },
     sink: { type: "kafka", brokers: [new URL(wire.endpoint).host], ...(isExact && { transactions }) },
     allow: [`${logs}/**`],
   };
-  const scene = new Scene({ program: bed.agentProgram, folder, config }, wire);
+  const scene = new Scene({ program: fixture.agentProgram, folder, config }, wire);
   await scene.begin();
   return scene;
 }
@@ -110,7 +110,7 @@ async function rotationOf(
 
 /** The agent, the network and the broker have their faults at the same time. Returns the number of rotations. */
 async function trouble(
-  { plan, bed }: RoundOptions,
+  { plan, fixture }: RoundOptions,
   { scene, rotate }: { readonly scene: Scene; readonly rotate: () => Promise<void> },
 ): Promise<number> {
   const agentFaults = async () => {
@@ -122,7 +122,7 @@ async function trouble(
   const outage = async () => {
     if (plan.killBrokerAfterMs === undefined) return;
     await sleep(plan.killBrokerAfterMs);
-    await bed.broker.killAndRestart();
+    await fixture.broker.killAndRestart();
   };
   const faults = Promise.all([agentFaults(), cuts(), outage()]).then(() => "over");
   let rotations = 0;
@@ -137,7 +137,7 @@ async function trouble(
 }
 
 async function judge(
-  { consumer }: Bed,
+  { consumer }: Fixture,
   round: { name: string; scene: Scene; journal: Journal; records: readonly CommittedRecord[] },
 ): Promise<RoundResult> {
   const { name, scene, journal } = round;

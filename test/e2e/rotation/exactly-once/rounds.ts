@@ -1,6 +1,6 @@
 import { parseArgs } from "node:util";
 import { readTotal, writeTotal } from "../../../support/running-total.ts";
-import { startBed } from "./bed.ts";
+import { startFixture } from "./fixture.ts";
 import { type Plan, planOf } from "./plan.ts";
 import { playRound, type RoundResult } from "./round.ts";
 
@@ -52,17 +52,17 @@ if (state.failed.length > 0) process.exitCode = 1;
 
 /** Each wire has one round after another. */
 async function playOnOneBroker(transactionVersion: 1 | 2): Promise<void> {
-  await using bed = await startBed({ wires: together, transactionVersion });
+  await using fixture = await startFixture({ wires: together, transactionVersion });
   const last = begun + ROUNDS_OF_A_BROKER;
   let killsCounted = 0;
   await Promise.all(
-    bed.wires.map(async (wire) => {
+    fixture.wires.map(async (wire) => {
       while (isMore() && begun < last) {
         const plan = planOf(state.nextSeed);
         state.nextSeed += 1;
         begun += 1;
-        const result = await playRound({ ...options, bed, wire, plan });
-        const brokerKills = bed.broker.kills - killsCounted;
+        const result = await playRound({ ...options, fixture, wire, plan });
+        const brokerKills = fixture.broker.kills - killsCounted;
         killsCounted += brokerKills;
         add(plan, result, { brokerKills, [`roundsWithTransactionVersion${transactionVersion}`]: 1 });
       }

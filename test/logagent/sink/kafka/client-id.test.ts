@@ -1,28 +1,28 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { agentConfigSchema } from "../../../../conf/agent-config.ts";
-import { SinkBed } from "./sink-bed.ts";
+import { SinkFixture } from "./sink-fixture.ts";
 
 test("the client id is logagent by default", async () => {
-  await using bed = await SinkBed.start();
-  await bed.deliver(1);
-  await bed.flush();
-  assert.deepEqual([...bed.cluster.clientIds], ["logagent"]);
+  await using fixture = await SinkFixture.start();
+  await fixture.deliver(1);
+  await fixture.flush();
+  assert.deepEqual([...fixture.cluster.clientIds], ["logagent"]);
 });
 
 test("a new connection has the client id of the current identity", async () => {
   let ip = "10.0.0.7";
-  await using bed = await SinkBed.start(
+  await using fixture = await SinkFixture.start(
     { clientId: `a-\${ip}` },
     { deps: { variables: () => new Map([["ip", ip]]) } },
   );
   for (const next of ["10.0.0.7", "10.0.0.8"]) {
     ip = next;
-    bed.cluster.cutConnections();
-    await bed.deliver(1);
-    await bed.flush();
+    fixture.cluster.cutConnections();
+    await fixture.deliver(1);
+    await fixture.flush();
   }
-  assert.deepEqual([...bed.cluster.clientIds], ["a-10.0.0.7", "a-10.0.0.8"]);
+  assert.deepEqual([...fixture.cluster.clientIds], ["a-10.0.0.7", "a-10.0.0.8"]);
 });
 
 test("sink.clientId is refused if it is empty, too long, or has an unknown variable", () => {

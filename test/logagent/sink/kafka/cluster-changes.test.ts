@@ -14,61 +14,61 @@ import { TcpProxy } from "../../../support/tcp-proxy.ts";
 import { RecordedFile, testDeps } from "../recorded-file.ts";
 import { sinkOptions } from "../sink-options.ts";
 import { FakeCluster } from "./fake-cluster.ts";
-import { fileFor, SinkBed, until, within } from "./sink-bed.ts";
+import { fileFor, SinkFixture, until, within } from "./sink-fixture.ts";
 
 const soon = () => ({ signal: within(20_000) });
 
 suite("a cluster with another id", () => {
   test("gets no line until the file is removed, and then a new producer id", async () => {
     const clusterFile = join(temporaryFolder("pin"), "cluster.json");
-    await using bed = await SinkBed.start({ clusterFile });
-    await bed.deliver(2);
-    await bed.flush();
-    bed.cluster.clusterId = "other";
-    bed.cluster.cutConnections();
-    await bed.deliver(2);
-    await bed.reason(
+    await using fixture = await SinkFixture.start({ clusterFile });
+    await fixture.deliver(2);
+    await fixture.flush();
+    fixture.cluster.clusterId = "other";
+    fixture.cluster.cutConnections();
+    await fixture.deliver(2);
+    await fixture.reason(
       /belongs to cluster other, expected fake.*remove .*cluster\.json.*sink\.clusterId: other/,
     );
-    assert.equal(bed.cluster.calls.length, 1);
+    assert.equal(fixture.cluster.calls.length, 1);
     rmSync(clusterFile);
-    await bed.flush();
-    assert.deepEqual(bed.stamps(), ["1/0/0", "2/0/0"]);
+    await fixture.flush();
+    assert.deepEqual(fixture.stamps(), ["1/0/0", "2/0/0"]);
     assert.equal(JSON.parse(readFileSync(clusterFile, "utf8")).clusterId, "other");
   });
 
   test("is followed with sink.clusterId: any", async () => {
-    await using bed = await SinkBed.start({ clusterId: "any" });
+    await using fixture = await SinkFixture.start({ clusterId: "any" });
     for (const id of ["one", "two"]) {
-      bed.cluster.clusterId = id;
-      bed.cluster.cutConnections();
-      await bed.deliver(2);
-      await bed.flush();
+      fixture.cluster.clusterId = id;
+      fixture.cluster.cutConnections();
+      await fixture.deliver(2);
+      await fixture.flush();
     }
-    assert.deepEqual(bed.stamps(), ["1/0/0", "2/0/0"]);
+    assert.deepEqual(fixture.stamps(), ["1/0/0", "2/0/0"]);
   });
 
   test("is taken when the config names all new brokers", async () => {
     const clusterFile = join(temporaryFolder("pin"), "cluster.json");
     writeFileSync(clusterFile, JSON.stringify({ version: 1, clusterId: "old", brokers: ["old:9092"] }));
-    await using bed = await SinkBed.start({ clusterFile });
-    await bed.deliver(2);
-    await bed.flush();
-    bed.assertExactlyOnce();
+    await using fixture = await SinkFixture.start({ clusterFile });
+    await fixture.deliver(2);
+    await fixture.flush();
+    fixture.assertExactlyOnce();
   });
 
   test("than sink.clusterId is refused from the start", async () => {
-    await using bed = await SinkBed.start({ clusterId: "ours" });
-    bed.deliver(1).catch(() => undefined);
-    await bed.reason(/belongs to cluster fake, expected ours/);
+    await using fixture = await SinkFixture.start({ clusterId: "ours" });
+    fixture.deliver(1).catch(() => undefined);
+    await fixture.reason(/belongs to cluster fake, expected ours/);
   });
 });
 
 test("a broker that is too old is named with its address and versions", async () => {
-  await using bed = await SinkBed.start();
-  bed.cluster.versions.set(PRODUCE.key, 2);
-  bed.deliver(1).catch(() => undefined);
-  await bed.reason(
+  await using fixture = await SinkFixture.start();
+  fixture.cluster.versions.set(PRODUCE.key, 2);
+  fixture.deliver(1).catch(() => undefined);
+  await fixture.reason(
     /broker 127\.0\.0\.1:\d+: it speaks Produce in versions 2 to 2, expected one of 3 to 13: the broker is too old/,
   );
 });
@@ -88,37 +88,37 @@ test("a silent broker at the head of the list keeps no line waiting", async () =
 });
 
 test("a refused compression is replaced by the next one", async () => {
-  await using bed = await SinkBed.start({ compression: "zstd" });
-  bed.cluster.script = () =>
-    bed.cluster.calls.length <= 2 ? { code: CODES.UNSUPPORTED_FOR_MESSAGE_FORMAT } : undefined;
-  await bed.deliver(2);
-  await bed.flush();
-  bed.assertExactlyOnce();
-  assert.deepEqual(bed.codes, ["UNSUPPORTED_FOR_MESSAGE_FORMAT", "UNSUPPORTED_FOR_MESSAGE_FORMAT"]);
+  await using fixture = await SinkFixture.start({ compression: "zstd" });
+  fixture.cluster.script = () =>
+    fixture.cluster.calls.length <= 2 ? { code: CODES.UNSUPPORTED_FOR_MESSAGE_FORMAT } : undefined;
+  await fixture.deliver(2);
+  await fixture.flush();
+  fixture.assertExactlyOnce();
+  assert.deepEqual(fixture.codes, ["UNSUPPORTED_FOR_MESSAGE_FORMAT", "UNSUPPORTED_FOR_MESSAGE_FORMAT"]);
 });
 
 test("a line that no request has room for is set aside", async () => {
-  await using bed = await SinkBed.start();
-  bed.cluster.requestBytesMax = 20_000;
-  await bed.deliver(1, "y".repeat(30_000));
-  await bed.deliver(1, "z".repeat(19_000));
-  await bed.flush();
-  assert.deepEqual(bed.cluster.log("t").lines, bed.sent.slice(1));
+  await using fixture = await SinkFixture.start();
+  fixture.cluster.requestBytesMax = 20_000;
+  await fixture.deliver(1, "y".repeat(30_000));
+  await fixture.deliver(1, "z".repeat(19_000));
+  await fixture.flush();
+  assert.deepEqual(fixture.cluster.log("t").lines, fixture.sent.slice(1));
   assert.match(
-    bed.file.rejections[0]?.reason ?? "",
+    fixture.file.rejections[0]?.reason ?? "",
     /cuts off a request of 30\d+ bytes \(socket\.request\.max\.bytes/,
   );
 });
 
 test("when partitions are added, only a file that leaves unacknowledged lines behind waits", async () => {
-  await using bed = await SinkBed.start();
-  const { cluster, sink } = bed;
+  await using fixture = await SinkFixture.start();
+  const { cluster, sink } = fixture;
   const moves = (file: RecordedFile) => partitionFor(file, undefined, 2) === 1;
   const behind = fileFor(moves);
   const free = fileFor((file) => moves(file) && file.path !== behind.path);
   cluster.script = ({ partition }) => (partition === 0 ? { code: CODES.NOT_ENOUGH_REPLICAS } : undefined);
   await sink.deliver(behind.next("t", ["first"]), soon());
-  await bed.reason(/NOT_ENOUGH_REPLICAS/);
+  await fixture.reason(/NOT_ENOUGH_REPLICAS/);
   cluster.addPartitions("t", 1);
   const waiting = sink.deliver(behind.next("t", ["second"]), soon());
   await sink.deliver(free.next("t", ["free"]), soon());
@@ -126,7 +126,7 @@ test("when partitions are added, only a file that leaves unacknowledged lines be
   assert.deepEqual(cluster.log("t", 1).lines, ["free"]);
   cluster.script = () => undefined;
   await waiting;
-  await bed.flush();
+  await fixture.flush();
   assert.deepEqual([cluster.log("t", 0).lines, cluster.log("t", 1).lines], [["first"], ["free", "second"]]);
 });
 
@@ -136,60 +136,60 @@ suite("Sink.letGo()", () => {
     ["REQUEST_TIMED_OUT", true, ["dropped", "kept"]],
   ] as const) {
     test(`of one file in a shared batch after ${name} sends the other's line once`, async () => {
-      await using bed = await SinkBed.start();
-      const { cluster, sink, file } = bed;
+      await using fixture = await SinkFixture.start();
+      const { cluster, sink, file } = fixture;
       const other = new RecordedFile("other");
       cluster.script = () => ({ code: CODES[name], appended });
       await Promise.all([
         sink.deliver(file.next("t", ["dropped"]), soon()),
         sink.deliver(other.next("t", ["kept"]), soon()),
       ]);
-      await bed.reason(new RegExp(name));
+      await fixture.reason(new RegExp(name));
       sink.letGo?.({ topics: ["t"], files: [file] });
       const calls = cluster.calls.length;
       await until(() => cluster.calls.length > calls);
       cluster.script = () => undefined;
-      await bed.flush();
+      await fixture.flush();
       assert.deepEqual([cluster.log("t").lines, sink.inFlightBytes], [expected, 0]);
     });
   }
 });
 
 test("answers that are lost again and again are not taken for a limit of size", async () => {
-  await using bed = await SinkBed.start();
-  bed.cluster.maxMessageBytes = 1_000_000;
+  await using fixture = await SinkFixture.start();
+  fixture.cluster.maxMessageBytes = 1_000_000;
   let lost = 0;
-  bed.cluster.script = () => (lost++ < 5 ? { lost: "answer" } : undefined);
-  await bed.deliver(1_000);
-  await bed.flush();
-  bed.assertExactlyOnce();
-  assert.ok(!bed.codes.includes("REQUEST_CUT_OFF"));
+  fixture.cluster.script = () => (lost++ < 5 ? { lost: "answer" } : undefined);
+  await fixture.deliver(1_000);
+  await fixture.flush();
+  fixture.assertExactlyOnce();
+  assert.ok(!fixture.codes.includes("REQUEST_CUT_OFF"));
 });
 
 test("a producer id of the old cluster is not used, even if the new one gives us the same number", async () => {
-  await using bed = await SinkBed.start({ clusterId: "any" });
-  const { cluster, sink } = bed;
+  await using fixture = await SinkFixture.start({ clusterId: "any" });
+  const { cluster, sink } = fixture;
   const idle = new RecordedFile("idle");
   for (const id of ["one", "two"]) {
     cluster.replace(id);
     for (const topic of ["t", "idle"]) cluster.createTopic(topic);
-    await bed.deliver(1);
-    await bed.flush();
+    await fixture.deliver(1);
+    await fixture.flush();
     await sink.deliver(idle.next("idle", [id]), soon());
-    await bed.flush();
+    await fixture.flush();
   }
   assert.deepEqual(cluster.log("idle").stamps, [{ producerId: 1002n, epoch: 0, baseSequence: 0 }]);
 });
 
 test("lines are let go while a slow broker keeps answering", async () => {
-  await using bed = await SinkBed.start();
-  bed.cluster.script = () => {
-    if (bed.cluster.calls.length === 2) bed.sink.letGo?.({ topics: ["t"], files: [bed.file] });
+  await using fixture = await SinkFixture.start();
+  fixture.cluster.script = () => {
+    if (fixture.cluster.calls.length === 2) fixture.sink.letGo?.({ topics: ["t"], files: [fixture.file] });
     return undefined;
   };
-  await bed.deliver(200);
-  await bed.flush();
-  assert.ok(bed.cluster.calls.length <= 1 + SENT_MAX);
+  await fixture.deliver(200);
+  await fixture.flush();
+  assert.ok(fixture.cluster.calls.length <= 1 + SENT_MAX);
 });
 
 test("a topic whose stuck partitions hold more than its share still takes a delivery for another one", () => {
@@ -202,13 +202,16 @@ test("a topic whose stuck partitions hold more than its share still takes a deli
 });
 
 test("a proxy that cuts off every Produce for a while gets no line set aside", async () => {
-  await using bed = await SinkBed.start({}, { deps: { random: { ...systemRandom, next: () => 0.01 } } });
-  await bed.deliver(1);
-  await bed.flush();
-  bed.cluster.requestBytesMax = 90;
-  await bed.deliver(1, "y".repeat(90_000));
-  await until(() => bed.codes.length > 8);
-  bed.cluster.requestBytesMax = Number.POSITIVE_INFINITY;
-  await bed.flush();
-  bed.assertExactlyOnce();
+  await using fixture = await SinkFixture.start(
+    {},
+    { deps: { random: { ...systemRandom, next: () => 0.01 } } },
+  );
+  await fixture.deliver(1);
+  await fixture.flush();
+  fixture.cluster.requestBytesMax = 90;
+  await fixture.deliver(1, "y".repeat(90_000));
+  await until(() => fixture.codes.length > 8);
+  fixture.cluster.requestBytesMax = Number.POSITIVE_INFINITY;
+  await fixture.flush();
+  fixture.assertExactlyOnce();
 });

@@ -7,7 +7,7 @@ import { KafkaBatch } from "../../../../logagent/outputs/kafka/records/kafka-bat
 import { CodecContexts } from "../../../../logagent/pipeline/encode/codec-contexts.ts";
 import { CODECS } from "../../../../logagent/pipeline/encode/codecs.ts";
 import { AT_ONCE_BATCHES_MAX, compress, decompress } from "../../../../logagent/pipeline/encode/compress.ts";
-import { SinkBed, within } from "./sink-bed.ts";
+import { SinkFixture, within } from "./sink-fixture.ts";
 
 test("a zstd frame says how long it is unpacked", async () => {
   const frame = await compress(Buffer.alloc(1_000_000, "a line\n"), "zstd");
@@ -28,13 +28,13 @@ test("each delivery gets the compression of its entry, also within one partition
       return send.apply(this, args);
     },
   );
-  await using bed = await SinkBed.start({ compression: "gzip" });
+  await using fixture = await SinkFixture.start({ compression: "gzip" });
   for (const compression of [undefined, "zstd", "none"] as const)
-    await bed.sink.deliver(
-      { ...bed.file.next("t", ["x".repeat(120)]), compression },
+    await fixture.sink.deliver(
+      { ...fixture.file.next("t", ["x".repeat(120)]), compression },
       { signal: within(20_000) },
     );
-  await bed.flush();
+  await fixture.flush();
   assert.deepEqual(sent, ["gzip", "zstd", "none"]);
 });
 
@@ -79,15 +79,15 @@ test("a partition takes no more lines while 2 MiB wait for the codec, and goes o
   t.mock.method(KafkaBatch.prototype, "prepare", function (this: KafkaBatch) {
     return codec.promise.then(() => prepare.call(this));
   });
-  await using bed = await SinkBed.start({ compression: "zstd" });
-  bed.cluster.maxMessageBytes = 1_000_000;
-  await bed.deliver(35, "x".repeat(100_000));
-  const next = bed.deliver(1);
+  await using fixture = await SinkFixture.start({ compression: "zstd" });
+  fixture.cluster.maxMessageBytes = 1_000_000;
+  await fixture.deliver(35, "x".repeat(100_000));
+  const next = fixture.deliver(1);
   assert.equal(await Promise.race([next, nextTurn("waits")]), "waits");
   codec.resolve();
   await next;
-  await bed.flush();
-  bed.assertExactlyOnce();
+  await fixture.flush();
+  fixture.assertExactlyOnce();
 });
 
 test("compress() does only a few small batches of each turn on the main thread", async (t) => {

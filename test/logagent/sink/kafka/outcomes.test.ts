@@ -6,7 +6,7 @@ import { CODES } from "../../../../logagent/outputs/kafka/outcomes.ts";
 import { partitionFor } from "../../../../logagent/outputs/partition-for.ts";
 import { temporaryFolder } from "../../../support/process.ts";
 import { recordedLog } from "../../../support/recorded-log.ts";
-import { fileFor, SinkBed, until, within } from "./sink-bed.ts";
+import { fileFor, SinkFixture, until, within } from "./sink-fixture.ts";
 
 /** What each code has to lead to while a broker keeps giving it. All others wait, and name the cause. */
 const DONE = [0, 46];
@@ -55,18 +55,20 @@ suite("a broker that answers each batch with one line by", { concurrency: 16 }, 
     test(`${name}: nothing is lost, and other partitions and topics go on`, async () => {
       const folder = temporaryFolder("outcomes");
       const { log, lines: logged } = recordedLog();
-      await using bed = await SinkBed.start({ deadLetterFolder: folder }, { deps: { logger: log } });
-      const { cluster, sink, file } = bed;
+      await using fixture = await SinkFixture.start({ deadLetterFolder: folder }, { deps: { logger: log } });
+      const { cluster, sink, file } = fixture;
       cluster.createTopic("t", 2);
       cluster.createTopic("other");
       const partition = partitionFor(file, undefined, 2);
       cluster.script = ({ lines }) =>
         lines.includes("5 BAD") ? { code, appended: DONE.includes(code) } : undefined;
-      bed.sent.push(...Array.from({ length: 12 }, (_, at) => `${at} ${at === 5 ? "BAD" : "x".repeat(120)}`));
-      await sink.deliver(file.next("t", bed.sent), { signal: within(20_000) });
+      fixture.sent.push(
+        ...Array.from({ length: 12 }, (_, at) => `${at} ${at === 5 ? "BAD" : "x".repeat(120)}`),
+      );
+      await sink.deliver(file.next("t", fixture.sent), { signal: within(20_000) });
 
       const waits = !DONE.includes(code) && !SET_ASIDE.includes(code);
-      await (waits ? bed.reason(new RegExp(name)) : bed.flush());
+      await (waits ? fixture.reason(new RegExp(name)) : fixture.flush());
       for (const topic of ["t", "other"]) {
         const neighbour = fileFor((one) => partitionFor(one, undefined, 2) !== partition);
         await sink.deliver(neighbour.next(topic, ["fine"]), { signal: within(20_000) });
@@ -79,11 +81,11 @@ suite("a broker that answers each batch with one line by", { concurrency: 16 }, 
         );
 
       cluster.script = () => undefined;
-      await bed.flush();
+      await fixture.flush();
       file.assertComplete();
       assert.deepEqual(
         cluster.log("t", partition).lines,
-        SET_ASIDE.includes(code) ? bed.sent.toSpliced(5, 1) : bed.sent,
+        SET_ASIDE.includes(code) ? fixture.sent.toSpliced(5, 1) : fixture.sent,
       );
       const letters = join(folder, "t.jsonl");
       if (SET_ASIDE.includes(code))

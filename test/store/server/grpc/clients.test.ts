@@ -6,8 +6,8 @@ import { ensurePythonPackages } from "../../../support/deps/language-packages.js
 import { etcdctl } from "../../../support/etcd.ts";
 import { ensureH2spec } from "../../../support/h2spec.ts";
 import { run, temporaryFolder } from "../../../support/process.ts";
-import { HANDLERS } from "../../http2/connection-bed.ts";
-import { ADAPTERS } from "../adapter-bed.ts";
+import { HANDLERS } from "../../http2/connection-fixture.ts";
+import { ADAPTERS } from "../adapter-fixture.ts";
 
 test("logstore passes all of h2spec, with its strict case", async () => {
   const h2spec = await ensureH2spec();

@@ -20,8 +20,8 @@ import {
   repeated,
   setting,
 } from "../../http2/client-frames.ts";
-import { DEAF, HANDLERS } from "../../http2/connection-bed.ts";
-import { MIB, unary, withAdapterOf } from "../adapter-bed.ts";
+import { DEAF, HANDLERS } from "../../http2/connection-fixture.ts";
+import { MIB, unary, withAdapterOf } from "../adapter-fixture.ts";
 
 const COUNT = 2 * HTTP2_LIMITS.wastedFrames;
 const RESETS_MAX = HTTP2_LIMITS.wastedFrames / HTTP2_LIMITS.wastedFramesPerReset;

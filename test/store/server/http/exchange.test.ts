@@ -7,7 +7,7 @@ import { describe, test } from "node:test";
 import { OwnAdapter } from "../../../../store/server/grpc/own-adapter.ts";
 import { type AnswerHttp, readBody, textAnswer } from "../../../../store/server/http/exchange.ts";
 import { eventually } from "../../../support/process.ts";
-import { MIB, withAdapterOf } from "../adapter-bed.ts";
+import { MIB, withAdapterOf } from "../adapter-fixture.ts";
 
 interface Asking {
   readonly upload: Writable;

@@ -6,7 +6,7 @@ import { OwnAdapter } from "../../../../store/server/grpc/own-adapter.ts";
 import { type AnswerHttp, textAnswer } from "../../../../store/server/http/exchange.ts";
 import { Http1Server, PIPELINED_REQUESTS_MAX } from "../../../../store/server/http/http1-server.ts";
 import { eventually } from "../../../support/process.ts";
-import { withAdapterOf } from "../adapter-bed.ts";
+import { withAdapterOf } from "../adapter-fixture.ts";
 
 const REQUEST = "GET /wait HTTP/1.1\r\nHost: store\r\n\r\n";
 

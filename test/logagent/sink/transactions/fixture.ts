@@ -32,7 +32,7 @@ export class PlacedFile extends RecordedFile implements PositionedFile {
 }
 
 /** A broker in memory, and time that passes when it is told to. */
-export class Bed {
+export class Fixture {
   readonly broker = new MemoryBroker();
   readonly clock = new SettlingClock();
   readonly deps = testDeps({ clock: this.clock, random: seededRandom(1) });

@@ -38,7 +38,7 @@ export const HANDLERS: Readonly<Record<string, Handler>> = {
 };
 
 /** A connection with gRPC on it, and without socket or clock. It writes only when it has asked to, as in the server. */
-export function connectionBed(options: Partial<ConnectionOptions> = {}, hello: Buffer = HELLO) {
+export function connectionFixture(options: Partial<ConnectionOptions> = {}, hello: Buffer = HELLO) {
   const { log, lines } = recordedLog();
   const handled: number[] = [];
   const writes: Buffer[] = [];

@@ -37,7 +37,7 @@ export interface Running {
 }
 
 /** Real files in a folder of their own, the real source, checkpoints on disk; time and destination are the test's. */
-export class SourceBed implements AsyncDisposable {
+export class SourceFixture implements AsyncDisposable {
   readonly folder: string;
   readonly clock = new ManualClock();
   readonly sink: MemorySink;
@@ -54,7 +54,7 @@ export class SourceBed implements AsyncDisposable {
   readonly #random: Random;
   readonly #allow: readonly string[];
 
-  private constructor(options: BedOptions, folder: string) {
+  private constructor(options: FixtureOptions, folder: string) {
     this.folder = folder;
     this.sink = new MemorySink({ autoAck: options.autoAck ?? true });
     this.openFiles = new OpenFiles(options.openFilesMax ?? OPEN_FILES_DEFAULT_MAX);
@@ -72,12 +72,12 @@ export class SourceBed implements AsyncDisposable {
     this.leftFiles = undefined as unknown as LeftFiles;
   }
 
-  static async open(options: BedOptions = {}): Promise<SourceBed> {
+  static async open(options: FixtureOptions = {}): Promise<SourceFixture> {
     const folder = realpathSync(mkdtempSync(join(tmpdir(), "logagent-source-")));
-    const bed = new SourceBed(options, folder);
+    const fixture = new SourceFixture(options, folder);
     await nodeDisk.makeFolder(join(folder, "logs"));
-    await bed.openCheckpoints();
-    return bed;
+    await fixture.openCheckpoints();
+    return fixture;
   }
 
   /** A path among the logs. */
@@ -150,7 +150,7 @@ export class SourceBed implements AsyncDisposable {
   }
 }
 
-export interface BedOptions {
+export interface FixtureOptions {
   readonly autoAck?: boolean;
   readonly seed?: number;
   readonly allow?: readonly string[];

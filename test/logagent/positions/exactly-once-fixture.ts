@@ -21,13 +21,13 @@ import { openSupervisor } from "../../../logagent/open-supervisor.ts";
 import { TransactionSink } from "../../../logagent/outputs/transactions/transaction-sink.ts";
 import { WrittenFiles } from "../../../logagent/runtime/own-files/written-files.ts";
 import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { eventually } from "../../../test/support/process.ts";
 import { MemorySink } from "../../support/memory-sink.ts";
-import type { Logged } from "../../support/source-bed.ts";
+import { eventually } from "../../support/process.ts";
+import type { Logged } from "../../support/source-fixture.ts";
 import { MemoryBroker } from "../sink/transactions/memory-log.ts";
 
 export const IDENTITY = "10.0.0.1";
-export type Agent = Awaited<ReturnType<ExactlyOnceBed["start"]>>;
+export type Agent = Awaited<ReturnType<ExactlyOnceFixture["start"]>>;
 
 interface StartOptions {
   /** The name of the data folder. */
@@ -45,7 +45,7 @@ const hurriedClock: Clock = {
 };
 
 /** Real files, and an agent's own supervisor, checkpoints and transactional sink. The broker is in memory. */
-export class ExactlyOnceBed implements AsyncDisposable {
+export class ExactlyOnceFixture implements AsyncDisposable {
   readonly folder = realpathSync(mkdtempSync(join(tmpdir(), "logagent-once-")));
   readonly broker = new MemoryBroker();
   /** The sink of the entries that ship at least once. */

@@ -11,7 +11,7 @@ export type Write =
   | { readonly delete: string; readonly end?: string };
 
 /** The hub over a real store in memory. */
-export class WatchBed {
+export class WatchFixture {
   readonly store = new MvccStore(new MemBackend(), {
     leaseOf: () => 0n,
     attach: () => undefined,

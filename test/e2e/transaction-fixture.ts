@@ -14,7 +14,7 @@ export const soon = () => ({ signal: AbortSignal.timeout(120_000) });
 const PATIENCE = { timeoutMs: 120_000 };
 
 /** A topic for lines, and a transactional id with its positions topic. */
-export class TransactionBed implements AsyncDisposable {
+export class TransactionFixture implements AsyncDisposable {
   readonly topic = uniqueTopic("lines");
   readonly options: TransactionLogOptions = {
     id: uniqueTopic("id"),
@@ -30,10 +30,10 @@ export class TransactionBed implements AsyncDisposable {
     this.log = this.newLog();
   }
 
-  static async start(brokers: readonly string[]): Promise<TransactionBed> {
-    const bed = new TransactionBed(brokers);
-    await createTopic(brokers, bed.topic, { configs: { "max.message.bytes": "10000" } });
-    return bed;
+  static async start(brokers: readonly string[]): Promise<TransactionFixture> {
+    const fixture = new TransactionFixture(brokers);
+    await createTopic(brokers, fixture.topic, { configs: { "max.message.bytes": "10000" } });
+    return fixture;
   }
 
   /** Another agent. It has the same id unless it is given one. */

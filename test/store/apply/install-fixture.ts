@@ -16,7 +16,7 @@ import {
 import { encodeConfChange } from "../../../store/raft/conf-change.ts";
 import type { Entry } from "../../../store/raft/types.ts";
 import { MemoryDisk } from "../../support/memory-disk.ts";
-import { bytes, hashOf, type Request } from "./state-bed.ts";
+import { bytes, hashOf, type Request } from "./state-fixture.ts";
 
 /** The entries of one log, for any number of members to apply. */
 export class Log {
@@ -75,7 +75,7 @@ export class Log {
 }
 
 /** A member's state over memory, with copies on a disk. */
-export class MemberBed {
+export class MemberFixture {
   readonly disk: MemoryDisk;
   readonly file = new MemFile();
   backend: MemBackend;
@@ -160,7 +160,7 @@ export function countedSteps(): { readonly run: RunSteps; steps: number } {
 }
 
 /** Adds a random request to the log, as of the state that `member` has. */
-export function addRandom(log: Log, random: Random, member: MemberBed): void {
+export function addRandom(log: Log, random: Random, member: MemberFixture): void {
   const below = (limit: number) => Math.floor(random.next() * limit);
   const key = () => `k${below(12)}`;
   const { state } = member;

@@ -13,7 +13,7 @@ import {
 export const READY = "ready to serve client requests";
 
 /** The data folder of a store of one member, and the puts that it has acknowledged. */
-export class StoreBed {
+export class StoreFixture {
   readonly dataFolder: string;
   readonly acknowledged = new Map<string, Buffer>();
   url = "";

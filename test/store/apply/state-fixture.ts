@@ -20,21 +20,21 @@ import { fromRecord, type ModelKv } from "../mvcc/model.ts";
 
 export type Request = NonNullable<InternalRaftRequest["request"]>;
 
-export interface StateBedOptions {
+export interface StateFixtureOptions {
   readonly quotaBytes?: number;
 }
 
 /** A state machine over memory, with the log that it was fed: it can crash and be brought back by replay. */
-export class StateBed {
+export class StateFixture {
   readonly log: Entry[] = [];
-  readonly #options: StateBedOptions;
+  readonly #options: StateFixtureOptions;
   file = new MemFile();
   backend: MemBackend;
   opened: OpenedStateMachine;
   /** Stands for the core's applyConfChange. */
   configure: Configure = configurer().configure;
 
-  constructor(options: StateBedOptions = {}) {
+  constructor(options: StateFixtureOptions = {}) {
     this.#options = options;
     this.backend = new MemBackend({ file: this.file });
     this.opened = this.#open();

@@ -16,7 +16,7 @@ interface ResponseType<Response> {
 }
 
 /** A member on the machine's disk with its services, called over bytes as an adapter calls them, without a transport. */
-export class MemberBed implements AsyncDisposable {
+export class MemberFixture implements AsyncDisposable {
   readonly member: OpenedMember;
   readonly services: MemberServices;
 
@@ -27,7 +27,7 @@ export class MemberBed implements AsyncDisposable {
 
   static async open(
     options: Partial<MemberServicesOptions> & { readonly quotaBytes?: number } = {},
-  ): Promise<MemberBed> {
+  ): Promise<MemberFixture> {
     const folder = temporaryFolder("member");
     const { quotaBytes = 0 } = options;
     const memberOptions = { ...loneMember(folder), quotaBytes };
@@ -52,7 +52,7 @@ export class MemberBed implements AsyncDisposable {
       progressIntervalMs: 600_000,
       ...options,
     });
-    return new MemberBed(member, services);
+    return new MemberFixture(member, services);
   }
 
   /** Calls a unary method: "etcdserverpb.KV/Put". */

@@ -7,7 +7,7 @@ import { PeerWires } from "../../support/peer-wires.ts";
 import { temporaryFolder } from "../../support/process.ts";
 
 /** Three `logstore` processes with default timeouts, whose wires can be cut and whose disks can be slow or full. */
-export class ClusterBed implements AsyncDisposable {
+export class ClusterFixture implements AsyncDisposable {
   readonly cluster: LocalCluster;
   readonly wires: PeerWires;
   readonly folder: string;
@@ -25,7 +25,7 @@ export class ClusterBed implements AsyncDisposable {
     this.#disks = parts.disks;
   }
 
-  static async start(): Promise<ClusterBed> {
+  static async start(): Promise<ClusterFixture> {
     const folder = temporaryFolder("cluster");
     const wires = new PeerWires();
     const direct = await localAddresses({ size: 3, preferDefaults: false });
@@ -36,14 +36,14 @@ export class ClusterBed implements AsyncDisposable {
       disks.set(name, new DiskFaults(path.join(folder, name)));
     }
     const cluster = new LocalCluster({ folder, addresses, env: diskFaultsEnv() });
-    const bed = new ClusterBed({ cluster, wires, folder, disks });
+    const fixture = new ClusterFixture({ cluster, wires, folder, disks });
     try {
       await cluster.start();
     } catch (error) {
-      await bed[Symbol.asyncDispose]();
+      await fixture[Symbol.asyncDispose]();
       throw error;
     }
-    return bed;
+    return fixture;
   }
 
   get endpoints(): readonly string[] {

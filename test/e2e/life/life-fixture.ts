@@ -15,7 +15,7 @@ export const PATIENCE = { timeoutMs: 90_000, intervalMs: 200 };
 const AGENT = join(process.env.LIFE_AGENT ?? PROGRAMS, "logagent/bin.js");
 
 export interface AgentOptions {
-  /** Laid over the bed's config. */
+  /** Laid over the fixture's config. */
   readonly config?: Readonly<Record<string, unknown>>;
   /** A command that runs the agent: `["unshare", "--net"]`. */
   readonly within?: readonly string[];
@@ -23,7 +23,7 @@ export interface AgentOptions {
 }
 
 /** A store, a folder of logs, and agents with the file sink. */
-export class LifeBed implements AsyncDisposable {
+export class LifeFixture implements AsyncDisposable {
   readonly folder = temporaryFolder("life");
   readonly client: StoreClient;
   readonly owned = new AsyncDisposableStack();
@@ -35,11 +35,11 @@ export class LifeBed implements AsyncDisposable {
     mkdirSync(this.path("log"));
   }
 
-  static async open(host = "127.0.0.1"): Promise<LifeBed> {
+  static async open(host = "127.0.0.1"): Promise<LifeFixture> {
     const store = await startLogstore(host);
-    const bed = new LifeBed(store.endpoint);
-    bed.owned.use(store);
-    return bed;
+    const fixture = new LifeFixture(store.endpoint);
+    fixture.owned.use(store);
+    return fixture;
   }
 
   path(name: string): string {

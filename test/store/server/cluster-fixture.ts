@@ -11,7 +11,7 @@ import type { Replica } from "../../../store/replica/replica.ts";
 import { clusterService, type PromoteAtLeader } from "../../../store/server/cluster-service.ts";
 import { MemberChanges } from "../../../store/server/member-changes.ts";
 import { ResponseHeaders } from "../../../store/server/response-header.ts";
-import { StateBed } from "../apply/state-bed.ts";
+import { StateFixture } from "../apply/state-fixture.ts";
 
 export const CLUSTER = 0xc1n;
 
@@ -22,8 +22,8 @@ export function started(id: bigint, isLearner = false): Member {
 }
 
 /** A real state behind a log that commits at once: what is proposed is applied. The member is 1n. */
-export class ClusterBed {
-  readonly bed = new StateBed();
+export class ClusterFixture {
+  readonly fixture = new StateFixture();
   readonly proposed: string[] = [];
   readonly transfers: bigint[] = [];
   readonly replica: Replica;
@@ -37,7 +37,7 @@ export class ClusterBed {
   #requestId = 0n;
 
   constructor(members: readonly Member[]) {
-    for (const entry of bootstrapEntries(votersOf(members))) this.bed.applyEntry(entry);
+    for (const entry of bootstrapEntries(votersOf(members))) this.fixture.applyEntry(entry);
     for (const member of members.filter(({ isLearner }) => isLearner)) {
       this.#apply(toConfChange({ kind: "add", member, learnersMax: members.length }, 0n));
     }
@@ -46,12 +46,12 @@ export class ClusterBed {
     this.replica = {
       clusterId: CLUSTER,
       memberId: 1n,
-      state: this.bed.state,
+      state: this.fixture.state,
       get term() {
         return this.status.term;
       },
       get status(): RaftStatus {
-        return statusOf(self.leader, self.bed.state.appliedIndex);
+        return statusOf(self.leader, self.fixture.state.appliedIndex);
       },
       propose: () => Promise.reject(new Error("only changes of the configuration are proposed here")),
       proposeConfChange: async (requestId, change) => {
@@ -73,8 +73,8 @@ export class ClusterBed {
   }
 
   #apply(change: ConfChange): ApplyOutcome {
-    const index = this.bed.log.length + 1;
-    return this.bed.applyEntry({ term: 2, index, kind: "confChange", data: encodeConfChange(change) });
+    const index = this.fixture.log.length + 1;
+    return this.fixture.applyEntry({ term: 2, index, kind: "confChange", data: encodeConfChange(change) });
   }
 
   /** How far the leader knows each to be. */

@@ -14,7 +14,7 @@ import { MemoryDisk } from "../../support/memory-disk.ts";
 import { firstEntries } from "../../support/no-peers.ts";
 import { ListSnapshots, recoverImage } from "./list-snapshots.ts";
 import { MemoryNetwork } from "./memory-network.ts";
-import { turns } from "./replica-bed.ts";
+import { turns } from "./replica-fixture.ts";
 
 const WAL = "/data/wal";
 const SNAPSHOTS = "/data/snap";
@@ -26,7 +26,7 @@ export const TICK_MS = 100;
 export const ELECTION_MS = 10 * TICK_MS;
 
 /** Some members in one process, with time, messages and disks that the test moves. */
-export class ClusterBed implements AsyncDisposable {
+export class ClusterFixture implements AsyncDisposable {
   readonly clock = new ManualClock();
   readonly random: Random;
   readonly network: MemoryNetwork;
@@ -44,16 +44,16 @@ export class ClusterBed implements AsyncDisposable {
     options: {
       readonly seed?: number;
       readonly limits?: Partial<ReplicaLimits>;
-      readonly prepare?: (member: Member, bed: ClusterBed) => void;
+      readonly prepare?: (member: Member, fixture: ClusterFixture) => void;
     } = {},
-  ): Promise<ClusterBed> {
-    const bed = new ClusterBed(options.seed ?? 1, options.limits ?? {});
+  ): Promise<ClusterFixture> {
+    const fixture = new ClusterFixture(options.seed ?? 1, options.limits ?? {});
     for (const id of [1n, 2n, 3n]) {
-      const member = bed.#add(id, [1n, 2n, 3n]);
-      options.prepare?.(member, bed);
+      const member = fixture.#add(id, [1n, 2n, 3n]);
+      options.prepare?.(member, fixture);
       await member.start();
     }
-    return bed;
+    return fixture;
   }
 
   /** A member that joins: its log begins with nothing. */

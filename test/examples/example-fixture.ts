@@ -18,7 +18,7 @@ export interface Example extends Pick<RunningProcess, "exited" | "output"> {
 }
 
 /** A store, and a user's copy of examples/ with `logctl` on the PATH. The test looks at the store through the real etcdctl. */
-export class ExampleBed implements AsyncDisposable {
+export class ExampleFixture implements AsyncDisposable {
   readonly store: SceneStore;
   readonly folder: string;
   readonly #examples: Example[] = [];
@@ -28,13 +28,13 @@ export class ExampleBed implements AsyncDisposable {
     this.folder = folder;
   }
 
-  static async open(): Promise<ExampleBed> {
+  static async open(): Promise<ExampleFixture> {
     const folder = temporaryFolder("examples");
     copyExamples(folder);
     modules ??= ensureModules();
     symlinkSync(await modules, path.join(folder, "node_modules"));
     symlinkSync(binOf("logctl"), path.join(folder, "logctl"));
-    return new ExampleBed(await startLogstore(), folder);
+    return new ExampleFixture(await startLogstore(), folder);
   }
 
   async start(

@@ -4,7 +4,7 @@ import { temporaryFolder } from "../../support/process.ts";
 import { CONFIG_KEY, openClient, type SceneStore, startLogstore } from "../../support/scene.ts";
 
 /** What rounds share: a broker that is ours to stop, and a store. */
-export class RotationBed implements AsyncDisposable {
+export class RotationFixture implements AsyncDisposable {
   readonly kafka: KafkaServer;
   readonly store: SceneStore;
   readonly #client: StoreClient;
@@ -15,11 +15,11 @@ export class RotationBed implements AsyncDisposable {
     this.#client = openClient(store.endpoint);
   }
 
-  static async start(): Promise<RotationBed> {
+  static async start(): Promise<RotationFixture> {
     // A folder of our own stays when the broker is stopped.
     const kafka = await startKafka({ own: true, dataDir: temporaryFolder("rotation-kafka") });
     try {
-      return new RotationBed(kafka, await startLogstore());
+      return new RotationFixture(kafka, await startLogstore());
     } catch (error) {
       await kafka.stop();
       throw error;

@@ -21,7 +21,7 @@ export const REQUEST_BYTES_MAX = 4096;
 export async function withAdapterOf(
   Adapter: GrpcAdapterClass,
   table: Readonly<Record<string, Handler>>,
-  use: (bed: {
+  use: (fixture: {
     client: Client;
     adapter: GrpcAdapter;
     port: number;

@@ -9,7 +9,7 @@ export const HOUR_MS = 3_600_000;
 const WRITE_EVERY_MS = 500;
 
 /** A cluster, a store, and an agent whose files grow all the time. */
-export interface FaultBed extends AsyncDisposable {
+export interface FaultFixture extends AsyncDisposable {
   readonly cluster: KafkaCluster;
   readonly agent: SceneAgent;
   readonly logs: NumberedLogs;
@@ -17,7 +17,7 @@ export interface FaultBed extends AsyncDisposable {
   setClock(offsetMs: number): void;
 }
 
-export async function openFaultBed(): Promise<FaultBed> {
+export async function openFaultFixture(): Promise<FaultFixture> {
   await using stack = new AsyncDisposableStack();
   const settings = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",

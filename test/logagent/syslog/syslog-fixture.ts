@@ -31,7 +31,7 @@ const clock: Clock = { ...systemClock, sleep: (ms, options) => systemClock.sleep
 type Options = Partial<Pick<SyslogDeps, "tls" | "descriptors">>;
 
 /** Syslog sources under a real supervisor, with real sockets and files. The destination is the test's. */
-export class SyslogBed implements AsyncDisposable {
+export class SyslogFixture implements AsyncDisposable {
   readonly dataDir = temporaryFolder("syslog");
   readonly buffers = join(this.dataDir, "syslog-buffers");
   readonly sink = new MemorySink();
@@ -50,10 +50,10 @@ export class SyslogBed implements AsyncDisposable {
     this.#options = options;
   }
 
-  static async open(options: Options = {}): Promise<SyslogBed> {
-    const bed = new SyslogBed(await freePort(), options);
-    await bed.start();
-    return bed;
+  static async open(options: Options = {}): Promise<SyslogFixture> {
+    const fixture = new SyslogFixture(await freePort(), options);
+    await fixture.start();
+    return fixture;
   }
 
   get statuses(): readonly TaskStatus[] {

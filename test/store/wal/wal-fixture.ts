@@ -9,7 +9,7 @@ export const FOLDER = "/data/wal";
 export const START: EntryId = { index: 0, term: 0 };
 
 /** A log on a disk in memory, and the lines it logs. */
-export class WalBed {
+export class WalFixture {
   readonly disk: MemoryDisk;
   readonly logged: Record<string, unknown>[] = [];
   readonly random: Random;

@@ -11,7 +11,7 @@ import { SharedBroker } from "./shared-broker.ts";
 const HOST = "127.0.0.1";
 
 /** What the rounds share: a broker that is ours to kill, a store and a consumer. */
-export interface Bed extends AsyncDisposable {
+export interface Fixture extends AsyncDisposable {
   readonly broker: SharedBroker;
   /** Each leads to a listener of its own, which advertises the wire. So the network of one round is cut alone. */
   readonly wires: readonly TcpProxy[];
@@ -22,12 +22,12 @@ export interface Bed extends AsyncDisposable {
   readonly agentProgram: string;
 }
 
-export async function startBed(options: {
+export async function startFixture(options: {
   /** How many rounds are played at once. */
   readonly wires: number;
   /** The cluster's `transaction.version`. 2 is KIP-890. */
   readonly transactionVersion: 1 | 2;
-}): Promise<Bed> {
+}): Promise<Fixture> {
   await using stack = new AsyncDisposableStack();
   const doors: Door[] = [];
   for (let index = 0; index < options.wires; index += 1) {

@@ -14,7 +14,7 @@ import { firstEntries, NO_PEERS, NO_SNAPSHOTS } from "../../support/no-peers.ts"
 export const FOLDER = "/data/wal";
 
 /** A replica of a list on a disk in memory, with time that the test moves. */
-export class ReplicaBed {
+export class ReplicaFixture {
   readonly memory = new MemoryDisk();
   /** What a replica is given instead of the disk as it is. */
   inFront: (disk: Disk) => Disk = (disk) => disk;

@@ -13,7 +13,7 @@ export const within = (ms: number): AbortSignal => AbortSignal.timeout(ms);
 const TWO_LINES = 500;
 
 /** A sink at a fake cluster, and a file whose lines go to it, two in a batch. */
-export class SinkBed implements AsyncDisposable {
+export class SinkFixture implements AsyncDisposable {
   readonly cluster: FakeCluster;
   readonly sink: Sink;
   readonly topic = "t";
@@ -34,11 +34,11 @@ export class SinkBed implements AsyncDisposable {
   static async start(
     options: Partial<SinkOptions> = {},
     more: { readonly nodes?: number; readonly deps?: Partial<SinkDeps> } = {},
-  ): Promise<SinkBed> {
+  ): Promise<SinkFixture> {
     const cluster = await FakeCluster.start(more.nodes);
     cluster.maxMessageBytes = TWO_LINES;
     cluster.createTopic("t");
-    return new SinkBed(cluster, options, more.deps ?? {});
+    return new SinkFixture(cluster, options, more.deps ?? {});
   }
 
   /** Hands over the next `count` lines of the file. */

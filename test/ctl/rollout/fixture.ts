@@ -31,7 +31,7 @@ export function paceOf(steps: number[], bakeMs = 0): Pace {
 }
 
 /** A fleet of its own in a shared store. Keys are named without its prefix, and the test speaks for its agents. */
-export class Bed {
+export class Fixture {
   readonly prefix = `/fleet-${++fleets}`;
   readonly client: StoreClient;
   readonly lines: string[] = [];

@@ -46,8 +46,8 @@ export interface MembersOptions {
 
 const START_MS = 30_000;
 
-/** One member of a {@link MembersBed}; its client port and its data stay the same over restarts. */
-export class BedMember {
+/** One member of a {@link MembersFixture}; its client port and its data stay the same over restarts. */
+export class FixtureMember {
   readonly name: string;
   readonly wires: PeerWires;
   /** The messages of its log, over all its lives. */
@@ -131,11 +131,11 @@ export class BedMember {
    * Another member at the addresses of this one, which is over, without data; it is told of the cluster by the variables that
    * `member add` prints.
    */
-  replacement(env: Readonly<Record<string, string>>): BedMember {
+  replacement(env: Readonly<Record<string, string>>): FixtureMember {
     const { name, wires } = this;
     const kept = this.#argv.filter((flag) => !/^--(data-dir|initial-cluster)=/.test(flag));
     const argv = [...kept, `--data-dir=${path.join(temporaryFolder(name), "data")}`];
-    return new BedMember({ name, wires, argv, env, clientPort: this.#clientPort, isLoud: this.#isLoud });
+    return new FixtureMember({ name, wires, argv, env, clientPort: this.#clientPort, isLoud: this.#isLoud });
   }
 
   /** In good order: a leader hands over first. */
@@ -171,8 +171,8 @@ export class BedMember {
     method: string,
     types: Types<Request, Response>,
     { metadata = {} }: CallOptions = {},
-  ): BedStream<Request, Response> {
-    return new BedStream(this.#open(), method, types, metadataOf(metadata));
+  ): FixtureStream<Request, Response> {
+    return new FixtureStream(this.#open(), method, types, metadataOf(metadata));
   }
 
   put(key: string, value = "", options: CallOptions = {}): Promise<PutResponse> {
@@ -203,7 +203,7 @@ export class BedMember {
 }
 
 /** A stream as a client has it. */
-export class BedStream<Request, Response> implements Disposable {
+export class FixtureStream<Request, Response> implements Disposable {
   /** The status with which the server ends it. */
   readonly ended: Promise<{ readonly code: number; readonly details: string }>;
   readonly #call;
@@ -258,16 +258,16 @@ export class BedStream<Request, Response> implements Disposable {
 }
 
 /** Members of one cluster in this process, on the machine's disk and over its loopback, which a test can stop and part. */
-export class MembersBed implements AsyncDisposable {
-  members: readonly BedMember[];
+export class MembersFixture implements AsyncDisposable {
+  members: readonly FixtureMember[];
   readonly #apart = new Set<bigint>();
 
-  private constructor(members: readonly BedMember[]) {
+  private constructor(members: readonly FixtureMember[]) {
     this.members = members;
   }
 
   /** Starts them and waits until one leads and all follow it. */
-  static async open(options: MembersOptions = {}): Promise<MembersBed> {
+  static async open(options: MembersOptions = {}): Promise<MembersFixture> {
     const { size = 3, heartbeatMs = 50, electionMs = 500, flags = [], isLoud = false } = options;
     const names = Array.from({ length: size }, (_, index) => `m${index + 1}`);
     const places = await Promise.all(
@@ -291,28 +291,28 @@ export class MembersBed implements AsyncDisposable {
         `--election-timeout=${electionMs}`,
         ...flags,
       ];
-      return new BedMember({ name, wires, argv, clientPort, isLoud });
+      return new FixtureMember({ name, wires, argv, clientPort, isLoud });
     });
-    const bed = new MembersBed(members);
+    const fixture = new MembersFixture(members);
     await Promise.all(members.map((member) => member.start()));
-    await bed.leader();
-    return bed;
+    await fixture.leader();
+    return fixture;
   }
 
-  /** Starts another member where one was; see {@link BedMember.replacement}. */
-  async replace(member: BedMember, env: Readonly<Record<string, string>>): Promise<BedMember> {
+  /** Starts another member where one was; see {@link FixtureMember.replacement}. */
+  async replace(member: FixtureMember, env: Readonly<Record<string, string>>): Promise<FixtureMember> {
     const replacement = member.replacement(env);
     this.members = this.members.map((one) => (one === member ? replacement : one));
     await replacement.start();
     return replacement;
   }
 
-  get running(): readonly BedMember[] {
+  get running(): readonly FixtureMember[] {
     return this.members.filter(({ isRunning }) => isRunning);
   }
 
   /** The one that leads, once all that run and are not apart follow it. */
-  leader(): Promise<BedMember> {
+  leader(): Promise<FixtureMember> {
     return eventually(
       () => {
         const others = this.running.filter(({ id }) => !this.#apart.has(id));
@@ -330,7 +330,7 @@ export class MembersBed implements AsyncDisposable {
     );
   }
 
-  async followers(): Promise<readonly BedMember[]> {
+  async followers(): Promise<readonly FixtureMember[]> {
     const leader = await this.leader();
     return this.running.filter((member) => member !== leader && !this.#apart.has(member.id));
   }
@@ -339,7 +339,7 @@ export class MembersBed implements AsyncDisposable {
    * From now on no message passes between these and the others, in no direction. What members ask each other beside the
    * log does not name who asks: these are not asked, and may ask the others.
    */
-  part(...members: readonly BedMember[]): void {
+  part(...members: readonly FixtureMember[]): void {
     for (const { id } of members) this.#apart.add(id);
     this.#wire();
   }

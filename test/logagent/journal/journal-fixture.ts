@@ -18,7 +18,7 @@ const NEVER = new AbortController().signal;
 const PATIENCE = { timeoutMs: 60_000 };
 
 /** A journal, a data folder, and tasks on them. Time stands still but in `later()`. Without a directory the tasks read the journal of the machine. */
-export function journalBed(
+export function journalFixture(
   t: TestContext,
   journal = new TestJournal(),
   directory: string | null = journal.folder,
