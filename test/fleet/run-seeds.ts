@@ -30,7 +30,7 @@ for (; done < seeds && failures < FAILURES_MAX; done += 1) {
     for (const [what, n] of outcome.counts) totals.set(what, (totals.get(what) ?? 0) + n);
   if (failure !== undefined) failures += 1;
   if (failure !== undefined || seeds === 1)
-    console.log([`seed ${seed}: ${failure ?? "all laws hold"}`, ...story].join("\n  "));
+    console.log([`seed ${seed}: ${failure ?? "all invariants hold"}`, ...story].join("\n  "));
 }
 for (const what of [...totals.keys()].sort()) console.log(`${String(totals.get(what)).padStart(7)} ${what}`);
 console.log(`${done} seeds from ${from}, ${failures} failed`);

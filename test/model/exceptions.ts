@@ -1,4 +1,4 @@
-// Pairs of histories that leave the same traces on disk. The laws of the end excuse them. Each one that can cost a line has a row in
+// Pairs of histories that leave the same traces on disk. The invariants of the end excuse them. Each one that can cost a line has a row in
 // docs/operations/losses.md, under "Lost, and nobody knows".
 import type { LossRecord } from "../../logagent/state/checkpoints/loss.ts";
 import type { Content } from "./content.ts";

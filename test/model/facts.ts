@@ -7,7 +7,7 @@ import { IdBook } from "./id-book.ts";
 import type { Plan } from "./plan.ts";
 import type { World } from "./world.ts";
 
-/** What is known of a sequence by now: the laws are about it. */
+/** What is known of a sequence by now: the invariants are about it. */
 export class Facts {
   readonly plan: Plan;
   readonly world: World;

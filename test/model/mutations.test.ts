@@ -24,7 +24,7 @@ suite("the model finds", () => {
         undefined,
         `seed ${seed} fails without the fault too`,
       );
-      t.diagnostic(`seed ${seed}: ${violation.law}`);
+      t.diagnostic(`seed ${seed}: ${violation.invariant}`);
     });
   }
 });

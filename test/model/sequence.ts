@@ -7,12 +7,12 @@ import { Arrivals } from "./arrivals.ts";
 import type { Content } from "./content.ts";
 import { Facts } from "./facts.ts";
 import { addImage, FILE_OPERATIONS } from "./file-operations.ts";
-import { checkEnd, checkOrderOfLanes, checkOthersOfBad, checkTwins } from "./laws.ts";
-import { checkAccount, checkLetGo } from "./laws-of-moments.ts";
+import { checkEnd, checkOrderOfLanes, checkOthersOfBad, checkTwins } from "./invariants.ts";
+import { checkAccount, checkLetGo } from "./invariants-of-moments.ts";
 import type { Lives } from "./lives.ts";
 import { Looks } from "./looks.ts";
 import { ModelSink, type SteeredSink } from "./model-sink.ts";
-import { CommitLaws } from "./once/commit-laws.ts";
+import { CommitInvariants } from "./once/commit-invariants.ts";
 import { ModelLog } from "./once/model-log.ts";
 import { OnceLives } from "./once/once-lives.ts";
 import { PlainLives } from "./plain-lives.ts";
@@ -73,7 +73,7 @@ export class Sequence {
     const sink =
       plan.delivery === undefined
         ? new ModelSink(arrivals)
-        : new ModelLog(new CommitLaws(facts, arrivals), random);
+        : new ModelLog(new CommitInvariants(facts, arrivals), random);
     const parts = { facts, looks, arrivals, clock, random };
     this.#sink = sink;
     this.#lives =

@@ -1,4 +1,4 @@
-import { lawOf } from "../support/violation.ts";
+import { invariantOf } from "../support/violation.ts";
 import type { Op, Plan } from "./plan.ts";
 import { type Outcome, runPlan } from "./run-plan.ts";
 
@@ -6,11 +6,11 @@ import { type Outcome, runPlan } from "./run-plan.ts";
 const RUNS_MAX = 400;
 
 /**
- * The smallest plan found that breaks the same law as this one: operations are left out, first many at a time, for as long as
+ * The smallest plan found that breaks the same invariant as this one: operations are left out, first many at a time, for as long as
  * that succeeds.
  */
 export async function shrink(found: Outcome): Promise<Outcome> {
-  const law = lawOf(found.violation);
+  const invariant = invariantOf(found.violation);
   let best = found;
   let runs = 0;
   for (let size = Math.ceil(found.plan.ops.length / 2); size >= 1; ) {
@@ -18,7 +18,7 @@ export async function shrink(found: Outcome): Promise<Outcome> {
     for (let at = 0; at < best.plan.ops.length && runs < RUNS_MAX; ) {
       runs += 1;
       const outcome = await runPlan({ ...best.plan, ops: without(best.plan, at, size) });
-      if (outcome.violation !== undefined && lawOf(outcome.violation) === law) {
+      if (outcome.violation !== undefined && invariantOf(outcome.violation) === invariant) {
         best = outcome;
         hasShrunk = true;
       } else at += size;

@@ -35,7 +35,7 @@ suite(`the tail path against a model of every byte that ever was in a file, from
       assert.equal((await runPlan(planOf(seed))).violation, undefined, `seed ${seed}`);
   });
 
-  test("keeps its laws in sequences that once showed a fault, or the need for an exception", async () => {
+  test("keeps its invariants in sequences that once showed a fault, or the need for an exception", async () => {
     for (const seed of [
       2399, 20376, 25784, 26419, 27912, 32870, 38415, 45459, 47394, 48976, 51124, 51982, 52619, 57595, 58307,
       58970, 59437, 59608, 61821, 71067, 72557, 77464, 80762, 82160, 82333, 84819, 85408, 86142, 86799, 87215,

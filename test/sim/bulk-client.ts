@@ -11,11 +11,11 @@ import {
   TxnRequest,
   TxnResponse,
 } from "../../store/proto/gen/rpc.ts";
-import { assertCleared, assertRange, assertSerializable } from "./answer-laws.ts";
+import { assertCleared, assertRange, assertSerializable } from "./answer-invariants.ts";
 import type { Answer } from "./caller.ts";
 import type { Span } from "./chronicle.ts";
 import { type ClientWorld, isRefusal, MemberChoice } from "./clients.ts";
-import type { LeaseLaws } from "./lease-laws.ts";
+import type { LeaseInvariants } from "./lease-invariants.ts";
 import type { WriteOperation } from "./operations.ts";
 
 const SERVICE = "/etcdserverpb.";
@@ -41,14 +41,14 @@ export interface BulkLoad {
  */
 export class BulkClient {
   readonly #world: ClientWorld;
-  readonly #laws: LeaseLaws;
+  readonly #invariants: LeaseInvariants;
   readonly #load: BulkLoad;
   readonly #members: MemberChoice;
   #isOver = false;
 
-  constructor(world: ClientWorld, laws: LeaseLaws, load: BulkLoad) {
+  constructor(world: ClientWorld, invariants: LeaseInvariants, load: BulkLoad) {
     this.#world = world;
-    this.#laws = laws;
+    this.#invariants = invariants;
     this.#load = load;
     this.#members = new MemberChoice(world);
   }
@@ -122,12 +122,12 @@ export class BulkClient {
     const answer = await this.#call("Lease/LeaseGrant", request);
     if (answer.kind === "error") return 0n;
     const { ID, TTL } = LeaseGrantResponse.decode(asBuffer(answer.bytes));
-    this.#laws.promised(ID, askedMs, TTL);
+    this.#invariants.promised(ID, askedMs, TTL);
     return ID;
   }
 
   async #revoke(lease: bigint): Promise<void> {
-    this.#laws.revoking(lease);
+    this.#invariants.revoking(lease);
     await this.#call("Lease/LeaseRevoke", LeaseRevokeRequest.encode({ ID: lease }).finish());
   }
 

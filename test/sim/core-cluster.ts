@@ -8,7 +8,7 @@ import { CoreMember } from "./core-member.ts";
 import type { CorePlan } from "./core-plan.ts";
 import { MessageLog } from "./message-log.ts";
 import { fairWeather, Network } from "./network.ts";
-import { RaftLaws } from "./raft-laws.ts";
+import { RaftInvariants } from "./raft-invariants.ts";
 import { SimProcess } from "./sim-process.ts";
 import { Timeline } from "./timeline.ts";
 
@@ -35,7 +35,7 @@ export interface CoreClusterOptions {
 /** Bare cores on a network: no WAL, no store. The fast simulator of the core alone. */
 export class CoreCluster {
   readonly timeline = new Timeline();
-  readonly laws = new RaftLaws();
+  readonly invariants = new RaftInvariants();
   readonly log: MessageLog;
   readonly chance: Chance;
   readonly network: Network;
@@ -91,7 +91,7 @@ export class CoreCluster {
       disk: place.disk,
       process: this.#process(id.toString(16)),
       chance: this.chance.fork(),
-      laws: this.laws,
+      invariants: this.invariants,
       tickMs: 100,
       limits: this.#options.plan.limits,
       send: (messages, snapshot, member) => this.#send(member, messages, snapshot),

@@ -6,7 +6,7 @@ import type { ConfState, Entry, RaftCore, RaftLimits, SnapshotMeta, Write } from
 import type { Chance } from "./chance.ts";
 import type { CoreDisk, ListSnapshot } from "./core-disk.ts";
 import { ObservedCore } from "./observed-core.ts";
-import type { RaftLaws } from "./raft-laws.ts";
+import type { RaftInvariants } from "./raft-invariants.ts";
 import type { SimProcess } from "./sim-process.ts";
 
 /** Of the log, below what is flushed. */
@@ -17,7 +17,7 @@ export interface CoreMemberOptions {
   readonly disk: CoreDisk;
   readonly process: SimProcess;
   readonly chance: Chance;
-  readonly laws: RaftLaws;
+  readonly invariants: RaftInvariants;
   readonly tickMs: number;
   readonly limits: RaftLimits;
   /** `snapshot` is what a snapshot message among them goes with. */
@@ -47,7 +47,7 @@ export class CoreMember {
   readonly #reads: { readonly index: number; readonly context: bigint }[] = [];
 
   constructor(options: CoreMemberOptions) {
-    const { id, disk, process, chance, laws } = options;
+    const { id, disk, process, chance, invariants } = options;
     this.id = id;
     this.process = process;
     this.disk = disk;
@@ -68,7 +68,7 @@ export class CoreMember {
       snapshot: () => this.disk.snapshot.meta,
     });
     const core = options.wrap?.(raft) ?? raft;
-    this.core = new ObservedCore(core, start, laws);
+    this.core = new ObservedCore(core, start, invariants);
     this.#tick();
   }
 

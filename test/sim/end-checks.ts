@@ -3,7 +3,7 @@ import { BUCKETS } from "../../store/backend/port.ts";
 import { KeyValue } from "../../store/proto/gen/kv.ts";
 import { RangeRequest } from "../../store/proto/gen/rpc.ts";
 import { Violation } from "../support/violation.ts";
-import { assertRange } from "./answer-laws.ts";
+import { assertRange } from "./answer-invariants.ts";
 import type { SimMember } from "./sim-member.ts";
 import { digestOf, type World } from "./world.ts";
 
@@ -16,7 +16,7 @@ export function isQuiet(world: World): boolean {
 
 /** Why it is not; empty when it is. */
 export function unquiet(world: World): string {
-  const { cluster, laws, chronicle, leases } = world;
+  const { cluster, invariants, chronicle, leases } = world;
   const reasons: string[] = [];
   const members = cluster.living();
   if (!world.operator.isSettled) reasons.push("members and machines are not the same");
@@ -26,7 +26,7 @@ export function unquiet(world: World): string {
   for (const { replica } of members) {
     const { state, status } = replica;
     const isEven =
-      status.applied >= laws.committedIndex &&
+      status.applied >= invariants.committedIndex &&
       status.lastIndex === status.applied &&
       state.flushedIndex === state.appliedIndex &&
       state.revision === chronicle.revision;
@@ -74,11 +74,11 @@ function nameOf({ replica }: SimMember): string {
   return replica.memberId.toString(16);
 }
 
-function describe({ laws, chronicle }: World, { replica }: Pick<SimMember, "replica">): string {
+function describe({ invariants, chronicle }: World, { replica }: Pick<SimMember, "replica">): string {
   const { id, role, term, leader, commit, applied, lastIndex } = replica.status;
   const { flushedIndex, revision } = replica.state;
   return (
-    `${id.toString(16)} ${role} of ${leader.toString(16)} t${term} last ${lastIndex} commit ${commit} of ${laws.committedIndex} ` +
+    `${id.toString(16)} ${role} of ${leader.toString(16)} t${term} last ${lastIndex} commit ${commit} of ${invariants.committedIndex} ` +
     `applied ${applied} flushed ${flushedIndex} revision ${revision} of ${chronicle.revision}`
   );
 }

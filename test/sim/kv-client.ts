@@ -12,7 +12,7 @@ import {
   TxnRequest,
   TxnResponse,
 } from "../../store/proto/gen/rpc.ts";
-import { assertRange, assertSerializable, assertTxn } from "./answer-laws.ts";
+import { assertRange, assertSerializable, assertTxn } from "./answer-invariants.ts";
 import type { Answer, Endpoint } from "./caller.ts";
 import { type ClientWorld, isRefusal, MemberChoice } from "./clients.ts";
 import type { WriteOperation } from "./operations.ts";

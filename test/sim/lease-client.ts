@@ -8,7 +8,7 @@ import {
 import type { Answer } from "./caller.ts";
 import { type ClientWorld, MemberChoice } from "./clients.ts";
 import type { KvClient } from "./kv-client.ts";
-import type { LeaseLaws } from "./lease-laws.ts";
+import type { LeaseInvariants } from "./lease-invariants.ts";
 
 const LEASE = "/etcdserverpb.Lease/";
 const TIMEOUT_MS = 3000;
@@ -16,15 +16,15 @@ const TIMEOUT_MS = 3000;
 /** A client that takes a lease, keeps a key under it alive for a while, and lets it end or ends it. Again and again. */
 export class LeaseClient {
   readonly #world: ClientWorld;
-  readonly #laws: LeaseLaws;
+  readonly #invariants: LeaseInvariants;
   readonly #kv: KvClient;
   readonly #members: MemberChoice;
   #isOver = false;
   renewed = 0;
 
-  constructor(world: ClientWorld, laws: LeaseLaws, kv: KvClient) {
+  constructor(world: ClientWorld, invariants: LeaseInvariants, kv: KvClient) {
     this.#world = world;
-    this.#laws = laws;
+    this.#invariants = invariants;
     this.#kv = kv;
     this.#members = new MemberChoice(world);
   }
@@ -55,7 +55,7 @@ export class LeaseClient {
     const answer = await this.#call("LeaseGrant", request);
     if (answer.kind === "error") return undefined;
     const { ID, TTL } = LeaseGrantResponse.decode(Buffer.from(answer.bytes));
-    this.#laws.promised(ID, askedMs, TTL);
+    this.#invariants.promised(ID, askedMs, TTL);
     return ID;
   }
 
@@ -69,12 +69,12 @@ export class LeaseClient {
       const { TTL } = LeaseKeepAliveResponse.decode(Buffer.from(answer.bytes));
       if (TTL <= 0) return;
       this.renewed += 1;
-      this.#laws.promised(id, askedMs, TTL);
+      this.#invariants.promised(id, askedMs, TTL);
     }
   }
 
   async #revoke(id: bigint): Promise<void> {
-    this.#laws.revoking(id);
+    this.#invariants.revoking(id);
     await this.#call("LeaseRevoke", LeaseRevokeRequest.encode({ ID: id }).finish());
   }
 

@@ -1,6 +1,6 @@
 import type { Entry, EntryId, SnapshotMeta } from "../../store/raft/types.ts";
 
-/** The terms of a member's log as it has handed it to its disk: what the laws compare between members. */
+/** The terms of a member's log as it has handed it to its disk: what the invariants compare between members. */
 export class LogMirror {
   #compacted: EntryId;
   /** Of the entries behind it. */

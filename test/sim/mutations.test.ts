@@ -30,14 +30,14 @@ const HALVES = [
 
 suite("the simulator finds", () => {
   test("a vote that is not persisted", async () => {
-    const laws = [
+    const invariants = [
       "one leader by term",
       "log matching",
       "state machine safety",
       "equal state",
       "watch atomic",
     ];
-    await assertFound(MUTATIONS.voteNotPersisted, laws, ({ theme }) => theme === "elections");
+    await assertFound(MUTATIONS.voteNotPersisted, invariants, ({ theme }) => theme === "elections");
   });
 
   test("a commit of an earlier term's entry by counting replicas (Raft §5.4.2)", () =>
@@ -67,14 +67,17 @@ suite("the simulator finds", () => {
 
 async function assertFound(
   mutation: Mutation,
-  laws: readonly string[],
+  invariants: readonly string[],
   isOfUse: (plan: Plan) => boolean = () => true,
 ): Promise<void> {
   for (const seed of seedsFrom(FIRST_SEEDS.get(mutation) ?? 1, SEEDS_MAX)) {
     if (!isOfUse(planOf(seed))) continue;
     const { violation } = await outsideOfMicrotasks(() => runSeed(seed, { mutation }));
     if (violation === undefined) continue;
-    assert.ok(violation instanceof Violation && laws.includes(violation.law), `seed ${seed}: ${violation}`);
+    assert.ok(
+      violation instanceof Violation && invariants.includes(violation.invariant),
+      `seed ${seed}: ${violation}`,
+    );
     return;
   }
   assert.fail(`${SEEDS_MAX} seeds found nothing`);

@@ -42,7 +42,7 @@ export function runCoreSeed(
     events: cluster.timeline.eventCount,
     acknowledged: cluster.acknowledged,
     reads: cluster.readsServed,
-    leaders: cluster.laws.leaderCount,
+    leaders: cluster.invariants.leaderCount,
     virtualMs: cluster.timeline.nowMs,
     traceHash: cluster.timeline.traceHash,
   };
@@ -91,7 +91,7 @@ function chosenFaults(cluster: CoreCluster, { chance, theme }: CorePlan): readon
     processOf: (id: bigint) => cluster.places.get(id)?.member?.process,
     crash: (id: bigint) => cluster.crash(id),
     start: (id: bigint) => cluster.start(id),
-    onLeader: (listener: (id: bigint) => void) => cluster.laws.onLeader(listener),
+    onLeader: (listener: (id: bigint) => void) => cluster.invariants.onLeader(listener),
     after: (ms: number, run: () => void) => cluster.outside.after(ms, run),
   };
   const all = [
@@ -114,7 +114,7 @@ function isEven(cluster: CoreCluster): boolean {
   return (
     first !== undefined &&
     confState?.votersOutgoing.length === 0 &&
-    belonging.every((member) => member.appliedIndex >= cluster.laws.committedIndex) &&
+    belonging.every((member) => member.appliedIndex >= cluster.invariants.committedIndex) &&
     belonging.every(
       ({ values }) => values.length === first.values.length && values.at(-1) === first.values.at(-1),
     )

@@ -60,7 +60,7 @@ export function runSeed(
     acknowledged: operations.done,
     unknown: operations.unknown,
     revisions: world.chronicle.revision,
-    leaders: world.laws.leaderCount,
+    leaders: world.invariants.leaderCount,
     watched: world.watchClients.reduce((sum, { told }) => sum + told, 0),
     renewals: world.leaseClients.reduce((sum, { renewed }) => sum + renewed, 0),
     memberChanges: world.operator.changes,

@@ -39,7 +39,7 @@ suite("a simulated cluster", () => {
 });
 
 suite("bare cores", () => {
-  test(`keep Raft's laws in ${CORE_SEEDS} lives`, async () => {
+  test(`keep Raft's invariants in ${CORE_SEEDS} lives`, async () => {
     for (let seed = 1; seed <= CORE_SEEDS; seed += 1) {
       const { violation, log, acknowledged } = await outsideOfMicrotasks(() => runCoreSeed(seed));
       assert.ok(violation === undefined, [`core seed ${seed}`, ...log, violation?.stack].join("\n"));

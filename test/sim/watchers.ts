@@ -9,13 +9,13 @@ import { Violation } from "../support/violation.ts";
 import type { Chronicle } from "./chronicle.ts";
 import type { EntryLedger } from "./entry-ledger.ts";
 import { ObservedCore } from "./observed-core.ts";
-import type { RaftLaws } from "./raft-laws.ts";
+import type { RaftInvariants } from "./raft-invariants.ts";
 import type { SimMachine } from "./sim-machine.ts";
 import type { Timeline } from "./timeline.ts";
 
 const FROM_FIRST_KEY = Buffer.from([0]);
 
-/** A deliberate bug: parts that take the place of sound ones, to see that the laws find it. */
+/** A deliberate bug: parts that take the place of sound ones, to see that the invariants find it. */
 export interface Mutation {
   core?(core: RaftCore): RaftCore;
   hub?(hub: WatchHub): WatchHub;
@@ -24,11 +24,11 @@ export interface Mutation {
   classes?(): Disposable;
 }
 
-/** The eyes of the simulation inside the members: every core, every state and every hub is held to the laws. */
+/** The eyes of the simulation inside the members: every core, every state and every hub is held to the invariants. */
 export class Watchers {
   readonly #parts: {
     readonly timeline: Timeline;
-    readonly laws: RaftLaws;
+    readonly invariants: RaftInvariants;
     readonly chronicle: Chronicle;
     readonly ledger: EntryLedger;
     readonly mutation: Mutation;
@@ -41,7 +41,7 @@ export class Watchers {
 
   constructor(parts: {
     readonly timeline: Timeline;
-    readonly laws: RaftLaws;
+    readonly invariants: RaftInvariants;
     readonly chronicle: Chronicle;
     readonly ledger: EntryLedger;
     readonly mutation: Mutation;
@@ -55,9 +55,9 @@ export class Watchers {
   }
 
   readonly createCore: CreateCore = (start, options) => {
-    const { laws, mutation } = this.#parts;
+    const { invariants, mutation } = this.#parts;
     const raft = new Raft(start, options);
-    return new ObservedCore(mutation.core?.(raft) ?? raft, start, laws);
+    return new ObservedCore(mutation.core?.(raft) ?? raft, start, invariants);
   };
 
   hub(hub: WatchHub): WatchHub {

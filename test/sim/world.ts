@@ -10,7 +10,7 @@ import { EntryLedger, type FirstApplied } from "./entry-ledger.ts";
 import { FaultDirector } from "./faults.ts";
 import { KvClient } from "./kv-client.ts";
 import { LeaseClient } from "./lease-client.ts";
-import { LeaseLaws } from "./lease-laws.ts";
+import { LeaseInvariants } from "./lease-invariants.ts";
 import { CLOCK_RATE_MAX, machineFaults } from "./machine-faults.ts";
 import { memberFaults } from "./member-faults.ts";
 import { MessageLog } from "./message-log.ts";
@@ -19,7 +19,7 @@ import { networkFaults } from "./network-faults.ts";
 import { Operations } from "./operations.ts";
 import { Operator } from "./operator.ts";
 import type { Plan } from "./plan.ts";
-import { RaftLaws } from "./raft-laws.ts";
+import { RaftInvariants } from "./raft-invariants.ts";
 import { SimCluster } from "./sim-cluster.ts";
 import { PeerNetwork } from "./sim-transport.ts";
 import { Timeline } from "./timeline.ts";
@@ -35,15 +35,15 @@ export interface WorldOptions {
   readonly logger?: ((name: string, timeline: Timeline) => Logger) | undefined;
 }
 
-/** A cluster, its clients, what befalls it, and the laws that all of it is held to. */
+/** A cluster, its clients, what befalls it, and the invariants that all of it is held to. */
 export class World {
   readonly plan: Plan;
   readonly timeline = new Timeline();
-  readonly laws = new RaftLaws();
+  readonly invariants = new RaftInvariants();
   readonly log: MessageLog;
   readonly chronicle: Chronicle;
   readonly operations = new Operations();
-  readonly leases = new LeaseLaws({ rateMax: CLOCK_RATE_MAX });
+  readonly leases = new LeaseInvariants({ rateMax: CLOCK_RATE_MAX });
   readonly watchers: Watchers;
   readonly cluster: SimCluster;
   readonly director: FaultDirector;
@@ -63,10 +63,10 @@ export class World {
     this.chronicle = new Chronicle((chapter) => this.operations.inHistory(chapter));
     const ledger = new EntryLedger((entry) => this.#firstApplied(entry));
     const network = new Network(timeline, chance.fork(), plan.weather);
-    const { laws, chronicle, log } = this;
+    const { invariants, chronicle, log } = this;
     this.watchers = new Watchers({
       timeline,
-      laws,
+      invariants,
       chronicle,
       ledger,
       mutation: mutation ?? {},
@@ -95,7 +95,7 @@ export class World {
       processOf: (id: bigint) => cluster.processOf(id),
       crash: (id: bigint) => cluster.crash(id, chance.hits(0.5) ? "kill" : "power"),
       start: (id: bigint) => cluster.start(id),
-      onLeader: (listener: (id: bigint) => void) => laws.onLeader(listener),
+      onLeader: (listener: (id: bigint) => void) => invariants.onLeader(listener),
       onHalfEntry: (listener: (id: bigint) => void) => watchers.onHalfEntry(listener),
       after: (ms: number, run: () => void) => process.after(ms, run),
     };

@@ -2,20 +2,20 @@
 export class Violation extends Error {
   override readonly name = "Violation";
   /** Which promise, in a word or two, the same for every case of it. */
-  readonly law: string;
+  readonly invariant: string;
 
-  constructor(law: string, message: string) {
-    super(`${law}: ${message}`);
-    this.law = law;
+  constructor(invariant: string, message: string) {
+    super(`${invariant}: ${message}`);
+    this.invariant = invariant;
   }
 }
 
-/** Throws a Violation of the law unless it holds. */
-export function hold(law: string, holds: boolean, detail: () => string): asserts holds {
-  if (!holds) throw new Violation(law, detail());
+/** Throws a Violation of the invariant unless it holds. */
+export function hold(invariant: string, holds: boolean, detail: () => string): asserts holds {
+  if (!holds) throw new Violation(invariant, detail());
 }
 
-/** The law that does not hold; of anything else that went wrong, what it says. */
-export function lawOf(violation: unknown): string {
-  return violation instanceof Violation ? violation.law : String(violation);
+/** The invariant that does not hold; of anything else that went wrong, what it says. */
+export function invariantOf(violation: unknown): string {
+  return violation instanceof Violation ? violation.invariant : String(violation);
 }

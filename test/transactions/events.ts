@@ -1,6 +1,6 @@
 import type { Agents } from "./agents.ts";
 import { NODES } from "./broker/cluster.ts";
-import { POSITIONS_TOPIC } from "./laws.ts";
+import { POSITIONS_TOPIC } from "./invariants.ts";
 import type { LineKind } from "./log-file.ts";
 import { BATCH_BYTES, TOPICS, type World } from "./world.ts";
 

@@ -7,7 +7,7 @@ import type { TransactionalSink } from "../../logagent/outputs/transactional-por
 import { TransactionSink } from "../../logagent/outputs/transactions/transaction-sink.ts";
 import { sinkOptions } from "../logagent/sink/sink-options.ts";
 import { FIRST_PORT } from "./broker/cluster.ts";
-import { POSITIONS_TOPIC } from "./laws.ts";
+import { POSITIONS_TOPIC } from "./invariants.ts";
 import type { Client } from "./network.ts";
 import type { World } from "./world.ts";
 

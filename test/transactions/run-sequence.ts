@@ -88,12 +88,12 @@ async function recover(world: World, agents: Agents): Promise<void> {
   for (const file of files) file.append("plain", 0);
   const flowing = files.filter(({ topic }) => cluster.topics.get(topic)?.isForbidden === false);
   if (flowing.length < files.length) {
-    await requireShipped(world, agents, { files: flowing, law: "a stuck topic stops no other" });
+    await requireShipped(world, agents, { files: flowing, invariant: "a stuck topic stops no other" });
     world.note("stuck topics are mended");
     for (const topic of TOPICS) world.createTopic(topic);
     for (const topic of cluster.topics.values()) topic.isForbidden = false;
   }
-  await requireShipped(world, agents, { files, law: "all is shipped once faults end" });
+  await requireShipped(world, agents, { files, invariant: "all is shipped once faults end" });
   await pass(world, IDLE_MS);
   await requireIdle(world, agents);
   world.commits.checkReader(cluster.partitions);
@@ -102,7 +102,7 @@ async function recover(world: World, agents: Agents): Promise<void> {
 async function requireShipped(
   world: World,
   agents: Agents,
-  { files, law }: { readonly files: readonly LogFile[]; readonly law: string },
+  { files, invariant }: { readonly files: readonly LogFile[]; readonly invariant: string },
 ): Promise<void> {
   const isShipped = (file: LogFile) =>
     agents.living.some(({ shippers }) =>
@@ -115,7 +115,7 @@ async function requireShipped(
   }
   const behind = files.filter((file) => !isShipped(file)).map(({ name, topic }) => `${name} of ${topic}`);
   hold(
-    law,
+    invariant,
     behind.length === 0,
     () => `${behind.join(", ")}; ${JSON.stringify(agents.living.map(({ sink }) => sink.state))}`,
   );

@@ -5,7 +5,7 @@ import type {
   TransactionalSink,
 } from "../../logagent/outputs/transactional-port.ts";
 import { hold } from "../support/violation.ts";
-import { positionKey } from "./laws.ts";
+import { positionKey } from "./invariants.ts";
 import type { LogFile } from "./log-file.ts";
 import type { World } from "./world.ts";
 

@@ -1,6 +1,6 @@
 import type { Session, SessionLoss, TransactionalSink } from "../../logagent/outputs/transactional-port.ts";
 import { hold } from "../support/violation.ts";
-import { positionKey } from "./laws.ts";
+import { positionKey } from "./invariants.ts";
 import type { LogFile } from "./log-file.ts";
 import { openModelSink } from "./open-model-sink.ts";
 import { Shipper } from "./shipper.ts";

@@ -1,5 +1,5 @@
 import { Dice } from "../fleet/rollouts/dice.ts";
-import { POSITIONS_TOPIC } from "./laws.ts";
+import { POSITIONS_TOPIC } from "./invariants.ts";
 import type { World } from "./world.ts";
 
 const SEED_OF_STRANGER = 1_000_000_007;

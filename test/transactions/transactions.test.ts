@@ -24,7 +24,7 @@ const NEEDED = [
 ];
 
 suite("the transactional sink against a model of the brokers", () => {
-  test(`keeps its laws in ${SEQUENCES} sequences`, async () => {
+  test(`keeps its invariants in ${SEQUENCES} sequences`, async () => {
     const seen = new Set<string>();
     for (const seed of seedsFrom(1, SEQUENCES))
       for (const what of (await lawful(seed)).counts.keys()) seen.add(what);
@@ -52,7 +52,7 @@ suite("the simulation of transactions finds", () => {
       t.mock.reset();
       assert.ok(found?.violation instanceof Violation, `seed ${found?.seed}: ${found?.violation}`);
       await lawful(found.seed);
-      t.diagnostic(`seed ${found.seed}: ${found.violation.law}`);
+      t.diagnostic(`seed ${found.seed}: ${found.violation.invariant}`);
     });
   }
 });

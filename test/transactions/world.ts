@@ -2,7 +2,7 @@ import { Dice } from "../fleet/rollouts/dice.ts";
 import { Cluster } from "./broker/cluster.ts";
 import { EPOCH_MAX } from "./broker/coordinator.ts";
 import { RELEASES } from "./broker/releases.ts";
-import { Commits } from "./laws.ts";
+import { Commits } from "./invariants.ts";
 import { LogFile } from "./log-file.ts";
 import { Timeline } from "./timeline.ts";
 
@@ -35,7 +35,7 @@ export class World {
   /** How often each thing has happened. */
   readonly counts = new Map<string, number>();
   weather = CALM;
-  /** The first thing that went wrong. An agent may swallow what a law throws at it. */
+  /** The first thing that went wrong. An agent may swallow what an invariant throws at it. */
   violation: unknown;
   /** What happened, a line each. It is kept only on request, because it costs much. */
   readonly story: string[] | undefined;
@@ -76,7 +76,7 @@ export class World {
     this.story?.push(`${this.timeline.nowMs} ${what}${detail === undefined ? "" : `: ${detail()}`}`);
   }
 
-  /** For a law that is checked in a call from the agent. */
+  /** For an invariant that is checked in a call from the agent. */
   watch(check: () => void): void {
     try {
       check();

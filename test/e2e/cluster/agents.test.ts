@@ -15,7 +15,9 @@ test("logagent run does not notice that the leader is killed, and that its membe
   await using cluster = await LocalCluster.start({ folder });
   const violations: string[] = [];
   const { endpoints } = cluster;
-  await using agent = await AgentWitness.start(endpoints, (law, text) => violations.push(`${law}: ${text}`));
+  await using agent = await AgentWitness.start(endpoints, (invariant, text) =>
+    violations.push(`${invariant}: ${text}`),
+  );
 
   const lost = await cluster.waitForLeader();
   const lostId = (await lost.status())?.header.memberId ?? 0n;

@@ -35,7 +35,7 @@ test("History sees an acknowledged write that is not in the history", () => {
   history.wrote(history.beginWrite("put", [OTHER], "b"), 2);
   history.lostSight(kept, "timeout");
   tell(put(KEY, "a", 2));
-  assert.deepEqual(laws(history), ["acknowledged"]);
+  assert.deepEqual(invariants(history), ["acknowledged"]);
 });
 
 test("History sees an acknowledged deletion that is not in the history", () => {
@@ -43,7 +43,7 @@ test("History sees an acknowledged deletion that is not in the history", () => {
   history.lostSight(history.beginWrite("put", [OTHER], "b"), "timeout");
   history.wrote(history.beginWrite("delete", [KEY], undefined), 2);
   tell(put(OTHER, "b", 2));
-  assert.deepEqual(laws(history), ["acknowledged"]);
+  assert.deepEqual(invariants(history), ["acknowledged"]);
 });
 
 test("History sees a write that is placed before what was known when it began", () => {
@@ -51,7 +51,7 @@ test("History sees a write that is placed before what was known when it began", 
   history.wrote(history.beginWrite("put", [KEY], "a"), 3);
   history.lostSight(history.beginWrite("put", [OTHER], "b"), "timeout");
   tell(put(OTHER, "b", 2));
-  assert.deepEqual(laws(history), ["linearizable"]);
+  assert.deepEqual(invariants(history), ["linearizable"]);
 });
 
 test("History sees a read of what was overwritten before it began", () => {
@@ -61,7 +61,7 @@ test("History sees a read of what was overwritten before it began", () => {
   history.lostSight(history.beginWrite("put", [KEY], "b"), "timeout");
   tell(put(KEY, "b", 3, { createRevision: 2, version: 2 }));
   history.saw(history.beginRead("read"), seen([put(KEY, "a", 2)], 2));
-  assert.deepEqual(laws(history), ["linearizable"]);
+  assert.deepEqual(invariants(history), ["linearizable"]);
 });
 
 test("History sees a read whose answer is not what was there at its revision", () => {
@@ -69,7 +69,7 @@ test("History sees a read whose answer is not what was there at its revision", (
   history.lostSight(history.beginWrite("put", [KEY], "a"), "timeout");
   tell(put(KEY, "a", 2));
   history.saw(history.beginRead("read"), seen([], 2));
-  assert.deepEqual(laws(history), ["linearizable"]);
+  assert.deepEqual(invariants(history), ["linearizable"]);
 });
 
 test("History sees a compare-and-swap that compared with something else", () => {
@@ -80,7 +80,7 @@ test("History sees a compare-and-swap that compared with something else", () => 
   history.compared(swap, { expected: 0, revision: 3, succeeded: true });
   history.wrote(swap, 3);
   tell(put(KEY, "b", 3, { createRevision: 2, version: 2 }));
-  assert.deepEqual(laws(history), ["linearizable"]);
+  assert.deepEqual(invariants(history), ["linearizable"]);
 });
 
 test("History sees a write that was refused and happened, and one that happened twice", () => {
@@ -90,7 +90,7 @@ test("History sees a write that was refused and happened, and one that happened 
   tell(put(KEY, "a", 2));
   tell(put(OTHER, "b", 3));
   tell(put(OTHER, "b", 4, { createRevision: 3, version: 2 }));
-  assert.deepEqual(laws(history), ["honest errors", "once"]);
+  assert.deepEqual(invariants(history), ["honest errors", "once"]);
 });
 
 test("History sees half of a transaction, a value of nobody, and a deletion of nobody", () => {
@@ -100,7 +100,7 @@ test("History sees half of a transaction, a value of nobody, and a deletion of n
   tell(put(KEY, "z", 3, { createRevision: 2, version: 2 }));
   tell(gone(KEY, 4));
   history.assertDeletesExplained();
-  assert.deepEqual(laws(history), ["atomic", "history", "history"]);
+  assert.deepEqual(invariants(history), ["atomic", "history", "history"]);
 });
 
 test("History explains a deletion by one of unknown outcome, once", () => {
@@ -128,7 +128,7 @@ test("RevisionReader sees a revision that is missing, repeated, or not what anot
   repeated.hear([put(KEY, "a", 2), put(KEY, "b", 3)]);
   repeated.hear([put(KEY, "b", 3)]);
   history.revisions.reader("other", 1).hear([put(KEY, "b", 2)]);
-  assert.deepEqual(laws(history), ["watch complete", "watch ordered and unique", "one truth"]);
+  assert.deepEqual(invariants(history), ["watch complete", "watch ordered and unique", "one truth"]);
 });
 
 test("Revisions.forgetBefore() keeps what keys were at that revision", () => {
@@ -151,8 +151,8 @@ function setUp(): { readonly history: History; readonly tell: (change: KeyAt) =>
   return { history, tell: (change) => reader.hear([change]) };
 }
 
-function laws(history: History): readonly string[] {
-  return history.violations.map(({ law }) => law);
+function invariants(history: History): readonly string[] {
+  return history.violations.map(({ invariant }) => invariant);
 }
 
 function put(key: string, value: string, revision: number, more: Partial<KeyAt> = {}) {

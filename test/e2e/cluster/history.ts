@@ -30,7 +30,7 @@ export interface Read {
 export type SeenKey = Omit<KeyAt, "value"> & { readonly value: string };
 
 export interface Violation {
-  readonly law: string;
+  readonly invariant: string;
   readonly text: string;
 }
 
@@ -63,14 +63,14 @@ export class History {
     this.#now = options.now ?? (() => performance.now());
     this.revisions = new Revisions({
       start: options.start,
-      onViolation: (law, text) => this.violate(law, text),
+      onViolation: (invariant, text) => this.violate(invariant, text),
       onRevision: (revision, changes) => this.#inHistory(revision, changes),
     });
   }
 
-  violate(law: string, text: string): void {
+  violate(invariant: string, text: string): void {
     this.counts.violations += 1;
-    if (this.violations.length < VIOLATIONS_KEPT) this.violations.push({ law, text });
+    if (this.violations.length < VIOLATIONS_KEPT) this.violations.push({ invariant, text });
   }
 
   /** Hears of every change, when the first watcher is told. */

@@ -27,7 +27,9 @@ test("three members under load keep every promise while one after another is kil
   await using fixture = await ClusterFixture.start();
   await using witnesses = await Witnesses.start(fixture.endpoints, random);
   const { history } = witnesses;
-  await using agent = await AgentWitness.start(fixture.endpoints, (law, text) => history.violate(law, text));
+  await using agent = await AgentWitness.start(fixture.endpoints, (invariant, text) =>
+    history.violate(invariant, text),
+  );
   fixture.onUnexpectedEnd((text) => history.violate("alive", text));
   for (const fault of ROUNDS) {
     const { recoveredMs } = await playRound({ fixture, witnesses, agent, fault, name: fault, random });

@@ -9,7 +9,7 @@ export interface KeyAt {
   readonly lease: bigint;
 }
 
-export type OnViolation = (law: string, text: string) => void;
+export type OnViolation = (invariant: string, text: string) => void;
 
 /**
  * The one history of the store: what the first watcher that heard of a revision was told of it. Everybody else is held to
@@ -154,8 +154,8 @@ export class RevisionReader {
   #hearRevision(revision: number, changes: readonly KeyAt[]): void {
     // All keys are watched, and no revision is without a change.
     if (revision !== this.#last + 1) {
-      const law = revision > this.#last ? "watch complete" : "watch ordered and unique";
-      this.#onViolation(law, `${this.#name} was told of revision ${revision} after ${this.#last}`);
+      const invariant = revision > this.#last ? "watch complete" : "watch ordered and unique";
+      this.#onViolation(invariant, `${this.#name} was told of revision ${revision} after ${this.#last}`);
       if (revision <= this.#last) return;
     }
     this.#last = revision;

@@ -50,7 +50,9 @@ async function playBatch(rounds: number): Promise<void> {
   await using fixture = await ClusterFixture.start();
   await using witnesses = await Witnesses.start(fixture.endpoints, random);
   const { history } = witnesses;
-  await using agent = await AgentWitness.start(fixture.endpoints, (law, text) => history.violate(law, text));
+  await using agent = await AgentWitness.start(fixture.endpoints, (invariant, text) =>
+    history.violate(invariant, text),
+  );
   fixture.onUnexpectedEnd((text) => history.violate("alive", text));
   const before = { ...state };
   for (let round = 0; round < rounds; round += 1) {
@@ -73,7 +75,10 @@ async function playBatch(rounds: number): Promise<void> {
     state.reads = before.reads + reads;
     state.unknown = before.unknown + unknown;
     state.violations = before.violations + violations;
-    state.examples = [...before.examples, ...history.violations.map(({ law, text }) => `${law}: ${text}`)];
+    state.examples = [
+      ...before.examples,
+      ...history.violations.map(({ invariant, text }) => `${invariant}: ${text}`),
+    ];
   }
 }
 

@@ -5,14 +5,14 @@ import { Supervisor } from "../../../logagent/runtime/supervisor.ts";
 import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
 import { configKey } from "./events.ts";
 import { Fleet } from "./fleet.ts";
-import { runningOf } from "./laws.ts";
+import { runningOf } from "./invariants.ts";
 import { runFleet } from "./run-fleet.ts";
 import { Server } from "./server.ts";
 
 const SEEDS = 300;
 
 suite("a simulated fleet", () => {
-  test(`keeps its laws for ${SEEDS} seeds`, async () => {
+  test(`keeps its invariants for ${SEEDS} seeds`, async () => {
     let lines = 0;
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const { failure, story, linesShipped } = await runFleet(seed);

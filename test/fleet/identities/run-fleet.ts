@@ -3,7 +3,7 @@ import { hold } from "../../support/violation.ts";
 import { History } from "../store/history.ts";
 import { configKey, EVENTS, fillStore, freeAddress } from "./events.ts";
 import { Fleet } from "./fleet.ts";
-import { checkSettled, runningOf } from "./laws.ts";
+import { checkSettled, runningOf } from "./invariants.ts";
 import { Server } from "./server.ts";
 
 const EVENTS_MAX = 14;
@@ -13,11 +13,11 @@ const SETTLE_SECONDS = 70;
 export interface FleetOutcome {
   readonly story: readonly string[];
   readonly linesShipped: number;
-  /** The law that was broken. */
+  /** The invariant that was broken. */
   readonly failure: string | undefined;
 }
 
-/** Lives through the events of one seed, and checks the laws. */
+/** Lives through the events of one seed, and checks the invariants. */
 export async function runFleet(seed: number): Promise<FleetOutcome> {
   const fleet = new Fleet(seed);
   let failure: string | undefined;

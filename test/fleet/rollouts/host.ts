@@ -15,7 +15,7 @@ import type { History } from "../store/history.ts";
 import { StoreLink } from "../store/store-link.ts";
 import { harmOf } from "./lists.ts";
 import { ownKey, PREFIX, type Reader } from "./oracle.ts";
-import { TaskLaws } from "./task-laws.ts";
+import { TaskInvariants } from "./task-invariants.ts";
 import type { Moment } from "./timeline.ts";
 import { ProcessClock } from "./world-clock.ts";
 
@@ -55,7 +55,7 @@ interface Agent {
 export class Host implements Reader {
   readonly ip: string;
   readonly groups: readonly string[];
-  readonly laws: TaskLaws;
+  readonly invariants: TaskInvariants;
   /** It counts from the next start on. */
   isOld: boolean;
   /** When the last outage that an event has brought ends. */
@@ -72,7 +72,7 @@ export class Host implements Reader {
     this.groups = groups;
     this.isOld = isOld;
     this.#world = world;
-    this.laws = new TaskLaws(this, world);
+    this.invariants = new TaskInvariants(this, world);
     this.#disk.turn = async () => undefined;
     void this.#disk.makeFolder(DATA_DIR);
   }
@@ -87,7 +87,7 @@ export class Host implements Reader {
   /** As SIGKILL. */
   kill(): void {
     if (this.#agent === undefined) return;
-    this.laws.killed();
+    this.invariants.killed();
     this.#agent.clock.freeze();
     this.#agent = undefined;
   }
@@ -111,7 +111,7 @@ export class Host implements Reader {
 
   #newAgent(): Agent {
     const world = this.#world;
-    const { ip, groups, laws } = this;
+    const { ip, groups, invariants } = this;
     const { random } = world;
     const clock = new ProcessClock(world.clock);
     const link = new StoreLink({
@@ -126,7 +126,7 @@ export class Host implements Reader {
     const figures = { sinkErrors: 0 };
     const supervisor = new Supervisor({
       startTask: (entry) => this.#startTask(entry, { clock, figures }),
-      onConfig: (entries) => laws.applied(entries),
+      onConfig: (entries) => invariants.applied(entries),
       onClose: () => undefined,
       onClosed: () => undefined,
       drainMs: 10_000,
@@ -174,10 +174,10 @@ export class Host implements Reader {
       entry,
       status: taskStatus({ path, topic }),
       stop: async () => {
-        this.laws.stopping(entry);
+        this.invariants.stopping(entry);
         stopping.abort("stopped");
         await clock.sleep(this.#world.random.next() * DRAIN_MS_MAX);
-        this.laws.stopped(entry);
+        this.invariants.stopped(entry);
       },
     };
     const harm = harmOf(topic);
@@ -191,7 +191,7 @@ export class Host implements Reader {
         if (harm === "deadly" && ms >= DEATH_MS && !this.#world.isMended) return this.#crash();
       }
     };
-    this.laws.starting(entry);
+    this.invariants.starting(entry);
     this.wasHarmed ||= harm !== undefined;
     if (harm !== undefined) doHarm().catch(() => undefined);
     return task;

@@ -2,7 +2,7 @@ import { hold } from "../../support/violation.ts";
 import { badList, goodList } from "./lists.ts";
 import { apply, paceOf, resume } from "./operator-events.ts";
 import { groupKey, memberKey, PREFIX } from "./oracle.ts";
-import { STATE_KEY } from "./rollout-laws.ts";
+import { STATE_KEY } from "./rollout-invariants.ts";
 import { isSetting } from "./timeline.ts";
 import type { World } from "./world.ts";
 
@@ -56,5 +56,5 @@ async function untilEnded(world: World): Promise<void> {
 function stateOf({ store, hosts }: World): string {
   const settings = store.below(`${PREFIX}/`).filter(({ key }) => isSetting(`${key}`));
   const keys = settings.map(({ key, modRevision }) => `${key} ${modRevision}`);
-  return [...keys, ...hosts.map(({ laws }) => laws.running)].join("\n");
+  return [...keys, ...hosts.map(({ invariants }) => invariants.running)].join("\n");
 }

@@ -16,7 +16,7 @@ import { hold } from "../../support/violation.ts";
 import { anySetting, type Setting, type WorldEvent } from "./fleet-events.ts";
 import { badList, FAULTS, type Fault, GROUPS, goodList, memberList } from "./lists.ts";
 import { groupKey, memberKey } from "./oracle.ts";
-import type { Intent } from "./rollout-laws.ts";
+import type { Intent } from "./rollout-invariants.ts";
 import { FATES, Terminal, type Verb } from "./terminal.ts";
 import type { World } from "./world.ts";
 

@@ -5,16 +5,16 @@ import { runWorld, type WorldOutcome } from "./run-world.ts";
 
 const SEEDS = 80;
 
-function assertLawsHold(seed: number, { failure, story }: WorldOutcome): void {
+function assertInvariantsHold(seed: number, { failure, story }: WorldOutcome): void {
   assert.ok(failure === undefined, [`seed ${seed}: ${failure}`, ...story].join("\n"));
 }
 
 suite("simulated fleets with groups and rollouts", () => {
-  test(`keep their laws for ${SEEDS} seeds`, async () => {
+  test(`keep their invariants for ${SEEDS} seeds`, async () => {
     const happened = new Set<string>();
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const outcome = await runWorld(seed);
-      assertLawsHold(seed, outcome);
+      assertInvariantsHold(seed, outcome);
       for (const what of outcome.counts.keys()) happened.add(what);
     }
     const ends = ["good change in one transaction", "good change applied", "bad change taken back"];
@@ -28,7 +28,7 @@ suite("simulated fleets with groups and rollouts", () => {
 
   test("2,000 agents take a bad rollout back at its first step, and finish a good one", async () => {
     const outcome = await runWorld(1, { agents: 2_000, script: goodAndBadRollout });
-    assertLawsHold(1, outcome);
+    assertInvariantsHold(1, outcome);
     const counts = ["bad change taken back", "good change applied", "step"].map((what) =>
       outcome.counts.get(what),
     );

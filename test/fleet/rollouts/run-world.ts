@@ -5,8 +5,8 @@ import { Host } from "./host.ts";
 import { GROUPS, goodList, memberList } from "./lists.ts";
 import { OPERATOR_EVENTS, resume, STEERING_EVENTS, undo } from "./operator-events.ts";
 import { groupKey, memberKey, ownKey } from "./oracle.ts";
-import { RolloutLaws, STATE_KEY } from "./rollout-laws.ts";
-import { checkSettled } from "./settled-laws.ts";
+import { RolloutInvariants, STATE_KEY } from "./rollout-invariants.ts";
+import { checkSettled } from "./settled-invariants.ts";
 import { World } from "./world.ts";
 
 const AGENTS_MAX = 8;
@@ -21,7 +21,7 @@ const LOOK_MS = 5_000;
 export interface WorldOutcome {
   readonly story: readonly string[];
   readonly counts: ReadonlyMap<string, number>;
-  /** The law that was broken. */
+  /** The invariant that was broken. */
   readonly failure: string | undefined;
 }
 
@@ -32,15 +32,15 @@ export interface WorldOptions {
   readonly script?: (world: World) => Promise<void>;
 }
 
-/** Lives through the events of one seed, and checks the laws. */
+/** Lives through the events of one seed, and checks the invariants. */
 export async function runWorld(
   seed: number,
   { agents, script = live }: WorldOptions = {},
 ): Promise<WorldOutcome> {
   const world = new World(seed);
   const { dice, story, counts } = world;
-  const laws = new RolloutLaws(world);
-  world.judges.push((commit) => laws.judge(commit));
+  const invariants = new RolloutInvariants(world);
+  world.judges.push((commit) => invariants.judge(commit));
   try {
     setUp(world, agents ?? 1 + dice.below(AGENTS_MAX));
     await script(world);

@@ -2,7 +2,7 @@ import type { Random } from "../../../base/random.ts";
 import { type Commit, History } from "../store/history.ts";
 import { Dice } from "./dice.ts";
 import type { Host, Surroundings } from "./host.ts";
-import type { Intent } from "./rollout-laws.ts";
+import type { Intent } from "./rollout-invariants.ts";
 import type { Terminal } from "./terminal.ts";
 import { type Moment, settingsIn } from "./timeline.ts";
 import { WorldClock } from "./world-clock.ts";
@@ -23,7 +23,7 @@ export class World implements Surroundings {
   readonly moments: Moment[] = [];
   /** What has happened, for the report of a failure. */
   readonly story: string[] = [];
-  /** How often each thing has happened. A test sees by it that the laws were put to work. */
+  /** How often each thing has happened. A test sees by it that the invariants were put to work. */
   readonly counts = new Map<string, number>();
   /** Each may throw a Violation. */
   readonly judges: ((commit: Commit) => void)[] = [];
@@ -108,14 +108,14 @@ export class World implements Surroundings {
       .catch((error) => this.failed(error));
   }
 
-  /** Throws the first law that was broken. */
+  /** Throws the first invariant that was broken. */
   async pass(ms: number): Promise<void> {
     await this.clock.advance(ms);
     if (this.#failure !== undefined) throw this.#failure;
   }
 
   failed(error: unknown): void {
-    this.tell("a law is broken");
+    this.tell("an invariant is broken");
     this.#failure ??= error;
   }
 

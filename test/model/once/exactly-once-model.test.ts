@@ -13,7 +13,7 @@ const SEQUENCES = 12;
 const SEEDS_MAX = 2000;
 
 suite("an exactly-once entry against the model of the tail path", () => {
-  test(`keeps its laws in ${SEQUENCES} sequences`, async () => {
+  test(`keeps its invariants in ${SEQUENCES} sequences`, async () => {
     let deliveries = 0;
     for (const seed of seedsFrom(1, SEQUENCES)) deliveries += (await lawful(seed)).deliveries;
     // Worth something only if something happened.
@@ -40,7 +40,7 @@ suite("an exactly-once entry against the model of the tail path", () => {
     for (const seed of [13120, 13399, 20806, 35222, 45813]) await lawful(seed);
   });
 
-  test("keeps its laws in sequences that once showed a fault, or the need for an exception", async () => {
+  test("keeps its invariants in sequences that once showed a fault, or the need for an exception", async () => {
     for (const seed of [
       5819, 6866, 10223, 12704, 14401, 16357, 18627, 21298, 22557, 23525, 31405, 33296, 45970, 10524, 55847,
       79361, 53204,
@@ -61,7 +61,7 @@ suite("the model of exactly-once entries finds", () => {
       t.mock.reset();
       assert.ok(found?.violation instanceof Violation, `seed ${found?.plan.seed}: ${found?.violation}`);
       await lawful(found.plan.seed);
-      t.diagnostic(`seed ${found.plan.seed}: ${found.violation.law}`);
+      t.diagnostic(`seed ${found.plan.seed}: ${found.violation.invariant}`);
     });
   }
 });

@@ -72,7 +72,7 @@ export class ModelLog<Judge extends LogJudge = LogJudge> implements SteeredSink 
     this.#holder = undefined;
   }
 
-  /** What a fenced agent sends reaches no reader, so the laws of arrivals do not judge it. */
+  /** What a fenced agent sends reaches no reader, so the invariants of arrivals do not judge it. */
   delivered(producer: ModelProducer, parcel: Lines): void {
     this.deliveries += 1;
     if (producer === this.#holder) this.judge.delivered(parcel);

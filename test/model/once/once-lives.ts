@@ -8,7 +8,7 @@ import { copyOfFolder, quickDisk } from "../data-folder.ts";
 import { noteMissed } from "../findable.ts";
 import { Lives, type LivesOptions } from "../lives.ts";
 import type { Op } from "../plan.ts";
-import type { CommitLaws } from "./commit-laws.ts";
+import type { CommitInvariants } from "./commit-invariants.ts";
 import type { ModelLog } from "./model-log.ts";
 import { ModelProducer } from "./model-producer.ts";
 import { OnceLife } from "./once-life.ts";
@@ -30,14 +30,14 @@ interface Zombie {
 
 /** Agents that ship exactly once. Their data folder may be lost or stale, and one of them may come back from the dead. */
 export class OnceLives extends Lives {
-  readonly #options: LivesOptions & { readonly sink: ModelLog<CommitLaws> };
+  readonly #options: LivesOptions & { readonly sink: ModelLog<CommitInvariants> };
   #once: OnceLife | undefined;
   #zombie: Zombie | undefined;
   #backup: MemoryDisk | undefined;
   /** Has the agent that lives merged the positions since anybody else has committed? */
   #isInformed = false;
 
-  constructor(options: LivesOptions & { readonly sink: ModelLog<CommitLaws> }) {
+  constructor(options: LivesOptions & { readonly sink: ModelLog<CommitInvariants> }) {
     super(options);
     this.#options = options;
     options.sink.onFence = () => options.sink.judge.sessionBegins(this.current?.checkpoints.records() ?? []);

@@ -27,6 +27,6 @@ suite("an agent that races logrotate", () => {
     t.mock.method(CheckpointStore.prototype, "reidentify", () => undefined);
     for (let seed = 1; seed <= RACES; seed += 1)
       if ((await runRace(seed)).violation instanceof Violation) return;
-    assert.fail("no race broke a law");
+    assert.fail("no race broke an invariant");
   });
 });

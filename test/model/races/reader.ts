@@ -3,7 +3,7 @@ import { Violation } from "../../support/violation.ts";
 import type { LogJudge } from "../once/model-log.ts";
 import type { Transaction } from "../once/model-producer.ts";
 
-/** A reader with read_committed that knows what was written. Its laws have no exception. */
+/** A reader with read_committed that knows what was written. Its invariants have no exception. */
 export class Reader implements LogJudge {
   /** The first one. */
   violation: Violation | undefined;
@@ -56,8 +56,8 @@ export class Reader implements LogJudge {
     this.#read += 1;
   }
 
-  #broke(law: string, detail: string): void {
-    if (this.violation === undefined) this.#history.push(`BROKEN: ${law}`);
-    this.violation ??= new Violation(law, detail);
+  #broke(invariant: string, detail: string): void {
+    if (this.violation === undefined) this.#history.push(`BROKEN: ${invariant}`);
+    this.violation ??= new Violation(invariant, detail);
   }
 }

@@ -3,7 +3,7 @@ import type { Commit } from "../store/history.ts";
 import { keyOf } from "../store/key-versions.ts";
 import type { Host } from "./host.ts";
 import { isReached, type Keys, listOf, PREFIX, REFUSED, SWITCH_KEY, type Switch } from "./oracle.ts";
-import type { Intent } from "./rollout-laws.ts";
+import type { Intent } from "./rollout-invariants.ts";
 import { keysAt, settingsIn } from "./timeline.ts";
 import type { World } from "./world.ts";
 
@@ -12,8 +12,8 @@ const AFTERMATH_MS = 50_000;
 /** Between a terminal's look at the fleet and its write lie a few calls, or a freeze that its lock has outlived. */
 const LOOK_AGE_MS_MAX = 15_000;
 
-/** The laws of when a rollout goes on, and when it is taken back. They know what hosts really run, which the gates do not. */
-export class GateLaws {
+/** The invariants of when a rollout goes on, and when it is taken back. They know what hosts really run, which the gates do not. */
+export class GateInvariants {
   /** A bad change has come to stay, because no host has shown it. So hosts are in trouble before a rollout begins. */
   isHarmed = false;
   readonly #world: World;

@@ -13,7 +13,7 @@ interface LeasePromise {
 }
 
 /** Leases end no sooner than their clients were promised, whoever leads. */
-export class LeaseLaws {
+export class LeaseInvariants {
   readonly #leases = new Map<bigint, LeasePromise>();
   /** How fast the fastest clock runs. */
   readonly #rateMax: number;

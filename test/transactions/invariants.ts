@@ -11,7 +11,7 @@ export function positionKey({ identity, name }: LogFile, to: number): string {
   return `${identity}/${name}:${to < 100 ? "young" : "grown"}`;
 }
 
-/** All that is committed, and the laws about it. It hears of each commit at the moment of the coordinator's decision. */
+/** All that is committed, and the invariants about it. It hears of each commit at the moment of the coordinator's decision. */
 export class Commits {
   /** The last committed value of each key. */
   readonly positions = new Map<string, string>();

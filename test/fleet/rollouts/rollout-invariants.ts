@@ -1,8 +1,8 @@
-/** The laws of what `logctl` writes. They look at each revision of the store, and know nothing of the engine's code. */
+/** The invariants of what `logctl` writes. They look at each revision of the store, and know nothing of the engine's code. */
 import { hold } from "../../support/violation.ts";
 import type { Commit } from "../store/history.ts";
 import { keyOf } from "../store/key-versions.ts";
-import { GateLaws } from "./gate-laws.ts";
+import { GateInvariants } from "./gate-invariants.ts";
 import type { Fault } from "./lists.ts";
 import { countingIn, type Keys, PREFIX, SWITCH_KEY, type Switch, switchIn } from "./oracle.ts";
 import { keysAt, settingsIn } from "./timeline.ts";
@@ -43,13 +43,13 @@ interface State {
   readonly paused?: unknown;
 }
 
-export class RolloutLaws {
+export class RolloutInvariants {
   readonly #world: World;
-  readonly #gates: GateLaws;
+  readonly #gates: GateInvariants;
 
   constructor(world: World) {
     this.#world = world;
-    this.#gates = new GateLaws(world);
+    this.#gates = new GateInvariants(world);
   }
 
   judge(commit: Commit): void {

@@ -26,8 +26,8 @@ interface Task {
   isOutdated: boolean;
 }
 
-/** The laws of one host that hold at every moment. */
-export class TaskLaws {
+/** The invariants of one host that hold at every moment. */
+export class TaskInvariants {
   readonly #host: Host;
   readonly #world: Surroundings;
   readonly #tasks = new Map<string, Task>();
@@ -124,8 +124,8 @@ export class TaskLaws {
   }
 
   /** The product's own code calls, and must not get the error. */
-  #broken(law: string, detail: string): void {
-    this.#world.failed(new Violation(law, `${this.#host.ip}: ${detail}`));
+  #broken(invariant: string, detail: string): void {
+    this.#world.failed(new Violation(invariant, `${this.#host.ip}: ${detail}`));
   }
 }
 

@@ -14,7 +14,7 @@ interface Committed {
 }
 
 /** The properties that Raft guarantees at all times (Raft, figure 3), over all members, dead ones included. */
-export class RaftLaws {
+export class RaftInvariants {
   readonly #leaders = new Map<number, bigint>();
   /** By index, then term. */
   readonly #entries: Map<number, Known>[] = [];

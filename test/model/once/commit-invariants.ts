@@ -26,8 +26,8 @@ interface Commit {
   isUnproven: boolean;
 }
 
-/** What a reader with read_committed has seen, and the laws about that and about the positions. */
-export class CommitLaws implements LogJudge {
+/** What a reader with read_committed has seen, and the invariants about that and about the positions. */
+export class CommitInvariants implements LogJudge {
   readonly #facts: Facts;
   readonly #arrivals: Arrivals;
   /** The ids whose position has ever said that their file was cut. */

@@ -11,23 +11,23 @@ export function checkSettled(world: World): void {
 }
 
 function checkHost(host: Host, { now, store }: World): void {
-  const { ip, laws } = host;
+  const { ip, invariants } = host;
   const kv = store.get(`${PREFIX}/${ip}/status`);
   const status = kv && readStatus(kv);
   hold("a living host shows its status", status !== undefined && !("unreadable" in status), () => ip);
-  const allowed = laws.allowedAt(now);
+  const allowed = invariants.allowedAt(now);
   const isRefusing = status.config.failed !== undefined;
   const say = () =>
-    `${ip} runs [${laws.running}] and tells ${JSON.stringify([status.config, status.flags])}, the keys say [${allowed.join(" | ")}]`;
+    `${ip} runs [${invariants.running}] and tells ${JSON.stringify([status.config, status.flags])}, the keys say [${allowed.join(" | ")}]`;
   hold(
     "a host ends with the list that the keys say",
-    allowed.includes(isRefusing ? REFUSED : laws.running),
+    allowed.includes(isRefusing ? REFUSED : invariants.running),
     say,
   );
-  hold("a refusal leaves the last good list running", laws.runsLastGood, say);
+  hold("a refusal leaves the last good list running", invariants.runsLastGood, say);
   if (status.flags.includes("store-older-than-config")) return;
   const said = listOf(host, keysAt(now));
-  hold("a host that keeps a lost list says so", said === (isRefusing ? REFUSED : laws.running), say);
+  hold("a host that keeps a lost list says so", said === (isRefusing ? REFUSED : invariants.running), say);
   const outcome = outcomeOf({ ip, status }, listsOf({ ip, status }, { prefix: PREFIX, keys: store }));
   const expected = isRefusing ? ["refused"] : ["applied", ...(said === "" ? ["none"] : [])];
   hold("logctl sees what a host runs", expected.includes(outcome), () => `${outcome}: ${say()}`);
