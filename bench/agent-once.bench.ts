@@ -1,9 +1,9 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Entry } from "../conf/collect-config.ts";
+import { startLogstore } from "../test/support/harness.ts";
 import { startKafka } from "../test/support/kafka.ts";
 import { temporaryFolder } from "../test/support/process.ts";
-import { startLogstore } from "../test/support/scene.ts";
 import type { Benchmark, Row } from "./runner/row.ts";
 import { inTurns } from "./runner/turns.ts";
 import { measureDelay } from "./shipping/line-delay.ts";

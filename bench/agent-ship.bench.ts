@@ -1,8 +1,8 @@
 import { readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
+import { startLogstore } from "../test/support/harness.ts";
 import { startKafka } from "../test/support/kafka.ts";
 import { temporaryFolder } from "../test/support/process.ts";
-import { startLogstore } from "../test/support/scene.ts";
 import type { Benchmark, Row } from "./runner/row.ts";
 import { inTurns } from "./runner/turns.ts";
 import { bareWork } from "./shipping/bare-work.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { Browser } from "../test/console/rig/browser.ts";
-import { SimulatedHosts } from "../test/console/rig/simulated-hosts.ts";
+import { Browser } from "../test/console/harness/browser.ts";
+import { SimulatedHosts } from "../test/console/harness/simulated-hosts.ts";
 import { etcdProgram } from "../test/support/etcd.ts";
+import { openClient } from "../test/support/harness.ts";
 import { freePort, run, startProcess } from "../test/support/process.ts";
-import { openClient } from "../test/support/scene.ts";
 import { firstViewMs, heapMb, scrolling } from "./console/in-page.ts";
 import { endpointOf, entriesOf, PREFIX } from "./fleet/crowds.ts";
 import type { Benchmark } from "./runner/row.ts";

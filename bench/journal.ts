@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { CONFIG_KEY, openClient, startAgent, startLogstore } from "../test/support/harness.ts";
 import { JOURNAL_ENV, JOURNAL_TOOLS, numbered, TestJournal } from "../test/support/journal.ts";
 import { startKafka, uniqueTopic } from "../test/support/kafka.ts";
 import { eventually } from "../test/support/process.ts";
-import { CONFIG_KEY, openClient, startAgent, startLogstore } from "../test/support/scene.ts";
 
 const ENTRIES = 200_000;
 const ENTRIES_A_WRITE = 10_000;

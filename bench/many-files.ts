@@ -4,8 +4,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Worker } from "node:worker_threads";
+import {
+  CONFIG_KEY,
+  type HarnessAgent,
+  openClient,
+  startAgent,
+  startLogstore,
+} from "../test/support/harness.ts";
 import { runBin } from "../test/support/process.ts";
-import { CONFIG_KEY, openClient, type SceneAgent, startAgent, startLogstore } from "../test/support/scene.ts";
 import { Arrivals } from "./many-files/arrivals.ts";
 import { metricOf } from "./many-files/metric-of.ts";
 import { folderNames, type Rates, rateOf, ratesOf } from "./many-files/rates.ts";
@@ -94,7 +100,7 @@ async function report(): Promise<void> {
   console.log(figures.join(", "));
 }
 
-async function metricsOf({ http }: SceneAgent): Promise<string> {
+async function metricsOf({ http }: HarnessAgent): Promise<string> {
   return (await fetch(`http://${http}/metrics`)).text();
 }
 

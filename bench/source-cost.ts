@@ -5,9 +5,9 @@ import { once } from "node:events";
 import { mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { openClient, startLogstore } from "../test/support/harness.ts";
 import { startKafka, withAdmin } from "../test/support/kafka.ts";
 import { freePort, temporaryFolder } from "../test/support/process.ts";
-import { openClient, startLogstore } from "../test/support/scene.ts";
 import { inMiB, usageOf } from "./runner/usage.ts";
 
 const LINE = `${"x".repeat(99)}\n`;

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { count, lineOf, verdictOf } from "../bench/faults/rig/count.ts";
-import { FAULTS } from "../bench/faults/rig/faults.ts";
-import { differences, type Outcome, verdictTable, withTable } from "../bench/faults/rig/table.ts";
+import { count, lineOf, verdictOf } from "../bench/faults/harness/count.ts";
+import { FAULTS } from "../bench/faults/harness/faults.ts";
+import { differences, type Outcome, verdictTable, withTable } from "../bench/faults/harness/table.ts";
 
 const read = (file: string) => readFileSync(path.join(import.meta.dirname, "..", file), "utf8");
 const recorded: readonly Outcome[] = JSON.parse(read("bench/faults/result.json"));

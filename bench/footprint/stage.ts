@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { openClient, startLogstore } from "../../test/support/harness.ts";
 import { startKafka, uniqueTopic, withAdmin } from "../../test/support/kafka.ts";
 import { eventually, freePort, startProcess, temporaryFolder } from "../../test/support/process.ts";
-import { openClient, startLogstore } from "../../test/support/scene.ts";
 import type { Setting } from "../runner/row.ts";
 import { linesIn } from "../runner/topic-lines.ts";
 

@@ -1,8 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Entry } from "../../conf/collect-config.ts";
+import { openClient } from "../../test/support/harness.ts";
 import { startProcess } from "../../test/support/process.ts";
-import { openClient } from "../../test/support/scene.ts";
 import type { Shipper } from "./measure.ts";
 
 /** The agent with its defaults, but for these fields of the entry. */

@@ -8,9 +8,9 @@ import { Permission_Type } from "../../store/proto/gen/auth.ts";
 import { keys, type Message } from "../store/auth/methods.ts";
 import { TokenClient } from "../store/auth/token-client.ts";
 import { STORES } from "../store/client/stores.ts";
+import { AGENT_IP, CONFIG_KEY, startAgent } from "../support/harness.ts";
 import { eventually, run, startProcess, temporaryFolder } from "../support/process.ts";
 import { checkOutRelease } from "../support/release.ts";
-import { AGENT_IP, CONFIG_KEY, startAgent } from "../support/scene.ts";
 
 const CHEAP = "--bcrypt-cost=4";
 const PATIENT = { timeoutMs: 60_000, intervalMs: 100 };

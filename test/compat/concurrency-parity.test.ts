@@ -17,7 +17,7 @@ const bytes = (text: string) => Buffer.from(text);
 const same = (message: Buffer) => message;
 
 /** Calls one store, and notes what it answers. */
-class Scene implements Disposable {
+class Harness implements Disposable {
   readonly notes: unknown[] = [];
   readonly #client: Client;
   token: string | undefined;
@@ -63,12 +63,12 @@ class Scene implements Disposable {
   }
 }
 
-async function compare(play: (scene: Scene) => Promise<void>): Promise<void> {
+async function compare(play: (harness: Harness) => Promise<void>): Promise<void> {
   const [expected, actual] = await Promise.all(
     stores.endpoints.map(async (endpoint) => {
-      using scene = new Scene(endpoint);
-      await play(scene);
-      const text = JSON.stringify(scene.notes, (key, value) => {
+      using harness = new Harness(endpoint);
+      await play(harness);
+      const text = JSON.stringify(harness.notes, (key, value) => {
         if (key === "raftTerm") return undefined;
         if (value?.type === "Buffer") return Buffer.from(value.data).toString("latin1");
         return typeof value === "bigint" ? String(value) : value;
@@ -80,131 +80,131 @@ async function compare(play: (scene: Scene) => Promise<void>): Promise<void> {
 }
 
 test("Lock and Unlock answer as etcd's", () =>
-  compare(async (scene) => {
+  compare(async (harness) => {
     const name = bytes("lock");
-    for (const ID of [0xan, 0xbn, 0xcn, -0xffn]) await scene.ask("LeaseGrant", { ID, TTL: 600 });
-    const { key } = await scene.ask("Lock", { name, lease: 0xan });
+    for (const ID of [0xan, 0xbn, 0xcn, -0xffn]) await harness.ask("LeaseGrant", { ID, TTL: 600 });
+    const { key } = await harness.ask("Lock", { name, lease: 0xan });
     assert.deepEqual(key, bytes("lock/a"));
-    await scene.ask("Lock", { name, lease: 0xan });
-    await scene.ask("Lock", { name, lease: 404n });
-    await scene.ask("Lock", { lease: -0xffn });
-    await scene.ask("Lock", { name: Buffer.from([0xff, 0]), lease: 0xan });
-    const cancelled = scene.start("Lock", { name, lease: 0xbn });
-    await scene.untilQueued("lock", 2);
+    await harness.ask("Lock", { name, lease: 0xan });
+    await harness.ask("Lock", { name, lease: 404n });
+    await harness.ask("Lock", { lease: -0xffn });
+    await harness.ask("Lock", { name: Buffer.from([0xff, 0]), lease: 0xan });
+    const cancelled = harness.start("Lock", { name, lease: 0xbn });
+    await harness.untilQueued("lock", 2);
     cancelled.cancel();
-    await scene.untilQueued("lock", 1);
-    const expiring = scene.start("Lock", { name, lease: 0xbn });
-    await scene.untilQueued("lock", 2);
-    const waiting = scene.start("Lock", { name, lease: 0xcn });
-    await scene.untilQueued("lock", 3);
-    await scene.ask("LeaseRevoke", { ID: 0xbn });
-    await scene.ask("Unlock", { key });
-    scene.notes.push(await expiring.outcome, await waiting.outcome);
-    await scene.ask("Unlock", { key });
-    await scene.ask("Unlock");
-    await scene.ask("Range", keys("\0", "\0"));
+    await harness.untilQueued("lock", 1);
+    const expiring = harness.start("Lock", { name, lease: 0xbn });
+    await harness.untilQueued("lock", 2);
+    const waiting = harness.start("Lock", { name, lease: 0xcn });
+    await harness.untilQueued("lock", 3);
+    await harness.ask("LeaseRevoke", { ID: 0xbn });
+    await harness.ask("Unlock", { key });
+    harness.notes.push(await expiring.outcome, await waiting.outcome);
+    await harness.ask("Unlock", { key });
+    await harness.ask("Unlock");
+    await harness.ask("Range", keys("\0", "\0"));
   }));
 
 // shubhamranjan/dotnet-etcd pull request 321.
 test("Lock without a lease gets one, as at etcd", () =>
-  compare(async (scene) => {
-    const { key } = await scene.start("Lock", { name: bytes("bare") }).outcome;
+  compare(async (harness) => {
+    const { key } = await harness.start("Lock", { name: bytes("bare") }).outcome;
     const ID = BigInt(`0x${String(key).slice("bare/".length)}`);
-    scene.notes.push((await scene.start("LeaseTimeToLive", { ID }).outcome).grantedTTL);
-    await scene.ask("LeaseRevoke", { ID });
-    await scene.untilQueued("bare", 0);
+    harness.notes.push((await harness.start("LeaseTimeToLive", { ID }).outcome).grantedTTL);
+    await harness.ask("LeaseRevoke", { ID });
+    await harness.untilQueued("bare", 0);
   }));
 
 test("the methods of Election answer as etcd's", () =>
-  compare(async (scene) => {
+  compare(async (harness) => {
     const name = bytes("vote");
-    for (const ID of [1n, 2n, 3n]) await scene.ask("LeaseGrant", { ID, TTL: 600 });
-    await scene.ask("Leader", { name });
-    const { leader } = await scene.ask("Campaign", { name, lease: 1n, value: bytes("one") });
-    const observer = scene.start("Observe", { name });
+    for (const ID of [1n, 2n, 3n]) await harness.ask("LeaseGrant", { ID, TTL: 600 });
+    await harness.ask("Leader", { name });
+    const { leader } = await harness.ask("Campaign", { name, lease: 1n, value: bytes("one") });
+    const observer = harness.start("Observe", { name });
     const untilSeen = (count: number) => eventually(() => assert.equal(observer.answers.length, count));
     await untilSeen(1);
-    await scene.ask("Campaign", { name, lease: 1n, value: bytes("one") });
-    await scene.ask("Campaign", { name, lease: 1n, value: bytes("again") });
+    await harness.ask("Campaign", { name, lease: 1n, value: bytes("one") });
+    await harness.ask("Campaign", { name, lease: 1n, value: bytes("again") });
     await untilSeen(2);
-    await scene.ask("Proclaim", { leader, value: bytes("news") });
+    await harness.ask("Proclaim", { leader, value: bytes("news") });
     await untilSeen(3);
-    await scene.ask("Campaign", { name, lease: 404n });
-    const cancelled = scene.start("Campaign", { name, lease: 3n });
-    await scene.untilQueued("vote", 2);
+    await harness.ask("Campaign", { name, lease: 404n });
+    const cancelled = harness.start("Campaign", { name, lease: 3n });
+    await harness.untilQueued("vote", 2);
     cancelled.cancel();
-    await scene.untilQueued("vote", 1);
-    const second = scene.start("Campaign", { name, lease: 2n, value: bytes("two") });
-    await scene.untilQueued("vote", 2);
-    await scene.ask("Leader", { name });
+    await harness.untilQueued("vote", 1);
+    const second = harness.start("Campaign", { name, lease: 2n, value: bytes("two") });
+    await harness.untilQueued("vote", 2);
+    await harness.ask("Leader", { name });
     for (const verb of ["Proclaim", "Resign"]) {
-      await scene.ask(verb);
-      await scene.ask(verb, { leader: { lease: 1n } });
-      await scene.ask(verb, { leader: { ...(leader as LeaderKey), rev: 1 } });
+      await harness.ask(verb);
+      await harness.ask(verb, { leader: { lease: 1n } });
+      await harness.ask(verb, { leader: { ...(leader as LeaderKey), rev: 1 } });
     }
-    await scene.ask("Resign", { leader });
+    await harness.ask("Resign", { leader });
     const won = await second.outcome;
     await untilSeen(4);
-    await scene.ask("Proclaim", { leader, value: bytes("late") });
-    await scene.ask("Resign", { leader: won.leader });
-    await scene.ask("Leader", { name });
-    await scene.ask("Campaign", { name, lease: 3n, value: bytes("three") });
+    await harness.ask("Proclaim", { leader, value: bytes("late") });
+    await harness.ask("Resign", { leader: won.leader });
+    await harness.ask("Leader", { name });
+    await harness.ask("Campaign", { name, lease: 3n, value: bytes("three") });
     await untilSeen(5);
     observer.cancel();
-    scene.notes.push(won, observer.answers);
+    harness.notes.push(won, observer.answers);
   }));
 
 test("calls act with the caller's rights, as at etcd", () =>
-  compare(async (scene) => {
+  compare(async (harness) => {
     for (const user of ["root", "ann"]) {
-      await scene.ask("UserAdd", { name: user, password: "secret" });
-      await scene.ask("RoleAdd", { name: user });
-      await scene.ask("UserGrantRole", { user, role: user });
+      await harness.ask("UserAdd", { name: user, password: "secret" });
+      await harness.ask("RoleAdd", { name: user });
+      await harness.ask("UserGrantRole", { user, role: user });
     }
     const perm = { ...keys("mine/", "mine0"), permType: Permission_Type.READWRITE };
-    await scene.ask("RoleGrantPermission", { name: "ann", perm });
-    await scene.ask("LeaseGrant", { ID: 7n, TTL: 600 });
-    await scene.ask("AuthEnable");
+    await harness.ask("RoleGrantPermission", { name: "ann", perm });
+    await harness.ask("LeaseGrant", { ID: 7n, TTL: 600 });
+    await harness.ask("AuthEnable");
     const logIn = async (name: string) =>
-      String((await scene.start("Authenticate", { name, password: "secret" }).outcome).token);
+      String((await harness.start("Authenticate", { name, password: "secret" }).outcome).token);
     const [ann, root] = [await logIn("ann"), await logIn("root")];
     for (const token of [undefined, "made.1", ann]) {
-      scene.token = token;
+      harness.token = token;
       for (const name of ["theirs", "mine"]) {
         const key = bytes(`${name}/7`);
         const request = { name: bytes(name), key, lease: 7n, leader: { key, rev: 1, lease: 7n } };
         for (const verb of ["Lock", "Unlock", "Campaign", "Leader", "Proclaim", "Resign"])
-          await scene.ask(verb, request);
+          await harness.ask(verb, request);
       }
     }
-    scene.token = root;
-    await scene.ask("AuthDisable");
+    harness.token = root;
+    await harness.ask("AuthDisable");
   }));
 
 test("the services, etcdctl and logctl take their turns in one queue", async () => {
   const [, endpoint] = stores.endpoints;
-  using scene = new Scene(endpoint);
+  using harness = new Harness(endpoint);
   const name = bytes("all");
   const [etcdctl, at] = [await etcdProgram("etcdctl"), `--endpoints=${endpoint}`];
-  const { key } = await scene.ask("Lock", { name });
+  const { key } = await harness.ask("Lock", { name });
   await using second = await startProcess(etcdctl, [at, "lock", "all"]);
-  await scene.untilQueued("all", 2);
-  const third = scene.start("Campaign", { name, value: bytes("third") });
-  await scene.untilQueued("all", 3);
+  await harness.untilQueued("all", 2);
+  const third = harness.start("Campaign", { name, value: bytes("third") });
+  await harness.untilQueued("all", 3);
   await using fourth = await spawnBin("logctl", [at, "lock", "all"]);
-  await scene.untilQueued("all", 4);
+  await harness.untilQueued("all", 4);
   await using fifth = await startProcess(etcdctl, [at, "elect", "all", "fifth"]);
-  await scene.untilQueued("all", 5);
-  const sixth = scene.start("Lock", { name });
-  const queue = await scene.untilQueued("all", 6);
+  await harness.untilQueued("all", 5);
+  const sixth = harness.start("Lock", { name });
+  const queue = await harness.untilQueued("all", 6);
   const turnsHad = () =>
     [second.output(), third.answers, fourth.output(), fifth.output(), sixth.answers].filter(
       ({ length }) => length > 0,
     ).length;
   const releases = [
-    () => scene.ask("Unlock", { key }),
+    () => harness.ask("Unlock", { key }),
     () => second.stop(),
-    () => scene.ask("Resign", { leader: third.answers[0]?.leader }),
+    () => harness.ask("Resign", { leader: third.answers[0]?.leader }),
     () => fourth.stop(),
     () => fifth.stop(),
   ];
@@ -212,6 +212,6 @@ test("the services, etcdctl and logctl take their turns in one queue", async () 
     assert.equal(turnsHad(), index);
     await release();
     await eventually(() => assert.equal(turnsHad(), index + 1));
-    assert.deepEqual(await scene.untilQueued("all", 5 - index), queue.slice(index + 1));
+    assert.deepEqual(await harness.untilQueued("all", 5 - index), queue.slice(index + 1));
   }
 });

@@ -3,16 +3,16 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import type { StoreClient } from "../../store/client/client.ts";
-import { eventually } from "../support/process.ts";
 import {
   AGENT_IP,
   CONFIG_KEY,
+  type HarnessAgent,
+  type HarnessStore,
   openClient,
-  type SceneAgent,
-  type SceneStore,
   STORES,
   startAgent,
-} from "../support/scene.ts";
+} from "../support/harness.ts";
+import { eventually } from "../support/process.ts";
 import { logctl } from "./run-logctl.ts";
 
 const signal = AbortSignal.timeout(120_000);
@@ -20,8 +20,8 @@ const STATUS_KEY = `/logagent/${AGENT_IP}/status`;
 
 for (const [name, start] of Object.entries(STORES)) {
   suite(`logctl agents and put with a real agent, against ${name}`, () => {
-    let store: SceneStore;
-    let agent: SceneAgent;
+    let store: HarnessStore;
+    let agent: HarnessAgent;
     let client: StoreClient;
     let endpoint: string;
 
@@ -73,7 +73,7 @@ for (const [name, start] of Object.entries(STORES)) {
       const page = await logctl(["agents", AGENT_IP], { endpoint });
       assert.deepEqual([page.code, page.stderr], [0, ""]);
       const text = page.stdout.toString();
-      assert.match(text, /^agent scene: alive, host /);
+      assert.match(text, /^agent harness: alive, host /);
       assert.match(text, new RegExp(`│ +1 │ ${agent.logs}/\\*\\.log │ +t │ +\\w+ │`));
       const check = await logctl(["agents", "--check"], { endpoint });
       assert.deepEqual([check.code, check.stdout.toString().split(":")[0]], [0, "OK"]);
@@ -99,7 +99,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.equal(refused.code, 1);
       assert.match(
         refused.stderr,
-        /^Error: refused to put \/logagent\/scene\/collect_config: Cannot use collect config: /,
+        /^Error: refused to put \/logagent\/harness\/collect_config: Cannot use collect config: /,
       );
       assert.match(refused.stderr, /unknown field "topik", did you mean "topic"\?/);
       assert.match(refused.stderr, /\(--force puts it all the same\)\n$/);
@@ -117,7 +117,7 @@ for (const [name, start] of Object.entries(STORES)) {
       for (const which of [[], [AGENT_IP]]) {
         const check = await logctl(["agents", ...which, "--check"], { endpoint });
         assert.equal(check.code, 1);
-        assert.match(check.stdout.toString(), /^scene: revision \d+ refused: .*not JSON.*\n$/);
+        assert.match(check.stdout.toString(), /^harness: revision \d+ refused: .*not JSON.*\n$/);
       }
       const page = await logctl(["agents", AGENT_IP], { endpoint });
       assert.match(page.stdout.toString(), /^ {2}critical: revision \d+ refused: /m);

@@ -3,8 +3,8 @@ import { after, before, suite, test } from "node:test";
 import { digestOf, placeOf } from "../../conf/fleet/staging.ts";
 import { Interrupted } from "../../ctl/interrupted.ts";
 import type { StoreClient } from "../../store/client/client.ts";
+import { type HarnessStore, openClient, STORES } from "../support/harness.ts";
 import { eventually } from "../support/process.ts";
-import { openClient, type SceneStore, STORES } from "../support/scene.ts";
 import { statusOf } from "./fleet-keys.ts";
 import { listOf, playedFleet } from "./fleet-store.ts";
 import { startLogctl } from "./in-background.ts";
@@ -16,7 +16,7 @@ const WEB = "groups/web/collect_config";
 
 for (const [name, start] of Object.entries(STORES)) {
   suite(`logctl with groups, against ${name}`, () => {
-    let store: SceneStore;
+    let store: HarnessStore;
     let client: StoreClient;
     before(async () => {
       store = await start();
@@ -33,7 +33,7 @@ for (const [name, start] of Object.entries(STORES)) {
     };
 
     /** Host a is in web by its key and in eu by its file, and turns one entry off. Host b is in web. */
-    const scene = async () => {
+    const harness = async () => {
       const fleet = playedFleet(client, signal);
       const revisions = {
         web: await fleet.put(WEB, listOf("one", "two", "three")),
@@ -55,7 +55,7 @@ for (const [name, start] of Object.entries(STORES)) {
     };
 
     test("agents names conflicts, groups without a list, agents that are too old, and hosts that have only groups", async () => {
-      const fleet = await scene();
+      const fleet = await harness();
       await fleet.put("away/groups", "wbe");
       await fleet.put("old/groups", "web");
       await fleet.tell("old", { config: { applied: 0 } });
@@ -99,7 +99,7 @@ for (const [name, start] of Object.entries(STORES)) {
     });
 
     test("agents filters, sorts and counts", async () => {
-      const fleet = await scene();
+      const fleet = await harness();
       await fleet.apply("c", {
         totals: { ...statusOf().totals, bytesBehind: 2e6, oldestUnackedAgeMs: 40_000 },
       });
@@ -136,7 +136,7 @@ for (const [name, start] of Object.entries(STORES)) {
     });
 
     test("agents --watch prints what changes, also that an agent no longer matches", async () => {
-      const fleet = await scene();
+      const fleet = await harness();
       const args = ["agents", "--watch", "--group", "web", "--prefix", fleet.prefix];
       await using watching = startLogctl(args, store.endpoint);
       const sees = (line: RegExp) => eventually(() => assert.match(watching.output(), line));
@@ -152,7 +152,7 @@ for (const [name, start] of Object.entries(STORES)) {
     });
 
     test("explain has the key and revision of each entry, and says who hides what", async () => {
-      const { json, text, revisions } = await scene();
+      const { json, text, revisions } = await harness();
       const { running, groups, next } = await json("explain", "a");
       assert.deepEqual(
         running.entries.map(({ path, key, revision }: Record<string, unknown>) => [path, key, revision]),
@@ -180,7 +180,7 @@ for (const [name, start] of Object.entries(STORES)) {
     });
 
     test("explain shows what runs after a refusal, until that is compacted, and of a host that is away what the keys say", async () => {
-      const fleet = await scene();
+      const fleet = await harness();
       await fleet.put(WEB, [...listOf("one", "two"), { path: "/etc/\x1b[2J", topic: "t" }]);
       const revision = await fleet.refuse("b", "not inside allow");
       const page = await fleet.text("explain", "b");
@@ -200,7 +200,7 @@ for (const [name, start] of Object.entries(STORES)) {
     });
 
     test("explain follows a rollout, and put says that it overtakes one", async () => {
-      const fleet = await scene();
+      const fleet = await harness();
       const replaces = digestOf(JSON.stringify(listOf("one", "two", "three")));
       const value = JSON.stringify(listOf("one"));
       const staged = await fleet.put(`${WEB}.next`, { rollout: "r1", replaces, value });
@@ -220,7 +220,7 @@ for (const [name, start] of Object.entries(STORES)) {
     });
 
     test("put holds a group's list against its living members", async () => {
-      const fleet = await scene();
+      const fleet = await harness();
       const outside = [{ path: "/etc/passwd", topic: "t" }];
       assert.match(
         (await fleet.set(WEB, outside)).stderr,
@@ -259,7 +259,7 @@ for (const [name, start] of Object.entries(STORES)) {
     });
 
     test("put checks the names of a host's groups, and leaves other keys of that name alone", async () => {
-      const fleet = await scene();
+      const fleet = await harness();
       assert.match(
         (await fleet.set("b/groups", '["web"')).stderr,
         /^Error: .*Cannot use the names of groups/,
@@ -279,7 +279,7 @@ for (const [name, start] of Object.entries(STORES)) {
     });
 
     test("agents --watch draws a terminal again, and says while the store is away", async () => {
-      const fleet = await scene();
+      const fleet = await harness();
       const ending = new AbortController();
       let output = "";
       const watching = logctl(["agents", "--watch", "--prefix", fleet.prefix], {
@@ -305,7 +305,7 @@ for (const [name, start] of Object.entries(STORES)) {
     });
 
     test("a login that may read one host alone gets its page, and may put its list", async () => {
-      const fleet = await scene();
+      const fleet = await harness();
       for (const line of [
         "role add one",
         `role grant-permission one readwrite ${fleet.prefix}/a/ --prefix`,

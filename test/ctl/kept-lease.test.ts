@@ -10,7 +10,7 @@ const header = { clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1 };
 const STEP_MS = 100;
 
 /** A lease of 9 s, and a store whose answer to renewals the test chooses. */
-async function scene() {
+async function harness() {
   const clock = new ManualClock();
   const store = {
     answer: "renewed" as "renewed" | "gone" | "error" | "none",
@@ -46,7 +46,7 @@ async function scene() {
 
 suite("KeptLease", () => {
   test("renews every third of its time, until it is released", async () => {
-    const { store, lease, passUntil } = await scene();
+    const { store, lease, passUntil } = await harness();
     await passUntil(12_000);
     await lease.release();
     await lease.release();
@@ -58,7 +58,7 @@ suite("KeptLease", () => {
   });
 
   test("is lost as soon as the store says that it is gone", async () => {
-    const { store, lease, passUntil } = await scene();
+    const { store, lease, passUntil } = await harness();
     store.answer = "gone";
     await passUntil(3000);
     assert.equal(lease.lost.aborted, true);
@@ -66,7 +66,7 @@ suite("KeptLease", () => {
 
   for (const answer of ["error", "none"] as const) {
     test(`is lost when its time has passed since the last renewal, with the answer: ${answer}`, async () => {
-      const { store, lease, passUntil } = await scene();
+      const { store, lease, passUntil } = await harness();
       await passUntil(3000);
       store.answer = answer;
       await passUntil(11_900);
@@ -77,7 +77,7 @@ suite("KeptLease", () => {
   }
 
   test("outlasts a store that is away for less than that", async () => {
-    const { store, lease, passUntil } = await scene();
+    const { store, lease, passUntil } = await harness();
     store.answer = "error";
     await passUntil(8000);
     store.answer = "renewed";

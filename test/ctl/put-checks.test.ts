@@ -7,24 +7,24 @@ import { readLists } from "../../logagent/control/config/entry-checks.ts";
 import { shownRules } from "../../logagent/control/status/shown-rules.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ownList } from "../logagent/config/own-list.ts";
-import { eventually, runBin } from "../support/process.ts";
 import {
   AGENT_IP,
   CONFIG_KEY,
+  type HarnessAgent,
+  type HarnessStore,
   openClient,
-  type SceneAgent,
-  type SceneStore,
   startAgent,
   startLogstore,
-} from "../support/scene.ts";
+} from "../support/harness.ts";
+import { eventually, runBin } from "../support/process.ts";
 import { logctl } from "./run-logctl.ts";
 
 const variable = (name: string) => `\${${name}}`;
 const signal = AbortSignal.timeout(120_000);
 
 suite("logctl put holds a list against what its agent tells", () => {
-  let store: SceneStore;
-  let agent: SceneAgent;
+  let store: HarnessStore;
+  let agent: HarnessAgent;
   let client: StoreClient;
   let endpoint: string;
 

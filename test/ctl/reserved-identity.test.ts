@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
+import { startLogstore } from "../support/harness.ts";
 import { eventually, spawnBin, temporaryFolder } from "../support/process.ts";
-import { startLogstore } from "../support/scene.ts";
 import { logctl } from "./run-logctl.ts";
 
 test('a new host cannot be named "groups", and an agent with that name still ships and takes changes', async () => {

@@ -11,7 +11,7 @@ import { byKey } from "../../ctl/fleet/fleet-keys.ts";
 import { readStatus } from "../../ctl/fleet/hosts.ts";
 import { checkConfig } from "../../ctl/lists/check-config.ts";
 import type { StoreClient } from "../../store/client/client.ts";
-import { openClient, type SceneStore, startLogstore } from "../support/scene.ts";
+import { type HarnessStore, openClient, startLogstore } from "../support/harness.ts";
 import { keyValue, NOW_MS, statusOf } from "./fleet-keys.ts";
 import { listOf, playedFleet } from "./fleet-store.ts";
 import { logctl } from "./run-logctl.ts";
@@ -120,7 +120,7 @@ test("the console shows a host whatever any field of its status holds", () => {
 });
 
 suite("logctl with an untrusted status", () => {
-  let store: SceneStore;
+  let store: HarnessStore;
   let client: StoreClient;
   before(async () => {
     store = await startLogstore();

@@ -4,9 +4,9 @@ import { LiveKeys } from "../../ctl/fleet/live-keys.ts";
 import { waitForHosts } from "../../ctl/rollout/terminal/wait.ts";
 import { WaitView } from "../../ctl/rollout/terminal/wait-view.ts";
 import type { StoreClient } from "../../store/client/client.ts";
+import { type HarnessStore, openClient, STORES } from "../support/harness.ts";
 import { ManualClock } from "../support/manual-clock.ts";
 import { eventually } from "../support/process.ts";
-import { openClient, type SceneStore, STORES } from "../support/scene.ts";
 import { statusOf } from "./fleet-keys.ts";
 import { listOf, playedFleet } from "./fleet-store.ts";
 
@@ -16,7 +16,7 @@ const TIMEOUT_MS = 1e9;
 
 for (const [name, start] of Object.entries(STORES)) {
   suite(`waitForHosts() against ${name}`, () => {
-    let store: SceneStore;
+    let store: HarnessStore;
     let client: StoreClient;
     before(async () => {
       store = await start();
@@ -27,7 +27,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await store[Symbol.asyncDispose]();
     });
 
-    const scene = async () => {
+    const harness = async () => {
       const fleet = playedFleet(client, signal);
       const live = await LiveKeys.open({ client, prefix: fleet.prefix, signal });
       const clock = new ManualClock();
@@ -46,7 +46,7 @@ for (const [name, start] of Object.entries(STORES)) {
     };
 
     test("waits for hosts that come back or die meanwhile", async () => {
-      await using fleet = await scene();
+      await using fleet = await harness();
       for (const ip of ["a", "b", "dies"]) await fleet.apply(ip);
       const revision = await fleet.put("groups/all/collect_config", listOf("one"));
       const waiting = fleet.wait(["a", "b", "dies", "back", "gone"], revision);
@@ -67,7 +67,7 @@ for (const [name, start] of Object.entries(STORES)) {
     });
 
     test("takes a host whose last key is deleted for late, until it says so", async () => {
-      await using fleet = await scene();
+      await using fleet = await harness();
       const applied = await fleet.put("groups/all/collect_config", listOf("one"));
       for (const ip of ["a", "slow"]) await fleet.apply(ip);
       await fleet.tell("old", { config: { applied } });
@@ -80,7 +80,7 @@ for (const [name, start] of Object.entries(STORES)) {
     });
 
     test("names an agent that is too old for its group", async () => {
-      await using fleet = await scene();
+      await using fleet = await harness();
       await fleet.put("groups/web/collect_config", listOf("one"));
       await fleet.put("old/groups", "web");
       const revision = await fleet.tell("old", {
@@ -94,7 +94,7 @@ for (const [name, start] of Object.entries(STORES)) {
     });
 
     test("throws the reason of its signal", async () => {
-      await using fleet = await scene();
+      await using fleet = await harness();
       const ending = new AbortController();
       const waiting = fleet.wait(["a"], 0, ending.signal);
       ending.abort(new Error("enough"));

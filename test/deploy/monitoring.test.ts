@@ -6,9 +6,9 @@ import { before, suite, test } from "node:test";
 import { parse } from "yaml";
 import type { Scrape } from "../compat/scrape.ts";
 import { change, PATIENT, Server } from "../e2e/groups-fixture.ts";
+import { openClient, startLogstore } from "../support/harness.ts";
 import { promtoolProgram } from "../support/monitoring.ts";
 import { eventually, run, temporaryFolder } from "../support/process.ts";
-import { openClient, startLogstore } from "../support/scene.ts";
 import { read, root } from "./deployed-files.ts";
 
 interface Rule {

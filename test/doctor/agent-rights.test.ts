@@ -3,8 +3,8 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { command } from "../../logagent/cli/doctor/checks/words.ts";
+import { startLogstore } from "../support/harness.ts";
 import { inNamespace, must } from "../support/namespace.ts";
-import { startLogstore } from "../support/scene.ts";
 import { Practice } from "./practice.ts";
 
 inNamespace(import.meta.filename, () => {

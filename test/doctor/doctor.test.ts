@@ -6,9 +6,9 @@ import path from "node:path";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { CHECKS } from "../../logagent/cli/doctor/checks/finding.ts";
+import { startLogstore } from "../support/harness.ts";
 import { sharedKafka, uniqueTopic, withAdmin } from "../support/kafka.ts";
 import { eventually, runBin } from "../support/process.ts";
-import { startLogstore } from "../support/scene.ts";
 import { Practice, RUN } from "./practice.ts";
 
 test("logagent doctor finds a missing list and topic, changes nothing, and passes when they are there", async () => {

@@ -4,9 +4,9 @@ import path from "node:path";
 import { suite, test } from "node:test";
 import { runtimeLog } from "../logagent/container/runtime-log.ts";
 import { type ConsumedRecord, consumeAll } from "../support/consume.ts";
+import { openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
 import { sharedKafka, uniqueTopic } from "../support/kafka.ts";
 import { eventually, runBin } from "../support/process.ts";
-import { openClient, putConfig, startAgent, startLogstore } from "../support/scene.ts";
 
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };
 const START_MS = Date.UTC(2030, 0, 2, 3, 4, 5);

@@ -3,10 +3,10 @@ import { appendFileSync, renameSync, rmSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { consumeAll } from "../support/consume.ts";
+import { CONFIG_KEY, openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
 import { sharedKafka, uniqueTopic } from "../support/kafka.ts";
 import { runBin, startProcess } from "../support/process.ts";
 import { checkOutRelease } from "../support/release.ts";
-import { CONFIG_KEY, openClient, putConfig, startAgent, startLogstore } from "../support/scene.ts";
 
 const PATIENT = { timeoutMs: 120_000 };
 

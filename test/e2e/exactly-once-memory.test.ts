@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
+import { openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
 import { sharedKafka, uniqueTopic } from "../support/kafka.ts";
 import { eventually } from "../support/process.ts";
-import { openClient, putConfig, startAgent, startLogstore } from "../support/scene.ts";
 
 const MIB = 1024 * 1024;
 /** As in memory-limit.test.ts. */

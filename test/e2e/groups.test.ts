@@ -7,9 +7,9 @@ import { digestOf, placeOf } from "../../conf/fleet/staging.ts";
 import { StoreClient } from "../../store/client/client.ts";
 import { logctl } from "../ctl/run-logctl.ts";
 import { STORES } from "../store/client/stores.ts";
+import { type HarnessStore, openClient, startLogstore } from "../support/harness.ts";
 import { eventually, temporaryFolder } from "../support/process.ts";
 import { checkOutRelease } from "../support/release.ts";
-import { openClient, type SceneStore, startLogstore } from "../support/scene.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 import { change, PATIENT, Server, signal, statusAt } from "./groups-fixture.ts";
 
@@ -198,7 +198,7 @@ for (const { name, start } of STORES) {
 }
 
 suite("agents with groups, through restarts and versions", () => {
-  let store: SceneStore;
+  let store: HarnessStore;
   let client: StoreClient;
 
   before(async () => {

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { consumeAll } from "../support/consume.ts";
+import { AGENT_IP, CONFIG_KEY, openClient, startAgent, startLogstore } from "../support/harness.ts";
 import { numbered, TestJournal } from "../support/journal.ts";
 import { sharedKafka, uniqueTopic } from "../support/kafka.ts";
 import { eventually, runBin } from "../support/process.ts";
-import { AGENT_IP, CONFIG_KEY, openClient, startAgent, startLogstore } from "../support/scene.ts";
 
 const ROUNDS = 4;
 const ENTRIES_A_ROUND = 3000;

@@ -4,8 +4,8 @@ import path from "node:path";
 import { suite, test } from "node:test";
 import { logctl } from "../ctl/run-logctl.ts";
 import { Certificates } from "../support/certificates.ts";
+import { openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
 import { eventually, freePort, runBin, temporaryFolder } from "../support/process.ts";
-import { openClient, putConfig, startAgent, startLogstore } from "../support/scene.ts";
 
 suite("certificates for Kafka that do not belong together", () => {
   const folder = temporaryFolder("kafka-certificates");

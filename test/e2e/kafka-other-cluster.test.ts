@@ -3,10 +3,10 @@ import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { consumeAll } from "../support/consume.ts";
+import { openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
 import type { KafkaServer } from "../support/kafka.ts";
 import { startKafka, uniqueTopic } from "../support/kafka.ts";
 import { eventually, freePort } from "../support/process.ts";
-import { openClient, putConfig, startAgent, startLogstore } from "../support/scene.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 
 test("another cluster at a broker's old address gets no line, also after a restart of the agent", async () => {

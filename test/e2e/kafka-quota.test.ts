@@ -12,9 +12,9 @@ import { openSink } from "../../logagent/outputs/open-sink.ts";
 import { RecordedFile, testDeps } from "../logagent/sink/recorded-file.ts";
 import { sinkOptions } from "../logagent/sink/sink-options.ts";
 import { consumeAll } from "../support/consume.ts";
+import { AGENT_IP, openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
 import { sharedKafka, uniqueTopic } from "../support/kafka.ts";
 import { eventually, freePort } from "../support/process.ts";
-import { AGENT_IP, openClient, putConfig, startAgent, startLogstore } from "../support/scene.ts";
 
 const PATIENCE = { timeoutMs: 90_000, intervalMs: 250 };
 

@@ -6,9 +6,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Random, seededRandom } from "../../base/random.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { type ConsumedRecord, consumeAll } from "../support/consume.ts";
+import { type HarnessAgent, openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
 import { startKafka, uniqueTopic } from "../support/kafka.ts";
 import { eventually } from "../support/process.ts";
-import { openClient, putConfig, type SceneAgent, startAgent, startLogstore } from "../support/scene.ts";
 
 /**
  * kill -9 of agent, store and broker, ten rounds each at random moments under load: what the store acknowledged is there,
@@ -100,7 +100,7 @@ async function putNumber(client: StoreClient, number: number): Promise<number | 
   }
 }
 
-async function acknowledgedLines(agent: SceneAgent): Promise<number> {
+async function acknowledgedLines(agent: HarnessAgent): Promise<number> {
   const metrics = await (await fetch(`http://${agent.http}/metrics`)).text();
   const lines = metrics.matchAll(/^logagent_lines_acked_total\{.*\} (\d+)$/gm);
   return [...lines].reduce((sum, [, count]) => sum + Number(count), 0);

@@ -3,9 +3,16 @@ import { appendFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { consumeAll } from "../support/consume.ts";
+import {
+  AGENT_IP,
+  CONFIG_KEY,
+  openClient,
+  putConfig,
+  startAgent,
+  startLogstore,
+} from "../support/harness.ts";
 import { sharedKafka, uniqueTopic } from "../support/kafka.ts";
 import { eventually } from "../support/process.ts";
-import { AGENT_IP, CONFIG_KEY, openClient, putConfig, startAgent, startLogstore } from "../support/scene.ts";
 
 suite("an entry's rules, from the store to the broker", () => {
   test("make records of lines, across a kill and a change of the rules; a bad pattern changes nothing", async () => {

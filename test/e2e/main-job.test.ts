@@ -5,9 +5,9 @@ import path from "node:path";
 import { suite, test } from "node:test";
 import { type ConsumedRecord, consumeAll } from "../support/consume.ts";
 import { etcdctl, etcdProgram } from "../support/etcd.ts";
+import { CONFIG_KEY, STORES, startAgent } from "../support/harness.ts";
 import { sharedKafka, uniqueTopic } from "../support/kafka.ts";
 import { eventually, freePort, startProcess, temporaryFolder } from "../support/process.ts";
-import { CONFIG_KEY, STORES, startAgent } from "../support/scene.ts";
 
 /**
  * The main job: a put by the real etcdctl starts tasks in a running agent, and the lines of real log files are in a real

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { appendFileSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
+import { openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
 import { eventually, temporaryFolder } from "../support/process.ts";
-import { openClient, putConfig, startAgent, startLogstore } from "../support/scene.ts";
 
 const MIB = 1024 * 1024;
 /** From the source, what Node takes before it reads is 100 to 130 MiB; without the limit the agent takes over 300 to ship these files. */

@@ -5,10 +5,10 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { after, before, suite, test } from "node:test";
 import { logctl } from "../ctl/run-logctl.ts";
+import { type HarnessStore, startLogstore } from "../support/harness.ts";
 import { TestJournal } from "../support/journal.ts";
 import { eventually, freePort, temporaryFolder } from "../support/process.ts";
 import { checkOutRelease } from "../support/release.ts";
-import { type SceneStore, startLogstore } from "../support/scene.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 import { PATIENT, Server } from "./groups-fixture.ts";
 
@@ -16,7 +16,7 @@ suite("an agent with entries for a file, the journal and syslog", () => {
   const stack = new AsyncDisposableStack();
   const logs = temporaryFolder("logs");
   const JOURNAL = { journal: { directory: logs, units: ["cron.service"], name: "cron" }, topic: "cron" };
-  let store: SceneStore;
+  let store: HarnessStore;
   let wire: TcpProxy;
   let server: Server;
   let port: number;

@@ -6,8 +6,8 @@ import { after, before, test } from "node:test";
 import { startLogctl } from "../ctl/in-background.ts";
 import { PATIENT } from "../ctl/rollout/fixture.ts";
 import { logctl } from "../ctl/run-logctl.ts";
+import { type HarnessAgent, startAgent, startLogstore } from "../support/harness.ts";
 import { eventually, spawnBin, temporaryFolder } from "../support/process.ts";
-import { type SceneAgent, startAgent, startLogstore } from "../support/scene.ts";
 
 const NAMES = ["one", "two", "three"] as const;
 const stack = new AsyncDisposableStack();
@@ -16,7 +16,7 @@ const LOG = path.join(logs, "a.log");
 const sinks = temporaryFolder("sinks");
 const files = temporaryFolder("fleet");
 let endpoint: string;
-let servers: Record<(typeof NAMES)[number], SceneAgent>;
+let servers: Record<(typeof NAMES)[number], HarnessAgent>;
 
 before(async () => {
   ({ endpoint } = stack.use(await startLogstore()));

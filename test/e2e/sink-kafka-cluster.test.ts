@@ -3,11 +3,11 @@ import { appendFileSync } from "node:fs";
 import path from "node:path";
 import { after, before, beforeEach, suite, test } from "node:test";
 import { consumeAll } from "../support/consume.ts";
+import { type HarnessAgent, openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
 import { withAdmin } from "../support/kafka.ts";
 import { type KafkaCluster, startKafkaCluster } from "../support/kafka-cluster.ts";
 import type { ClusterBroker } from "../support/kafka-cluster-broker.ts";
 import { eventually } from "../support/process.ts";
-import { openClient, putConfig, type SceneAgent, startAgent, startLogstore } from "../support/scene.ts";
 
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };
 /** Paths are random. So many files leave one of four partitions empty in fewer than one of ten million runs. */
@@ -121,7 +121,7 @@ async function startShipping(
   stack: AsyncDisposableStack,
   broker: ClusterBroker,
   topic: string,
-): Promise<SceneAgent> {
+): Promise<HarnessAgent> {
   const { endpoint } = stack.use(await startLogstore());
   const agent = stack.use(await startAgent({ endpoint, sink: { type: "kafka", brokers: [broker.address] } }));
   await putConfig(stack.use(openClient(endpoint)), agent, [{ path: path.join(agent.logs, "*.log"), topic }]);
@@ -129,7 +129,7 @@ async function startShipping(
 }
 
 /** Waits until the assertion holds. A failure comes with the end of the agent's log. */
-function shipped<T>(agent: SceneAgent, assertion: () => Promise<T>): Promise<T> {
+function shipped<T>(agent: HarnessAgent, assertion: () => Promise<T>): Promise<T> {
   return eventually(assertion, PATIENCE).catch((cause: unknown) => {
     throw new Error(
       `The lines have not arrived. The agent said:\n${agent.running().output().slice(-3_000)}`,

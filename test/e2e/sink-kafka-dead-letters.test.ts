@@ -4,9 +4,9 @@ import { appendFileSync, existsSync, readFileSync, renameSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { consumeAll } from "../support/consume.ts";
+import { openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
 import { sharedKafka, uniqueTopic } from "../support/kafka.ts";
 import { eventually } from "../support/process.ts";
-import { openClient, putConfig, startAgent, startLogstore } from "../support/scene.ts";
 
 suite("dead letters of an agent", () => {
   test("a line that Kafka refuses is kept with its position, counted, and stops the task only at the limit", async () => {

@@ -14,10 +14,10 @@ import { RecordedFile, testDeps } from "../logagent/sink/recorded-file.ts";
 import { sinkOptions } from "../logagent/sink/sink-options.ts";
 import { Certificates } from "../support/certificates.ts";
 import { consumeAll } from "../support/consume.ts";
+import { openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
 import type { KafkaServer } from "../support/kafka.ts";
 import { startKafka, uniqueTopic } from "../support/kafka.ts";
 import { eventually, freePort, temporaryFolder } from "../support/process.ts";
-import { openClient, putConfig, startAgent, startLogstore } from "../support/scene.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 
 const SESSION_MS = 1_500;

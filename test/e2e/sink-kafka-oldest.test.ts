@@ -3,9 +3,9 @@ import { appendFileSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import { consumeAll } from "../support/consume.ts";
+import { type HarnessAgent, openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
 import { type OldestKafka, startOldestKafka } from "../support/oldest-kafka.ts";
 import { eventually } from "../support/process.ts";
-import { openClient, putConfig, type SceneAgent, startAgent, startLogstore } from "../support/scene.ts";
 import { transactionContract } from "./transaction-contract.ts";
 
 const PATIENCE = { timeoutMs: 40_000, intervalMs: 250 };
@@ -18,7 +18,7 @@ const ZSTD = 4;
 suite("an agent that ships to Kafka 2.1", () => {
   const stack = new AsyncDisposableStack();
   let kafka: OldestKafka;
-  let agent: SceneAgent;
+  let agent: HarnessAgent;
   const fileOf = (topic: string): string => path.join(agent.logs, `${topic}.log`);
   const write = (topic: string, lines: readonly string[]): void =>
     appendFileSync(fileOf(topic), `${lines.join("\n")}\n`);

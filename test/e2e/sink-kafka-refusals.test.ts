@@ -8,10 +8,10 @@ import { openSink } from "../../logagent/outputs/open-sink.ts";
 import { RecordedFile, testDeps } from "../logagent/sink/recorded-file.ts";
 import { sinkOptions } from "../logagent/sink/sink-options.ts";
 import { consumeAll } from "../support/consume.ts";
+import { openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
 import { sharedKafka, startKafka, uniqueTopic, withAdmin } from "../support/kafka.ts";
 import { eventually, temporaryFolder } from "../support/process.ts";
 import { recordedLog } from "../support/recorded-log.ts";
-import { openClient, putConfig, startAgent, startLogstore } from "../support/scene.ts";
 
 const HOUR_MS = 3_600_000;
 const soon = () => ({ signal: AbortSignal.timeout(60_000) });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { startAgent, startLogstore } from "../support/harness.ts";
 import { eventually, freePort } from "../support/process.ts";
-import { startAgent, startLogstore } from "../support/scene.ts";
 
 suite("an agent whose store goes away while it runs", () => {
   test("says so in /readyz and in a metric, stays ready, and has one line for it in its log", async () => {

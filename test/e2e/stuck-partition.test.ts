@@ -6,8 +6,8 @@ import { CODES } from "../../logagent/outputs/kafka/outcomes.ts";
 import { partitionFor } from "../../logagent/outputs/partition-for.ts";
 import { FakeCluster } from "../logagent/sink/kafka/fake-cluster.ts";
 import { RecordedFile } from "../logagent/sink/recorded-file.ts";
+import { AGENT_IP, openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
 import { eventually } from "../support/process.ts";
-import { AGENT_IP, openClient, putConfig, startAgent, startLogstore } from "../support/scene.ts";
 
 test("files of a healthy partition are shipped while a backlog for a stuck one wants all chunks", async () => {
   await using cluster = await FakeCluster.start();

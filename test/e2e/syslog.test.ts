@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import path from "node:path";
 import { test } from "node:test";
-import { eachOnce, SLOW, startSyslogScene } from "../senders/syslog-scene.ts";
+import { eachOnce, SLOW, startSyslogHarness } from "../senders/syslog-harness.ts";
 import { sharedKafka } from "../support/kafka.ts";
 import { eventually, run, runBin } from "../support/process.ts";
 
@@ -18,9 +18,9 @@ logging.error("failed\\n  at line 1")
 `;
 
 test("syslog reaches Kafka from Python, and from a buffer that a kill -9 has left", async () => {
-  await using scene = await startSyslogScene(await sharedKafka());
+  await using harness = await startSyslogHarness(await sharedKafka());
   for (const protocol of ["tcp", "udp"] as const) {
-    const { host, port, records } = await scene.listen(protocol, { format: "json" });
+    const { host, port, records } = await harness.listen(protocol, { format: "json" });
     assert.equal((await run("python3", ["-c", PYTHON, protocol, host, String(port)])).stderr, "");
     const [record] = await records((all) => all.length > 0);
     const { line, attributes } = JSON.parse(String(record?.value));
@@ -29,27 +29,27 @@ test("syslog reaches Kafka from Python, and from a buffer that a kill -9 has lef
   }
 
   // The limit keeps most messages in the buffer until the kill.
-  const slow = await scene.listen("tcp", { rateLimit: { linesPerSecond: 100 } });
+  const slow = await harness.listen("tcp", { rateLimit: { linesPerSecond: 100 } });
   const messages = Array.from({ length: 300 }, (_, number) => `<13>message ${number}`);
   await once(connect(slow).end(messages.join("\n")).resume(), "close");
   const hasCounted = async () =>
-    slow.isOnDisk("message 299") || /"linesAcked": ?300\b/.test(await scene.agent.tasks());
+    slow.isOnDisk("message 299") || /"linesAcked": ?300\b/.test(await harness.agent.tasks());
   await eventually(async () => assert.ok(await hasCounted()), SLOW);
-  await scene.agent.restart();
+  await harness.agent.restart();
   assert.deepEqual(eachOnce(await slow.records((all) => eachOnce(all).length >= 300)), messages);
 });
 
 test("a loss of a syslog source has its record, and the audit adds up", async () => {
-  await using scene = await startSyslogScene(await sharedKafka(), { shutdown: { drainMs: 0 } });
-  const open = await scene.listen("tcp");
+  await using harness = await startSyslogHarness(await sharedKafka(), { shutdown: { drainMs: 0 } });
+  const open = await harness.listen("tcp");
   const socket = connect({ ...open, allowHalfOpen: true }).on("error", () => undefined);
   socket.write("<13>a\n");
   await open.records((all) => all.length > 0);
-  await scene.agent.running().stop();
+  await harness.agent.running().stop();
   socket.destroy();
-  const { code, stdout } = await runBin("logagent", ["audit", "--config", scene.agent.configFile]);
+  const { code, stdout } = await runBin("logagent", ["audit", "--config", harness.agent.configFile]);
   assert.equal(code, 0, stdout);
-  const losses = path.join(path.dirname(scene.agent.configFile), "data", "checkpoints", "losses.jsonl");
+  const losses = path.join(path.dirname(harness.agent.configFile), "data", "checkpoints", "losses.jsonl");
   const { entry, reason } = JSON.parse(readFileSync(losses, "utf8"));
   assert.deepEqual(
     [entry, reason],

@@ -3,16 +3,22 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import { logctl } from "../ctl/run-logctl.ts";
+import {
+  CONFIG_KEY,
+  type HarnessAgent,
+  type HarnessStore,
+  startAgent,
+  startLogstore,
+} from "../support/harness.ts";
 import { eventually, temporaryFolder } from "../support/process.ts";
-import { CONFIG_KEY, type SceneAgent, type SceneStore, startAgent, startLogstore } from "../support/scene.ts";
 
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };
 const BRACKETS = "[shop][sql server].log";
 
 suite("what a person hears of an entry that ships nothing", () => {
   const out = temporaryFolder("out");
-  let store: SceneStore;
-  let agent: SceneAgent;
+  let store: HarnessStore;
+  let agent: HarnessAgent;
 
   before(async () => {
     store = await startLogstore();

@@ -5,8 +5,8 @@ import { errorCode } from "../../base/errors.ts";
 import { ensurePart, root } from "../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../scripts/build/progress.js";
 import { etcdctl } from "../support/etcd.ts";
+import { type HarnessStore, startLogstore } from "../support/harness.ts";
 import { binOf, eventually, type RunningProcess, startProcess, temporaryFolder } from "../support/process.ts";
-import { type SceneStore, startLogstore } from "../support/scene.ts";
 
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 500 };
 let modules: Promise<string> | undefined;
@@ -19,11 +19,11 @@ export interface Example extends Pick<RunningProcess, "exited" | "output"> {
 
 /** A store, and a user's copy of examples/ with `logctl` on the PATH. The test looks at the store through the real etcdctl. */
 export class ExampleFixture implements AsyncDisposable {
-  readonly store: SceneStore;
+  readonly store: HarnessStore;
   readonly folder: string;
   readonly #examples: Example[] = [];
 
-  private constructor(store: SceneStore, folder: string) {
+  private constructor(store: HarnessStore, folder: string) {
     this.store = store;
     this.folder = folder;
   }

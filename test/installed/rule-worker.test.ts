@@ -4,8 +4,8 @@ import path from "node:path";
 import { test } from "node:test";
 import { root } from "../deploy/deployed-files.ts";
 import { change, PATIENT, Server } from "../e2e/groups-fixture.ts";
+import { openClient, startLogstore } from "../support/harness.ts";
 import { eventually } from "../support/process.ts";
-import { openClient, startLogstore } from "../support/scene.ts";
 import { builtPackage } from "./built-package.ts";
 import { npmPackage } from "./npm-package.ts";
 

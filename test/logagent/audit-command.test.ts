@@ -3,8 +3,8 @@ import { appendFileSync, readFileSync, rmSync, truncateSync, writeFileSync } fro
 import path from "node:path";
 import { suite, test } from "node:test";
 import { onTerminal } from "../ctl/on-terminal.ts";
+import { type HarnessAgent, openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
 import { binOf, eventually, runBin, temporaryFolder } from "../support/process.ts";
-import { openClient, putConfig, type SceneAgent, startAgent, startLogstore } from "../support/scene.ts";
 
 interface Printed {
   readonly isClosed: boolean;
@@ -14,10 +14,10 @@ interface Printed {
   readonly losses: readonly { readonly path: string; readonly reason: string }[];
 }
 
-const audit = (agent: SceneAgent, ...more: string[]) =>
+const audit = (agent: HarnessAgent, ...more: string[]) =>
   runBin("logagent", ["audit", "--config", agent.configFile, ...more]);
 
-async function printed(agent: SceneAgent): Promise<Printed> {
+async function printed(agent: HarnessAgent): Promise<Printed> {
   const { code, stdout, stderr } = await audit(agent, "-o", "json");
   assert.equal(stderr, "");
   assert.equal(code, 0);

@@ -4,9 +4,9 @@ import path from "node:path";
 import { test } from "node:test";
 import { root } from "../../scripts/build/dependency-cache.js";
 import type { ConsumedRecord } from "../support/consume.ts";
+import { AGENT_IP, CONFIG_KEY, openClient, startLogstore } from "../support/harness.ts";
 import { freePort, startProcess, temporaryFolder } from "../support/process.ts";
 import { checkOutRelease, RELEASED } from "../support/release.ts";
-import { AGENT_IP, CONFIG_KEY, openClient, startLogstore } from "../support/scene.ts";
 import { assertSameLines, fileOf, LINES } from "./lines.ts";
 import { type Entry, newTopic, PATIENCE, recordsOf, sinkOf } from "./topics.ts";
 

@@ -8,16 +8,16 @@ import { Certificates } from "../support/certificates.ts";
 import { startKafka } from "../support/kafka.ts";
 import { eventually, run, temporaryFolder } from "../support/process.ts";
 import { startRsyslog, startSyslogNg } from "./daemons.ts";
-import { eachOnce, type ScenePort, SLOW, startSyslogScene } from "./syslog-scene.ts";
+import { eachOnce, type HarnessPort, SLOW, startSyslogHarness } from "./syslog-harness.ts";
 
 /** Real senders of syslog, a real agent and a real Kafka: `npm run senders`. */
 const certificates = new Certificates(temporaryFolder("senders"));
 const ca = certificates.ca.cert;
 const [server, client] = [certificates.sign("agent"), certificates.sign("sender")];
 const kafka = await startKafka({ own: true });
-const scene = await startSyslogScene(kafka, { syslog: { tls: { ...server, ca } } });
+const harness = await startSyslogHarness(kafka, { syslog: { tls: { ...server, ca } } });
 after(async () => {
-  await scene[Symbol.asyncDispose]();
+  await harness[Symbol.asyncDispose]();
   await kafka.stop();
 });
 
@@ -31,7 +31,7 @@ function fileOf(lines: readonly string[]): string {
 }
 
 /** All of `lines` arrive in their order, each from the program `shop` with the priority `err`. */
-async function assertArrived(port: ScenePort, lines: readonly string[]): Promise<void> {
+async function assertArrived(port: HarnessPort, lines: readonly string[]): Promise<void> {
   const records = eachOnce(await port.records((all) => all.length >= lines.length)).map((value) =>
     JSON.parse(value),
   );
@@ -53,7 +53,7 @@ for (const flags of [
   "--tcp --octet-count",
 ]) {
   test(`logger ${flags}`, async () => {
-    const port = await scene.listen(flags.includes("udp") ? "udp" : "tcp", { format: "json" });
+    const port = await harness.listen(flags.includes("udp") ? "udp" : "tcp", { format: "json" });
     const lines = numbered(100);
     const target = [
       "--server",
@@ -71,7 +71,7 @@ for (const flags of [
 }
 
 const RSYSLOG_TLS = `StreamDriver="gtls" StreamDriverMode="1" StreamDriverAuthMode="x509/certvalid" StreamDriver.CAFile="${ca}" StreamDriver.CertFile="${client.cert}" StreamDriver.KeyFile="${client.key}"`;
-const forward = ({ host, port }: ScenePort, more: string) =>
+const forward = ({ host, port }: HarnessPort, more: string) =>
   `action(type="omfwd" target="${host}" port="${port}" ${more})`;
 
 for (const [name, protocol, options] of [
@@ -86,7 +86,7 @@ for (const [name, protocol, options] of [
   ["over UDP", "udp", 'protocol="udp"'],
 ] as const) {
   test(`rsyslog ${name}`, async () => {
-    const port = await scene.listen(protocol, { format: "json" });
+    const port = await harness.listen(protocol, { format: "json" });
     const lines = numbered(protocol === "udp" ? 100 : 5_000);
     await using _rsyslog = await startRsyslog({
       input: fileOf(lines),
@@ -102,7 +102,7 @@ for (const [driver, protocol] of [
   ["syslog", "tls"],
 ] as const) {
   test(`syslog-ng with ${driver}() over ${protocol}`, async () => {
-    const port = await scene.listen(protocol, { format: "json" });
+    const port = await harness.listen(protocol, { format: "json" });
     const lines = numbered(5_000);
     const tls =
       protocol === "tls" ? `tls(ca-file("${ca}") cert-file("${client.cert}") key-file("${client.key}"))` : "";
@@ -113,7 +113,7 @@ for (const [driver, protocol] of [
 }
 
 test("a sender that closes TLS without ever reading loses nothing", async () => {
-  const port = await scene.listen("tls");
+  const port = await harness.listen("tls");
   const script = `
 import socket, ssl
 context = ssl.create_default_context(cafile="${ca}")
@@ -128,7 +128,7 @@ for number in range(5):
 
 for (const daemon of ["syslog-ng", "rsyslog"])
   test(`restarts of the agent lose nothing of ${daemon}`, async () => {
-    const port = await scene.listen("tcp", { format: "json" });
+    const port = await harness.listen("tcp", { format: "json" });
     const lines = numbered(1_000);
     const input = fileOf(lines);
     const rules = `if $programname == "shop" then ${forward(port, 'protocol="tcp" action.resumeRetryCount="-1" action.resumeInterval="1"')}`;
@@ -148,8 +148,8 @@ for (const daemon of ["syslog-ng", "rsyslog"])
       for (let round = 0; round < 3; round++) {
         const written = lines.length;
         await port.records((all) => all.length >= written);
-        await scene.agent.running().stop();
-        await scene.agent.restart();
+        await harness.agent.running().stop();
+        await harness.agent.restart();
       }
     } finally {
       clearInterval(load);
@@ -158,7 +158,7 @@ for (const daemon of ["syslog-ng", "rsyslog"])
   });
 
 test("kill -9 of the agent and an outage of Kafka lose nothing that was on disk", async (t) => {
-  const port = await scene.listen("tcp");
+  const port = await harness.listen("tcp");
   const rounds = ["kill", "outage", "kill", "back", "kill", "kill"];
   const messagesOf = (round: number) => numbered(20_000).map((line) => `<13>round${round} ${line}`);
   const counted = 10_000;
@@ -174,10 +174,10 @@ test("kill -9 of the agent and an outage of Kafka lose nothing that was on disk"
       intervalMs: 2,
     });
     await new Promise((resolve) => socket.write(`${messages.slice(counted).join("\n")}\n`, resolve));
-    await scene.agent.kill();
+    await harness.agent.kill();
     socket.destroy();
-    await scene.agent.restart();
-    await scene.listening();
+    await harness.agent.restart();
+    await harness.listening();
   }
   connect(port).end("<13>the end");
   const records = await port.records((all) => String(all.at(-1)?.value) === "<13>the end");

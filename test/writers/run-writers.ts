@@ -1,8 +1,8 @@
 import path from "node:path";
 import { parseArgs } from "node:util";
 import { PartError } from "../../scripts/build/dependency-cache.js";
+import { openClient } from "../support/harness.ts";
 import { freePort, spawnBin, temporaryFolder } from "../support/process.ts";
-import { openClient } from "../support/scene.ts";
 import { describe, HEADING, isRight } from "./report.ts";
 import { commandOf } from "./runtimes.ts";
 import { type Place, tryWriter } from "./trial.ts";

@@ -6,7 +6,7 @@ import { openNotifier, watchdogMsOf } from "../../../base/systemd/open-notifier.
 import { ManualClock } from "../../support/manual-clock.ts";
 import { recordedLog } from "../../support/recorded-log.ts";
 
-function scene(options: Partial<NotifierOptions> = {}) {
+function harness(options: Partial<NotifierOptions> = {}) {
   const clock = new ManualClock();
   const { log, lines } = recordedLog();
   const systemd = { got: [] as string[], isBusy: false };
@@ -36,7 +36,7 @@ function scene(options: Partial<NotifierOptions> = {}) {
 
 suite("SystemdNotifier", () => {
   test("says ready once, a status when it changes, and four signs of life within the limit", async () => {
-    const { notifier, pass } = scene();
+    const { notifier, pass } = harness();
     let status = "one";
     assert.deepEqual(await pass(9), []);
     notifier.ready(() => status);
@@ -47,7 +47,7 @@ suite("SystemdNotifier", () => {
   });
 
   test("gives no sign of life if nobody watches, and still keeps the status fresh", async () => {
-    const { notifier, pass } = scene({ watchdogMs: undefined });
+    const { notifier, pass } = harness({ watchdogMs: undefined });
     let status = "one";
     notifier.ready(() => status);
     assert.deepEqual(await pass(100), ["READY=1\nSTATUS=one"]);
@@ -57,7 +57,7 @@ suite("SystemdNotifier", () => {
 
   test("is silent while the proof of life is missing", async () => {
     const proof = Promise.withResolvers<void>();
-    const { notifier, pass } = scene({ proveAlive: () => proof.promise });
+    const { notifier, pass } = harness({ proveAlive: () => proof.promise });
     notifier.ready(() => "up");
     assert.deepEqual(await pass(20), ["READY=1\nSTATUS=up"]);
     proof.resolve();
@@ -65,7 +65,7 @@ suite("SystemdNotifier", () => {
   });
 
   test("stays alive while it stops, is never ready again, and ends when it is disposed", async () => {
-    const { notifier, pass } = scene();
+    const { notifier, pass } = harness();
     notifier.ready(() => "up");
     await pass(0);
     notifier.stopping();
@@ -76,7 +76,7 @@ suite("SystemdNotifier", () => {
   });
 
   test("says again what systemd did not take, and logs that once", async () => {
-    const { notifier, systemd, lines, pass } = scene();
+    const { notifier, systemd, lines, pass } = harness();
     systemd.isBusy = true;
     notifier.ready(() => "up");
     await pass(3);
@@ -89,7 +89,7 @@ suite("SystemdNotifier", () => {
   });
 
   test("keeps a status to one short line", async () => {
-    const { notifier, pass } = scene();
+    const { notifier, pass } = harness();
     notifier.ready(() => `a\nSTOPPING=1\u001b${"€".repeat(5_000)}`);
     const [message = ""] = await pass(0);
     assert.match(message, /^READY=1\nSTATUS=a STOPPING=1 €+$/);

@@ -6,36 +6,36 @@ import { after, test } from "node:test";
 import type { Page } from "playwright-core";
 import { digestOf } from "../../../conf/fleet/staging.ts";
 import { eventually, runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
-import { Browser } from "../rig/browser.ts";
-import { PATIENT, Rig } from "../rig/rig.ts";
-import type { HostOptions } from "../rig/simulated-hosts.ts";
+import { Browser } from "../harness/browser.ts";
+import { Harness, PATIENT } from "../harness/harness.ts";
+import type { HostOptions } from "../harness/simulated-hosts.ts";
 
 const LIST = [{ path: "/var/log/nginx/access.log", topic: "web" }];
 const TEXT = "- path: /var/log/nginx/access.log\n  topic: web\n";
 
-const [rig, browser] = await Promise.all([Rig.start(), Browser.start()]);
-const hosts = await rig.simulate(0);
+const [harness, browser] = await Promise.all([Harness.start(), Browser.start()]);
+const hosts = await harness.simulate(0);
 after(async () => {
   await browser[Symbol.asyncDispose]();
-  await rig[Symbol.asyncDispose]();
+  await harness[Symbol.asyncDispose]();
 });
 
 async function addGroup(name: string, count: number, options: HostOptions = {}): Promise<void> {
-  await rig.put(`groups/${name}/collect_config`, LIST);
+  await harness.put(`groups/${name}/collect_config`, LIST);
   await hosts.add(count, { ...options, status: () => ({ groups: [name] }) });
 }
 
-const open = (place: string) => browser.open(`${rig.url}/#/change${place}`);
+const open = (place: string) => browser.open(`${harness.url}/#/change${place}`);
 const editor = (page: Page) => page.locator("textarea");
 const button = (page: Page, name: string | RegExp) => page.getByRole("button", { name });
 const shows = (page: Page, text: string | RegExp) => page.getByText(text).first().waitFor();
 const listOf = async (group: string) =>
-  JSON.parse((await rig.get(`groups/${group}/collect_config`)) ?? "null");
-const logctl = (...args: string[]) => runBin("logctl", ["--endpoints", rig.store.endpoint, ...args]);
+  JSON.parse((await harness.get(`groups/${group}/collect_config`)) ?? "null");
+const logctl = (...args: string[]) => runBin("logctl", ["--endpoints", harness.store.endpoint, ...args]);
 
 async function post(action: string, body: object): Promise<{ code?: string; message?: string }> {
-  const headers = { "content-type": "application/json", origin: rig.url };
-  const answer = await fetch(`${rig.url}/api/actions/change/${action}`, {
+  const headers = { "content-type": "application/json", origin: harness.url };
+  const answer = await fetch(`${harness.url}/api/actions/change/${action}`, {
     method: "POST",
     headers,
     body: JSON.stringify(body),
@@ -134,7 +134,7 @@ test("a rollout outlives its page and its console, and a page and a terminal ste
   assert.match((await logctl("rollout", "resume")).stdout, /The pause is over/);
   await button(page, "Pause").waitFor();
 
-  await rig.startConsole();
+  await harness.startConsole();
   await shows(page, "Nobody steers it");
   await button(page, "Resume").click();
   await shows(page, "Step 1 of 3 (30%): watching");
@@ -149,13 +149,13 @@ test("a rollout outlives its page and its console, and a page and a terminal ste
 });
 
 test("after kill -9 of logctl, the page and rollout status show the failing canary", async () => {
-  await rig.put("groups/mail/collect_config", LIST);
+  await harness.put("groups/mail/collect_config", LIST);
   await hosts.add(1, { status: () => ({ groups: ["mail"] }) });
   const file = path.join(temporaryFolder("fleet"), "fleet.yaml");
   writeFileSync(file, JSON.stringify({ groups: { mail: { collect: [{ ...LIST[0], topic: "typo" }] } } }));
   const args = [
     "--endpoints",
-    rig.store.endpoint,
+    harness.store.endpoint,
     "apply",
     "-f",
     file,
@@ -231,7 +231,7 @@ test("two operators never overwrite each other unseen, and a draft outlives a re
 test("a real agent tells which files match, and a draft that is typed without a connection is checked afterwards", async () => {
   const logs = temporaryFolder("logs");
   writeFileSync(path.join(logs, "app.log"), "one line\n");
-  await rig.startAgent("10.9.0.1", { allow: [`${logs}/**`] });
+  await harness.startAgent("10.9.0.1", { allow: [`${logs}/**`] });
   await using tab = await open("/host/10.9.0.1");
   const { page } = tab;
   await editor(page).fill(`- path: ${logs}/*.txt\n  topic: app\n`);
@@ -251,7 +251,7 @@ test("a real agent tells which files match, and a draft that is typed without a 
 });
 
 test("a draft outlives a session, belongs to its user, and is applied with that user's rights and name", async () => {
-  await using own = await Rig.start();
+  await using own = await Harness.start();
   await own.put("groups/web/collect_config", LIST);
   const call = { signal: AbortSignal.timeout(PATIENT.timeoutMs) };
   const { auth } = own.client;

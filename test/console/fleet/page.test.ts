@@ -6,24 +6,24 @@ import type { StatusTask } from "../../../conf/agent-status.ts";
 import type { FleetMessage } from "../../../console/protocol/fleet.ts";
 import { FrameReader } from "../../../console/web/shell/frames.ts";
 import { eventually } from "../../support/process.ts";
-import { Browser, DESKTOP, PHONE, type Tab } from "../rig/browser.ts";
-import { PATIENT, Rig } from "../rig/rig.ts";
-import type { SimulatedHosts } from "../rig/simulated-hosts.ts";
+import { Browser, DESKTOP, PHONE, type Tab } from "../harness/browser.ts";
+import { Harness, PATIENT } from "../harness/harness.ts";
+import type { SimulatedHosts } from "../harness/simulated-hosts.ts";
 
 const MARKUP = "<img src=x onerror=alert(1)>\u202e";
 const call = { signal: new AbortController().signal };
 
 // The tests are the steps of one visit: a store, a console and a browser for each would cost five times as much.
 const stack = new AsyncDisposableStack();
-let rig: Rig;
+let harness: Harness;
 let hosts: SimulatedHosts;
 let tab: Tab;
 let page: Page;
 
 before(async () => {
-  rig = stack.use(await Rig.start());
-  hosts = await rig.simulate(0);
-  tab = stack.use(await stack.use(await Browser.start()).open(rig.url));
+  harness = stack.use(await Harness.start());
+  hosts = await harness.simulate(0);
+  tab = stack.use(await stack.use(await Browser.start()).open(harness.url));
   page = tab.page;
 });
 after(() => stack.disposeAsync());
@@ -54,7 +54,7 @@ async function assertUsable(): Promise<void> {
 
 test("Fleet shows the worst hosts first, each with why and what to do", async () => {
   await page.getByText("No agent has reported yet").waitFor();
-  for (const group of ["web", "db"]) await rig.put(`groups/${group}/collect_config`, []);
+  for (const group of ["web", "db"]) await harness.put(`groups/${group}/collect_config`, []);
   await hosts.add(5, { status: (at) => ({ groups: [at < 3 ? "web" : "db"], linesPerSecond: 1_000 }) });
   await hosts.tell("10.0.0.5", { worst: task({ problems: [`Cannot open ${MARKUP}: EACCES`] }) });
   const lag = { bytesBehind: 31e6 };
@@ -99,12 +99,12 @@ test("a person forgets a host that is gone for good", async () => {
 });
 
 test("a real agent reports its rate while the page is open, also an idle one", async () => {
-  const agent = await rig.startAgent("10.9.9.9");
+  const agent = await harness.startAgent("10.9.9.9");
   const file = `${agent.logs}/app.log`;
   await page.getByText("Hosts report every 10 s while you look.").waitFor();
   // Its first status has no rate, and an idle agent that nobody asks writes the next one in ten minutes.
   await rowOf("10.9.9.9").locator(".rate").getByText("0").waitFor();
-  await rig.put("10.9.9.9/collect_config", [{ path: file, topic: "app" }]);
+  await harness.put("10.9.9.9/collect_config", [{ path: file, topic: "app" }]);
   await eventually(async () => {
     appendFileSync(file, "a line\n".repeat(10));
     assert.match(await seenIn(rowOf("10.9.9.9").locator(".rate")), /[1-9]/);
@@ -118,7 +118,7 @@ test("Store shows the member, and the page says when the store or the console is
   await page.getByText("Healthy, no alarms").waitFor();
   assert.match(await seenIn(page.getByRole("listitem")), /Leader\s+Up to date.* of 2\.1 GB/s);
 
-  await rig.store.kill();
+  await harness.store.kill();
   const alert = page.getByRole("alert");
   await alert.getByText("The store does not answer").waitFor();
   await page.getByText("Member default does not answer").waitFor();
@@ -126,14 +126,14 @@ test("Store shows the member, and the page says when the store or the console is
   await page.getByRole("link", { name: "Fleet" }).click();
   await rowOf("10.0.0.1").waitFor();
 
-  await rig.store.restart();
+  await harness.store.restart();
   await alert.waitFor({ state: "detached" });
   await eventually(() => hosts.tell("10.0.0.5", { worst: [] }), PATIENT);
   await rowOf("10.0.0.5").getByText("Healthy").waitFor();
 
-  await rig.stopConsole();
+  await harness.stopConsole();
   await alert.getByText("The console does not answer").waitFor();
-  await rig.startConsole();
+  await harness.startConsole();
   await alert.waitFor({ state: "detached" });
 });
 
@@ -148,7 +148,7 @@ test("of 10,000 hosts the worst come first, few are drawn, and the keyboard reac
   }, PATIENT);
   await hosts.tell(last, { flags: [] });
 
-  await page.goto(rig.url);
+  await page.goto(harness.url);
   await page.locator('table[aria-rowcount="10001"]').waitFor();
   await button("Failing 0").waitFor();
   await button("Reported").focus();
@@ -194,9 +194,9 @@ test("of 10,000 hosts the worst come first, few are drawn, and the keyboard reac
 });
 
 test("the page asks for a login as soon as the store has users, and tells a login what it may not see", async () => {
-  const { auth } = rig.client;
+  const { auth } = harness.client;
   await hosts[Symbol.asyncDispose]();
-  await rig.client.delete(`${rig.prefix}/10.0.`, { prefix: true, ...call });
+  await harness.client.delete(`${harness.prefix}/10.0.`, { prefix: true, ...call });
   for (const user of ["root", "guest"]) await auth.userAdd(user, { password: `${user}-word`, ...call });
   await auth.roleAdd("root", call);
   await auth.userGrantRole({ user: "root", role: "root" }, call);
@@ -220,7 +220,7 @@ test("the page asks for a login as soon as the store has users, and tells a logi
 });
 
 async function firstMessage(): Promise<FleetMessage> {
-  const { body } = await fetch(`${rig.url}/api/stream/fleet`);
+  const { body } = await fetch(`${harness.url}/api/stream/fleet`);
   const reader = new FrameReader();
   for await (const chunk of body?.pipeThrough(new TextDecoderStream()) ?? [])
     for (const frame of reader.take(chunk))

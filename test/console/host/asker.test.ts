@@ -7,9 +7,9 @@ import type { Visit } from "../../../console/server/http/part.ts";
 import { lackOfRoom, MEASURE_EVERY_MS } from "../../../console/server/http/store-room.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import { startLogstore } from "../../compat/logstore.ts";
+import { openClient } from "../../support/harness.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
-import { openClient } from "../../support/scene.ts";
 import { PATIENT } from "../http/caller.ts";
 
 const QUOTA_BYTES = 4_000_000;
@@ -18,7 +18,7 @@ const store = await startLogstore({ folder: temporaryFolder("store"), args });
 after(() => store[Symbol.asyncDispose]());
 const call = { signal: new AbortController().signal };
 
-function scene() {
+function harness() {
   const [client, clock] = [openClient(store.endpoint), new ManualClock()];
   const world = { clock, random: systemRandom, prefix: "/logagent", endpoints: [store.endpoint] };
   const visit = { ...world, ...call, client } as Partial<Visit> as Visit;
@@ -34,7 +34,7 @@ function scene() {
 }
 
 test("Asker.ask() asks again when an answer was lost, and keeps one question in the store", async () => {
-  using world = scene();
+  using world = harness();
   const { clock, visit, questions, answer } = world;
   await using asker = new Asker(visit, "a");
   const heard: string[] = [];
@@ -57,7 +57,7 @@ test("Asker.ask() asks again when an answer was lost, and keeps one question in 
 test("Asker.ask() waits for a new lease, although a renewal of the old one has failed once", async ({
   mock,
 }) => {
-  using world = scene();
+  using world = harness();
   const { client, clock, visit, answer } = world;
   const [grant, mayGrant] = [client.leaseGrant.bind(client), Promise.withResolvers<void>()];
   const grants = mock.method(client, "leaseGrant").mock;
@@ -79,7 +79,7 @@ test("Asker.ask() waits for a new lease, although a renewal of the old one has f
 });
 
 test("Asker.ask() asks for no figures while half of the store's quota is in use, and a live tail still begins", async () => {
-  using world = scene();
+  using world = harness();
   const { client, clock, visit, questions, answer } = world;
   const hasRoom = (expected: boolean) =>
     eventually(() => {

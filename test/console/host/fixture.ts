@@ -9,7 +9,7 @@ import type { Topic, Visit } from "../../../console/server/http/part.ts";
 import { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { eventually } from "../../support/process.ts";
-import { PATIENT } from "../rig/rig.ts";
+import { PATIENT } from "../harness/harness.ts";
 
 export const PREFIX = "/logagent";
 

@@ -6,7 +6,7 @@ import { TAIL_ROW_BYTES_MAX } from "../../../conf/fleet/tail-question.ts";
 import { LinesDoor } from "../../../console/server/host/lines-door.ts";
 import { serve } from "./fixture.ts";
 
-async function scene() {
+async function harness() {
   const door = new LinesDoor();
   const server = await serve((request, response) => void door.serve(request, response));
   const expected = door.expect();
@@ -20,7 +20,7 @@ async function scene() {
 }
 
 test("LinesDoor lets one call in, the one with the secret, also if that comes before its hash", async () => {
-  using door = await scene();
+  using door = await harness();
   const [wrong, right] = [door.post({ secret: "wrong" }), door.post({ body: '[{"skipped":3}]\n[]\n' })];
   assert.equal(await door.post({ id: "00" }), 403);
   door.admit();
@@ -30,7 +30,7 @@ test("LinesDoor lets one call in, the one with the secret, also if that comes be
 
 test("LinesDoor ends a call at what is no row, and at a row without an end", async () => {
   for (const bad of ['[{"skipped":-1}]\n', `${" ".repeat(2 * TAIL_ROW_BYTES_MAX)}[]\n`]) {
-    using door = await scene();
+    using door = await harness();
     door.admit();
     const posted = door.post({ body: `[]\n${bad}[]\n` }).catch(() => undefined);
     assert.deepEqual(await door.rows(), [[]]);

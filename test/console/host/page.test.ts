@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { eventually } from "../../support/process.ts";
-import { Browser } from "../rig/browser.ts";
-import { PATIENT, Rig } from "../rig/rig.ts";
+import { Browser } from "../harness/browser.ts";
+import { Harness, PATIENT } from "../harness/harness.ts";
 
 const MARKUP = [
   "<script>alert(1)</script>",
@@ -17,20 +17,20 @@ const requests = (count: number) =>
   ).join("");
 
 test("a person finds out why a host is behind, and looks at lines that are full of HTML", async () => {
-  await using rig = await Rig.start();
-  const { logs } = await rig.startAgent("10.0.0.7", { groups: ["web"], machineName: "web-07" });
+  await using harness = await Harness.start();
+  const { logs } = await harness.startAgent("10.0.0.7", { groups: ["web"], machineName: "web-07" });
   const [access, app, odd] = [`${logs}/access.log`, `${logs}/app.log`, `${logs}/<b>&?#%.log`];
   writeFileSync(access, requests(20_000));
   writeFileSync(app, requests(10));
   const limited = { path: access, topic: "web", rateLimit: { linesPerSecond: 20 } };
-  await rig.put("groups/web/collect_config", [limited, { path: app, topic: "web" }]);
-  await rig.put("10.0.0.7/collect_config", [
+  await harness.put("groups/web/collect_config", [limited, { path: app, topic: "web" }]);
+  await harness.put("10.0.0.7/collect_config", [
     { path: `${logs}/app*.log`, topic: "app" },
     { path: app, off: true },
     { path: odd, topic: "app" },
   ]);
   await using browser = await Browser.start();
-  await using tab = await browser.open(`${rig.url}/#/host/10.0.0.7`);
+  await using tab = await browser.open(`${harness.url}/#/host/10.0.0.7`);
   const { page } = tab;
 
   await page.getByText("Its rateLimit of 20 lines a second holds back").waitFor();

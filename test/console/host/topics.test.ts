@@ -17,10 +17,10 @@ import { StoreClient } from "../../../store/client/client.ts";
 import { prefixEnd } from "../../../store/client/key-range.ts";
 import type { Permission } from "../../../store/client/results.ts";
 import { statusOf } from "../../ctl/fleet-keys.ts";
+import { openClient, startAgent, startLogstore } from "../../support/harness.ts";
 import { TestJournal } from "../../support/journal.ts";
 import { eventually, freePort, temporaryFolder } from "../../support/process.ts";
-import { openClient, startAgent, startLogstore } from "../../support/scene.ts";
-import { PATIENT } from "../rig/rig.ts";
+import { PATIENT } from "../harness/harness.ts";
 import { PREFIX, serve, Viewer } from "./fixture.ts";
 
 const stack = new AsyncDisposableStack();

@@ -7,8 +7,8 @@ import { Boards } from "../../../console/server/fleet/board.ts";
 import { hostRow } from "../../../console/server/fleet/host-row.ts";
 import { hostPart } from "../../../console/server/host/host-part.ts";
 import { fleetReport } from "../../../ctl/agents/report.ts";
+import { openClient, startAgent, startLogstore } from "../../support/harness.ts";
 import { freePort } from "../../support/process.ts";
-import { openClient, startAgent, startLogstore } from "../../support/scene.ts";
 import { PREFIX, serve, Viewer } from "./fixture.ts";
 
 test("a host goes by its machineName, and an entry with variables is one row whose live tail works", async () => {

@@ -11,13 +11,13 @@ import { ACTION_BYTES_MAX, REQUESTS_MAX } from "../../../console/server/http/rou
 import { LINGER_MS } from "../../../console/server/http/store-user.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { Certificates } from "../../support/certificates.ts";
+import { type HarnessStore, startLogstore } from "../../support/harness.ts";
 import { eventually, freePort, temporaryFolder } from "../../support/process.ts";
-import { type SceneStore, startLogstore } from "../../support/scene.ts";
 import { Caller, PATIENT } from "./caller.ts";
 import { serve } from "./served.ts";
 
 suite("a console before a store without users", () => {
-  let store: SceneStore;
+  let store: HarnessStore;
   before(async () => {
     store = await startLogstore();
   });

@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { consumeAll } from "../../support/consume.ts";
 import { sharedKafka } from "../../support/kafka.ts";
-import { Browser } from "../rig/browser.ts";
-import { PATIENT, Rig } from "../rig/rig.ts";
+import { Browser } from "../harness/browser.ts";
+import { Harness, PATIENT } from "../harness/harness.ts";
 import { HOSTS, orderLine, Shop, TYPO } from "./shop.ts";
 
 /** `npm run screenshot` sets it. Only then does the test write into the clone. */
@@ -18,11 +18,11 @@ const SCREEN = { viewport: { width: 1280, height: 630 }, deviceScaleFactor: RENE
 
 test("a new operator finds out why a host is behind, mends its list, and sees it catch up", async () => {
   const kafka = await sharedKafka();
-  await using rig = await Rig.start();
-  const shop = await Shop.open(rig, kafka);
+  await using harness = await Harness.start();
+  const shop = await Shop.open(harness, kafka);
   shop.takeOrders(2_000);
   await using browser = await Browser.start();
-  await using tab = await browser.open(rig.url, SCREEN);
+  await using tab = await browser.open(harness.url, SCREEN);
   const { page } = tab;
 
   // The operator types no address after the first one, and follows only what the page says.

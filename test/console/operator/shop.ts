@@ -3,8 +3,8 @@ import path from "node:path";
 import type { KafkaServer } from "../../support/kafka.ts";
 import { uniqueTopic } from "../../support/kafka.ts";
 import { binOf, startProcess, temporaryFolder } from "../../support/process.ts";
-import { PATIENT, type Rig } from "../rig/rig.ts";
-import type { SimulatedHosts } from "../rig/simulated-hosts.ts";
+import { type Harness, PATIENT } from "../harness/harness.ts";
+import type { SimulatedHosts } from "../harness/simulated-hosts.ts";
 
 /** No broker has this topic. */
 export const TYPO = "ordres";
@@ -37,21 +37,23 @@ export class Shop {
     this.#others = others;
   }
 
-  static async open(rig: Rig, kafka: KafkaServer): Promise<Shop> {
+  static async open(harness: Harness, kafka: KafkaServer): Promise<Shop> {
     const topic = uniqueTopic("orders");
     await kafka.createTopic(topic);
     for (const group of new Set(GROUPS))
-      await rig.put(`groups/${group}/collect_config`, [{ path: `/var/log/${group}/*.log`, topic: group }]);
+      await harness.put(`groups/${group}/collect_config`, [
+        { path: `/var/log/${group}/*.log`, topic: group },
+      ]);
     const logs = new Map<string, string>();
     for (const ip of Object.values(HOSTS)) {
-      logs.set(ip, await startServer(rig, { ip, brokers: kafka.brokers }));
-      await rig.put(`${ip}/collect_config`, [{ path: LOG, topic: ip === HOSTS.behind ? TYPO : topic }]);
+      logs.set(ip, await startServer(harness, { ip, brokers: kafka.brokers }));
+      await harness.put(`${ip}/collect_config`, [{ path: LOG, topic: ip === HOSTS.behind ? TYPO : topic }]);
     }
     const status = (number: number) => {
       const group = GROUPS[number % GROUPS.length] ?? "";
       return { groups: [group], instance: { id: String(number), host: `${group}-${number + 1}`, pid: 1 } };
     };
-    const shop = new Shop(topic, logs, await rig.simulate(OTHER_HOSTS, { status }));
+    const shop = new Shop(topic, logs, await harness.simulate(OTHER_HOSTS, { status }));
     await shop.othersReport(0);
     await shop.#others.tell(QUIET_HOST, { worst: [WITHOUT_FILE] });
     return shop;
@@ -82,7 +84,7 @@ export class Shop {
  * that made it. Returns where {@link LOG} is outside of them.
  */
 async function startServer(
-  rig: Rig,
+  harness: Harness,
   { ip, brokers }: { readonly ip: string; readonly brokers: readonly string[] },
 ): Promise<string> {
   const folder = temporaryFolder("server");
@@ -94,7 +96,7 @@ async function startServer(
     config,
     JSON.stringify({
       ip,
-      store: { endpoints: [rig.store.endpoint] },
+      store: { endpoints: [harness.store.endpoint] },
       sink: { type: "kafka", brokers },
       ...own,
     }),
@@ -103,7 +105,9 @@ async function startServer(
   const inside = ["sh", "-c", script, "sh", `shop-${ip.split(".").at(-1)}`, folder];
   const agent = [process.execPath, binOf("logagent"), "run", "--config", config];
   const ready = { readyLine: "agent is ready", readyTimeoutMs: PATIENT.timeoutMs };
-  rig.use(await startProcess("unshare", ["--map-root-user", "--mount", "--uts", ...inside, ...agent], ready));
+  harness.use(
+    await startProcess("unshare", ["--map-root-user", "--mount", "--uts", ...inside, ...agent], ready),
+  );
   return log;
 }
 

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { stripVTControlCharacters } from "node:util";
 import { onTerminal } from "../../ctl/on-terminal.ts";
 import { startProcess } from "../../support/process.ts";
-import { Browser } from "../rig/browser.ts";
+import { Browser } from "../harness/browser.ts";
 import { TOUR_LIMIT_MS, tourCommand } from "./tour-command.ts";
 
 const LAST_LINE = /The console is at (http:\S+)\s*$/;

@@ -3,8 +3,8 @@ import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import { FILE_BYTES_MAX } from "../../../ctl/plan/fleet-file.ts";
+import { AGENT_IP, type HarnessAgent, type HarnessStore, STORES, startAgent } from "../../support/harness.ts";
 import { eventually } from "../../support/process.ts";
-import { AGENT_IP, type SceneAgent, type SceneStore, STORES, startAgent } from "../../support/scene.ts";
 import { logctl } from "../run-logctl.ts";
 import { alive } from "./planned-fleet.ts";
 
@@ -12,8 +12,8 @@ const PATIENT = ["--ask-timeout", "50s"];
 
 for (const [name, start] of Object.entries(STORES)) {
   suite(`logctl plan and export with a real agent that has the least rights, against ${name}`, () => {
-    let store: SceneStore;
-    let agent: SceneAgent;
+    let store: HarnessStore;
+    let agent: HarnessAgent;
     let login: string[] = [];
 
     const run = async (args: readonly string[], stdin = "") => {
@@ -54,13 +54,13 @@ for (const [name, start] of Object.entries(STORES)) {
       const { code, stdout } = await run(["plan", "-f", "-", ...PATIENT], fileOf(AGENT_IP));
       assert.equal(code, 0);
       assert.ok(
-        stdout.includes(`on 1 of 1 living host\n        scene: 1 file, 8 B (${agent.logs}/a.log)\n`),
+        stdout.includes(`on 1 of 1 living host\n        harness: 1 file, 8 B (${agent.logs}/a.log)\n`),
         stdout,
       );
       assert.doesNotMatch(await agent.tasks(), /\.log/);
       assert.equal(
         (await must("get", "/logagent/", "--prefix", "--keys-only")).trim(),
-        "/logagent/scene/status",
+        "/logagent/harness/status",
       );
     });
 

@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { applyChanges } from "../../../ctl/rollout/engine/engine.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
-import { openClient, type SceneStore, startLogstore } from "../../support/scene.ts";
+import { type HarnessStore, openClient, startLogstore } from "../../support/harness.ts";
 import { logctl } from "../run-logctl.ts";
 import { Fixture, HOUR_MS, list, paceOf } from "./fixture.ts";
 
 const WEB = "groups/web/collect_config";
 
-let store: SceneStore;
+let store: HarnessStore;
 let client: StoreClient;
 before(async () => {
   store = await startLogstore();

@@ -13,7 +13,7 @@ import { readStanding, Seat } from "../../../ctl/rollout/keys/seat.ts";
 import { readRolloutStatus, statusText } from "../../../ctl/rollout/terminal/status.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
-import { openClient, STORES } from "../../support/scene.ts";
+import { openClient, STORES } from "../../support/harness.ts";
 import { statusOf } from "../fleet-keys.ts";
 import { Fixture, HOUR_MS, list, paceOf, signal } from "./fixture.ts";
 

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { hostname } from "node:os";
 import { after, before, test } from "node:test";
 import type { StoreClient } from "../../../store/client/client.ts";
-import { openClient, type SceneStore, startLogstore } from "../../support/scene.ts";
+import { type HarnessStore, openClient, startLogstore } from "../../support/harness.ts";
 import { logctl } from "../run-logctl.ts";
 import { Fixture, list } from "./fixture.ts";
 
 const WEB = "groups/web/collect_config";
 
-let store: SceneStore;
+let store: HarnessStore;
 let client: StoreClient;
 before(async () => {
   store = await startLogstore();

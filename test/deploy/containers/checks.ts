@@ -11,7 +11,7 @@ import type { Pod } from "./kubelet.ts";
 import type { ProbeName } from "./manifests.ts";
 import { BRIDGE_ADDRESS, type Network } from "./network.ts";
 
-export interface Rig {
+export interface Harness {
   readonly image: Image;
   readonly network: Network;
   readonly kafka: KafkaServer;

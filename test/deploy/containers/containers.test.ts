@@ -3,7 +3,7 @@ import { after, before, suite } from "node:test";
 import { ensureKafka } from "../../support/deps/programs.js";
 import { startKafka } from "../../support/kafka.ts";
 import { inNamespace } from "../../support/namespace.ts";
-import { BROKER, type Rig } from "./checks.ts";
+import { BROKER, type Harness } from "./checks.ts";
 import { ensureBase, runBuildStage, runLastStage } from "./image.ts";
 import { testImage } from "./image-suite.ts";
 import { ensureKustomize } from "./manifests.ts";
@@ -18,7 +18,7 @@ const base = await ensureBase();
 process.env.TEST_BUILD_STAGE ??= await runBuildStage();
 const built = process.env.TEST_BUILD_STAGE;
 
-let rig: Rig;
+let harness: Harness;
 
 inNamespace(
   import.meta.filename,
@@ -38,13 +38,13 @@ inNamespace(
       });
       for (const name of ["kafka", "kafka.kafka"]) network.publish(name, BRIDGE_ADDRESS);
       await kafka.createTopic("kubernetes");
-      rig = { image, network, kafka };
+      harness = { image, network, kafka };
     });
-    after(() => rig.kafka.kill());
-    suite("the image", () => testImage(() => rig));
-    suite("the pods of deploy/kubernetes", () => testPods(() => rig));
-    suite('docs/install.md, "A container"', () => testContainerSection(() => rig));
-    suite('docs/install.md, "Kubernetes"', () => testKubernetesSection(() => rig));
+    after(() => harness.kafka.kill());
+    suite("the image", () => testImage(() => harness));
+    suite("the pods of deploy/kubernetes", () => testPods(() => harness));
+    suite('docs/install.md, "A container"', () => testContainerSection(() => harness));
+    suite('docs/install.md, "Kubernetes"', () => testKubernetesSection(() => harness));
   },
   { hasUsers: true },
 );

@@ -5,7 +5,7 @@ import path from "node:path";
 import { parseArgs } from "node:util";
 import { temporaryFolder } from "../../support/process.ts";
 import { root, type Service } from "../deployed-files.ts";
-import { type Rig, succeeds } from "./checks.ts";
+import { type Harness, succeeds } from "./checks.ts";
 import { type Container, type ContainerSpec, type Mount, startContainer } from "./container.ts";
 import type { Call, StandIn } from "./shell.ts";
 
@@ -26,13 +26,13 @@ export class Docker implements StandIn {
   readonly name = "docker";
   /** Stands for the machine's `/`. */
   readonly hostRoot: string = temporaryFolder("host");
-  readonly #rig: Rig;
+  readonly #harness: Harness;
   readonly #tags = new Set<string>();
   readonly #volumes = new Map<string, string>();
   readonly #containers = new Map<string, Container>();
 
-  constructor(rig: Rig) {
-    this.#rig = rig;
+  constructor(harness: Harness) {
+    this.#harness = harness;
   }
 
   async answer({ args: [verb, ...args], cwd }: Call): Promise<string> {
@@ -55,7 +55,7 @@ export class Docker implements StandIn {
 
   /** Of a service as Compose has it, in which `$$` is `$`. */
   specOf(name: string, service: Partial<Service>): ContainerSpec {
-    const { image, network } = this.#rig;
+    const { image, network } = this.#harness;
     const host = network.addHost(name);
     network.publish(name, host.address);
     const env = Object.entries(service.environment ?? {}).map(([key, value]) => [key, String(value)]);
@@ -72,7 +72,7 @@ export class Docker implements StandIn {
     };
   }
 
-  /** The rig has followed one Dockerfile in one context. Only that build gets a tag. */
+  /** The harness has followed one Dockerfile in one context. Only that build gets a tag. */
   #build(args: string[], cwd: string): string {
     const options = { file: { type: "string", short: "f" }, tag: { type: "string", short: "t" } } as const;
     const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
@@ -117,7 +117,7 @@ export class Docker implements StandIn {
     const known = this.#volumes.get(name);
     if (known !== undefined) return known;
     const folder = temporaryFolder("volume");
-    const inImage = fs.statSync(this.#rig.image.root + target, { throwIfNoEntry: false });
+    const inImage = fs.statSync(this.#harness.image.root + target, { throwIfNoEntry: false });
     fs.chownSync(folder, inImage?.uid ?? 0, inImage?.gid ?? 0);
     fs.chmodSync(folder, inImage?.mode ?? 0o755);
     this.#volumes.set(name, folder);

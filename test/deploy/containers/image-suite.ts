@@ -5,15 +5,15 @@ import { before, test } from "node:test";
 import { consumeAll } from "../../support/consume.ts";
 import { eventually } from "../../support/process.ts";
 import { compose, read, type Service } from "../deployed-files.ts";
-import { assertConfined, BROKER, type Rig, STOPPED, succeeds } from "./checks.ts";
+import { assertConfined, BROKER, type Harness, STOPPED, succeeds } from "./checks.ts";
 import { type Container, PATIENCE, runContainer, startContainer } from "./container.ts";
 import { Docker } from "./docker.ts";
 
-export function testImage(rig: () => Rig): void {
+export function testImage(harness: () => Harness): void {
   let docker: Docker;
   const specOf = (name: string, service: Partial<Service>) => docker.specOf(name, service);
   before(() => {
-    docker = new Docker(rig());
+    docker = new Docker(harness());
   });
 
   test("has the user of earlier images, who owns nothing but the two volumes", async () => {

@@ -9,7 +9,7 @@ import { consumeAll } from "../../support/consume.ts";
 import { must } from "../../support/namespace.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { read, root } from "../deployed-files.ts";
-import { assertConfined, BROKER, type Rig, shipped, succeeds } from "./checks.ts";
+import { assertConfined, BROKER, type Harness, shipped, succeeds } from "./checks.ts";
 import { type Container, PATIENCE, startContainer } from "./container.ts";
 import { Docker } from "./docker.ts";
 import { Kubectl } from "./kubectl.ts";
@@ -21,7 +21,7 @@ import { type StandIn, typeInto } from "./shell.ts";
 const KUBERNETES_MANUAL = "docs/kubernetes.md";
 const PUSHED = { name: "localhost:5000/ops/logagent", tag: "first" };
 
-export function testContainerSection(rig: () => Rig): void {
+export function testContainerSection(harness: () => Harness): void {
   const written: string[] = [];
   let docker: Docker;
   let store: Container;
@@ -41,7 +41,7 @@ export function testContainerSection(rig: () => Rig): void {
   };
 
   before(async () => {
-    docker = new Docker(rig());
+    docker = new Docker(harness());
     const urls = [
       "--listen-client-urls=http://0.0.0.0:2379",
       "--advertise-client-urls=http://own-store:2379",
@@ -52,7 +52,7 @@ export function testContainerSection(rig: () => Rig): void {
     block = replaced(run, { "10.0.1.10:2379": "own-store:2379", "10.0.2.10:9092": BROKER });
     // As rsyslog makes it on Debian.
     must("install", "-D", "-m", "640", "-g", "adm", "/dev/null", logFile());
-    await rig().kafka.createTopic("machine");
+    await harness().kafka.createTopic("machine");
     const list = JSON.stringify([{ path: "/var/log/app.log", topic: "machine", format: "json" }]);
     await eventually(
       () => succeeds(store, ["logctl", "put", "/logagent/groups/all/collect_config", list]),
@@ -92,7 +92,7 @@ export function testContainerSection(rig: () => Rig): void {
   });
 }
 
-export function testKubernetesSection(rig: () => Rig): void {
+export function testKubernetesSection(harness: () => Harness): void {
   const clone = temporaryFolder("clone");
   let kubelet: Kubelet;
   let kubectl: Kubectl;
@@ -103,7 +103,7 @@ export function testKubernetesSection(rig: () => Rig): void {
   };
 
   before(() => {
-    kubelet = new Kubelet(rig().image, rig().network);
+    kubelet = new Kubelet(harness().image, harness().network);
     kubectl = new Kubectl(kubelet, `${PUSHED.name}:${PUSHED.tag}`);
     fs.cpSync(path.join(root, "deploy"), path.join(clone, "deploy"), { recursive: true });
     const { version } = JSON.parse(read("package.json")) as { version: string };

@@ -7,14 +7,14 @@ import { after, before, test } from "node:test";
 import { connect } from "node:tls";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { read } from "../deployed-files.ts";
-import { answers, assertConfined, type Rig, STOPPED, shipped, succeeds } from "./checks.ts";
+import { answers, assertConfined, type Harness, STOPPED, shipped, succeeds } from "./checks.ts";
 import { PATIENCE } from "./container.ts";
 import { Kubelet, NODE_NAME, type Pod } from "./kubelet.ts";
 import { KUBERNETES, type Resource, render, renderSecrets, renderWith, resourcesIn } from "./manifests.ts";
 import { PodLog } from "./pod-log.ts";
 
 /** One story: each test goes on where the one before ended. */
-export function testPods(rig: () => Rig): void {
+export function testPods(harness: () => Harness): void {
   const certificates = temporaryFolder("certificates");
   const members: Pod[] = [];
   const member = (number: number) => members[number] ?? assert.fail(`no member ${number}`);
@@ -47,7 +47,7 @@ export function testPods(rig: () => Rig): void {
 
   before(async () => {
     manifests = resourcesIn(await render(KUBERNETES));
-    kubelet = new Kubelet(rig().image, rig().network);
+    kubelet = new Kubelet(harness().image, harness().network);
     kubelet.apply([...manifests, ...resourcesIn(await renderSecrets(certificates))]);
     web = new PodLog(kubelet.nodeRoot, { namespace: "shop", pod: "web-7d9f-x2", container: "nginx" });
   });
@@ -114,7 +114,7 @@ export function testPods(rig: () => Rig): void {
   test("members come back with their volumes at new addresses, also before DNS knows one", async () => {
     await startMember(1, { isNameLate: true });
     await answers(member(0), "readinessProbe", /^200/);
-    rig().network.publish("logstore-1.logstore", member(1).address);
+    harness().network.publish("logstore-1.logstore", member(1).address);
     await startMember(2);
     for (const pod of members) await answers(pod, "readinessProbe", /^200/);
   });
@@ -187,7 +187,7 @@ export function testPods(rig: () => Rig): void {
   });
 
   test("the links in /var/log/containers give the same names, also to a rotated file after a kill", async () => {
-    await rig().kafka.createTopic("logs-mail");
+    await harness().kafka.createTopic("logs-mail");
     const variable = (name: string) => `$\{${name}}`;
     const entry = {
       path: "/var/log/containers/*_mail_*.log",

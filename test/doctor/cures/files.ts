@@ -3,8 +3,8 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSy
 import path from "node:path";
 import { suite, test } from "node:test";
 import { escapeGlob } from "../../../base/glob.ts";
+import { startLogstore } from "../../support/harness.ts";
 import { must } from "../../support/namespace.ts";
-import { startLogstore } from "../../support/scene.ts";
 import { Practice } from "../practice.ts";
 
 const AS_NOBODY = ["--user", "nobody"];

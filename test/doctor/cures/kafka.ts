@@ -4,12 +4,12 @@ import path from "node:path";
 import { suite, test } from "node:test";
 import { Certificates } from "../../support/certificates.ts";
 import { ensureKafka } from "../../support/deps/programs.js";
+import { startLogstore } from "../../support/harness.ts";
 import { startKafka } from "../../support/kafka.ts";
 import { startKafkaCluster } from "../../support/kafka-cluster.ts";
 import { QUICK_JVM, writeProperties } from "../../support/kafka-node.ts";
 import { startOldestKafka } from "../../support/oldest-kafka.ts";
 import { eventually, freePort } from "../../support/process.ts";
-import { startLogstore } from "../../support/scene.ts";
 import { Practice, RUN } from "../practice.ts";
 
 /** The classes behind Kafka's scripts. */

@@ -4,8 +4,8 @@ import path from "node:path";
 import { suite, test } from "node:test";
 import { Certificates } from "../../support/certificates.ts";
 import { startEtcd } from "../../support/etcd.ts";
+import { startLogstore } from "../../support/harness.ts";
 import { freePort, spawnBin, temporaryFolder } from "../../support/process.ts";
-import { startLogstore } from "../../support/scene.ts";
 import { Practice, RUN } from "../practice.ts";
 
 export function storeCures(): void {

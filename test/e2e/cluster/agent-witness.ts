@@ -3,8 +3,8 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { StoreClient } from "../../../store/client/client.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
+import { AGENT_IP, CONFIG_KEY, type HarnessAgent, startAgent } from "../../support/harness.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
-import { AGENT_IP, CONFIG_KEY, type SceneAgent, startAgent } from "../../support/scene.ts";
 import type { OnViolation } from "./revisions.ts";
 
 /** Files whose tasks run all the time; one more comes and goes with the config. */
@@ -23,7 +23,7 @@ const NO_JSON = { level: Number.POSITIVE_INFINITY };
  * happens to the store: its tasks go on, changes of its config arrive, it logs no error, and no line is lost.
  */
 export class AgentWitness implements AsyncDisposable {
-  readonly #agent: SceneAgent;
+  readonly #agent: HarnessAgent;
   readonly #client: StoreClient;
   readonly #onViolation: OnViolation;
   readonly #out: string;
@@ -35,7 +35,7 @@ export class AgentWitness implements AsyncDisposable {
   #statusKey: string | undefined;
 
   private constructor(parts: {
-    readonly agent: SceneAgent;
+    readonly agent: HarnessAgent;
     readonly client: StoreClient;
     readonly out: string;
     readonly onViolation: OnViolation;

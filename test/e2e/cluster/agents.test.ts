@@ -4,8 +4,8 @@ import { localAddresses } from "../../../scripts/demo/cluster/local-addresses.ts
 import { LocalCluster } from "../../../scripts/demo/cluster/local-cluster.ts";
 import type { LocalMember } from "../../../scripts/demo/cluster/local-member.ts";
 import { StoreClient } from "../../../store/client/client.ts";
+import { AGENT_IP } from "../../support/harness.ts";
 import { eventually, runBin, temporaryFolder } from "../../support/process.ts";
-import { AGENT_IP } from "../../support/scene.ts";
 import { AgentWitness } from "./agent-witness.ts";
 
 const CALL_TIMEOUT_MS = 20_000;

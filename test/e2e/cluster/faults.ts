@@ -6,7 +6,7 @@ import type { Wire } from "../../support/peer-wires.ts";
 import type { ClusterFixture } from "./cluster-fixture.ts";
 
 /** Who suffers. */
-interface Scene {
+interface Harness {
   readonly fixture: ClusterFixture;
   readonly leader: LocalMember;
   readonly followers: readonly [LocalMember, LocalMember];
@@ -15,10 +15,10 @@ interface Scene {
 /** Something that goes wrong and is mended again. */
 export interface Fault {
   /** It is there when this resolves. */
-  begin(scene: Scene): Promise<void> | void;
+  begin(harness: Harness): Promise<void> | void;
   /** At least; it may last until the writes flow again. */
   readonly lastsMs: number;
-  end(scene: Scene): Promise<void> | void;
+  end(harness: Harness): Promise<void> | void;
 }
 
 /** Longer than an election timeout, and than the longest that a member may draw. */
@@ -65,27 +65,27 @@ export const DEPOSING: ReadonlySet<FaultName> = new Set<FaultName>([
   "leader's disk full",
 ]);
 
-type Choice = (scene: Scene) => LocalMember;
+type Choice = (harness: Harness) => LocalMember;
 
 function killed(choose: Choice): Fault {
   return {
-    begin: (scene) => choose(scene).kill(),
+    begin: (harness) => choose(harness).kill(),
     lastsMs: 0,
-    end: (scene) => choose(scene).start(),
+    end: (harness) => choose(harness).start(),
   };
 }
 
 function paused(choose: Choice): Fault {
   return {
-    begin: (scene) => choose(scene).pause(),
+    begin: (harness) => choose(harness).pause(),
     lastsMs: PAUSE_MS,
-    end: (scene) => choose(scene).resume(),
+    end: (harness) => choose(harness).resume(),
   };
 }
 
-function cut(choose: (scene: Scene) => readonly Wire[]): Fault {
+function cut(choose: (harness: Harness) => readonly Wire[]): Fault {
   return {
-    begin: (scene) => scene.fixture.wires.cut(choose(scene)),
+    begin: (harness) => harness.fixture.wires.cut(choose(harness)),
     lastsMs: CUT_MS,
     end: ({ fixture }) => fixture.wires.heal(),
   };
@@ -97,9 +97,9 @@ function cut(choose: (scene: Scene) => readonly Wire[]): Fault {
  */
 function diskFull(choose: Choice): Fault {
   return {
-    begin: async (scene) => {
-      const member = choose(scene);
-      using client = StoreClient.create({ endpoints: scene.fixture.endpoints, limits: FILLER_LIMITS });
+    begin: async (harness) => {
+      const member = choose(harness);
+      using client = StoreClient.create({ endpoints: harness.fixture.endpoints, limits: FILLER_LIMITS });
       const tooLate = AbortSignal.timeout(FULL_ENDS_MS);
       const { onUnexpectedEnd } = member;
       let hasEnded = false;
@@ -107,7 +107,7 @@ function diskFull(choose: Choice): Fault {
         hasEnded = true;
       });
       member.onUnexpectedEnd = undefined;
-      scene.fixture.disk(member).full(FULL_BYTES);
+      harness.fixture.disk(member).full(FULL_BYTES);
       while (!hasEnded) {
         if (tooLate.aborted) throw new Error(`Member ${member.name} goes on without room on its disk`);
         await Promise.race([ended, fill(client)]);
@@ -115,9 +115,9 @@ function diskFull(choose: Choice): Fault {
       member.onUnexpectedEnd = onUnexpectedEnd;
     },
     lastsMs: 0,
-    end: async (scene) => {
-      const member = choose(scene);
-      scene.fixture.disk(member).heal();
+    end: async (harness) => {
+      const member = choose(harness);
+      harness.fixture.disk(member).heal();
       await member.start();
     },
   };
@@ -135,9 +135,9 @@ async function fill(client: StoreClient): Promise<void> {
 
 function diskSlow(choose: Choice): Fault {
   return {
-    begin: (scene) => scene.fixture.disk(choose(scene)).slow(SYNC_DELAY_MS),
+    begin: (harness) => harness.fixture.disk(choose(harness)).slow(SYNC_DELAY_MS),
     lastsMs: SLOW_MS,
-    end: (scene) => scene.fixture.disk(choose(scene)).heal(),
+    end: (harness) => harness.fixture.disk(choose(harness)).heal(),
   };
 }
 

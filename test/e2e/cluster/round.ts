@@ -32,15 +32,15 @@ export async function playRound(options: {
   const termBefore = await termOf(fixture);
   const [a, b] = fixture.cluster.members.filter((member) => member !== leader);
   if (a === undefined || b === undefined) throw new Error("A round needs three members");
-  const scene = { fixture, leader, followers: random.next() < 0.5 ? ([a, b] as const) : ([b, a] as const) };
-  await fault.begin(scene);
+  const harness = { fixture, leader, followers: random.next() < 0.5 ? ([a, b] as const) : ([b, a] as const) };
+  await fault.begin(harness);
   // An agent at a member that hangs may learn of the change only once that goes on.
   const config = agent.changeConfig();
   const [recoveredMs] = await Promise.all([
     witnesses.timeToRecover(name, RECOVERY_TIMEOUT_MS),
     sleep(fault.lastsMs),
   ]);
-  await fault.end(scene);
+  await fault.end(harness);
   const configMs = await config;
   await fixture.cluster.waitForLeader();
   const term = await termOf(fixture);

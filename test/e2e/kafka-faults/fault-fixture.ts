@@ -1,8 +1,14 @@
 import { renameSync, writeFileSync } from "node:fs";
 import path from "node:path";
+import {
+  type HarnessAgent,
+  openClient,
+  putConfig,
+  startAgent,
+  startLogstore,
+} from "../../support/harness.ts";
 import { type KafkaCluster, startKafkaCluster } from "../../support/kafka-cluster.ts";
 import { temporaryFolder } from "../../support/process.ts";
-import { openClient, putConfig, type SceneAgent, startAgent, startLogstore } from "../../support/scene.ts";
 import { GROWING_TOPICS, NumberedLogs, TOPICS } from "./numbered-logs.ts";
 
 export const HOUR_MS = 3_600_000;
@@ -11,7 +17,7 @@ const WRITE_EVERY_MS = 500;
 /** A cluster, a store, and an agent whose files grow all the time. */
 export interface FaultFixture extends AsyncDisposable {
   readonly cluster: KafkaCluster;
-  readonly agent: SceneAgent;
+  readonly agent: HarnessAgent;
   readonly logs: NumberedLogs;
   /** Sets the agent's wall clock ahead of the true time; a negative offset sets it back. */
   setClock(offsetMs: number): void;
@@ -58,7 +64,7 @@ export function replicasFor(turn: number): number[] {
   return [0, 1, 2].map((place) => ((turn + place) % 3) + 1);
 }
 
-async function withMovedClock(file: string, start: () => Promise<SceneAgent>): Promise<SceneAgent> {
+async function withMovedClock(file: string, start: () => Promise<HarnessAgent>): Promise<HarnessAgent> {
   const preload = new URL("./moved-clock.ts", import.meta.url);
   preload.searchParams.set("file", file);
   const usual = process.env.NODE_OPTIONS ?? "";

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { readFleet } from "../../../ctl/agents/read-fleet.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import type { CallOptions } from "../../../store/client/operations.ts";
+import { openClient, startLogstore } from "../../support/harness.ts";
 import type { RunningProcess } from "../../support/process.ts";
 import { eventually, PROGRAMS, startProcess, temporaryFolder } from "../../support/process.ts";
-import { openClient, startLogstore } from "../../support/scene.ts";
 
 /** A dead connection, a lease and a flag each take some seconds. */
 export const PATIENCE = { timeoutMs: 90_000, intervalMs: 200 };

@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { etcdctl, etcdProgram, startEtcd } from "../../support/etcd.ts";
+import type { HarnessStore } from "../../support/harness.ts";
+import { openClient, STORES } from "../../support/harness.ts";
 import { eventually, freePort, startProcess, temporaryFolder } from "../../support/process.ts";
-import type { SceneStore } from "../../support/scene.ts";
-import { openClient, STORES } from "../../support/scene.ts";
 import { TcpProxy } from "../../support/tcp-proxy.ts";
 import { callOptions, LifeFixture, PATIENCE } from "./life-fixture.ts";
 
 /** A store behind an address that a test can give to another one. */
-async function replaceableStore(start: () => Promise<SceneStore>) {
+async function replaceableStore(start: () => Promise<HarnessStore>) {
   const port = await freePort();
   const fixture = new LifeFixture(`http://127.0.0.1:${port}`);
   let proxy: TcpProxy | undefined;

@@ -2,6 +2,7 @@ import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorCode } from "../../../base/errors.ts";
+import { AGENT_IP } from "../../support/harness.ts";
 import {
   type Exit,
   freePort,
@@ -10,7 +11,6 @@ import {
   spawnBin,
   temporaryFolder,
 } from "../../support/process.ts";
-import { AGENT_IP } from "../../support/scene.ts";
 
 const READY_LINE = "agent is ready";
 

@@ -1,15 +1,15 @@
 import type { StoreClient } from "../../../store/client/client.ts";
+import { CONFIG_KEY, type HarnessStore, openClient, startLogstore } from "../../support/harness.ts";
 import { type KafkaServer, startKafka, uniqueTopic } from "../../support/kafka.ts";
 import { temporaryFolder } from "../../support/process.ts";
-import { CONFIG_KEY, openClient, type SceneStore, startLogstore } from "../../support/scene.ts";
 
 /** What rounds share: a broker that is ours to stop, and a store. */
 export class RotationFixture implements AsyncDisposable {
   readonly kafka: KafkaServer;
-  readonly store: SceneStore;
+  readonly store: HarnessStore;
   readonly #client: StoreClient;
 
-  private constructor(kafka: KafkaServer, store: SceneStore) {
+  private constructor(kafka: KafkaServer, store: HarnessStore) {
     this.kafka = kafka;
     this.store = store;
     this.#client = openClient(store.endpoint);

@@ -11,7 +11,7 @@ const question = (revision: number) => keyValue(folder + revision, String(revisi
 const read = (...kvs: KeyValue[]) => new Map(kvs.map((kv) => [kv.key.toString(), kv]));
 
 /** Its store takes no answer. */
-function scene() {
+function harness() {
   const asked: number[] = [];
   const sent: Transaction[] = [];
   const closing = new AbortController();
@@ -31,7 +31,7 @@ function scene() {
 
 suite("Answerer", () => {
   test("overwrites a question under its lease, and does not try again after a failure", async () => {
-    const { answerer, sent } = scene();
+    const { answerer, sent } = harness();
     const keys = read(question(5), { ...question(6), version: 2 }, keyValue("/logagent/a/groups", "", 7));
     for (let round = 0; round < 2; round++) {
       answerer.notice(keys);
@@ -47,7 +47,7 @@ suite("Answerer", () => {
   });
 
   test("takes one question at a time, and none that has gone meanwhile", async () => {
-    const { answerer, asked } = scene();
+    const { answerer, asked } = harness();
     answerer.notice(read(question(1), question(2), question(3)));
     answerer.notice(read(question(1), question(3)));
     assert.deepEqual(asked, [1]);
@@ -56,7 +56,7 @@ suite("Answerer", () => {
   });
 
   test("keeps the newest of a flood, and stops with its session", async () => {
-    const { answerer, asked, closing } = scene();
+    const { answerer, asked, closing } = harness();
     answerer.notice(read(...Array.from({ length: 100 }, (_, index) => question(index + 1))));
     closing.abort();
     await answerer.settled();

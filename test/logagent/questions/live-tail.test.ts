@@ -15,8 +15,8 @@ import { answerTail, TAILS_MAX } from "../../../logagent/control/queries/live-ta
 import { tailTarget } from "../../../logagent/control/queries/tail-target.ts";
 import { Taps } from "../../../logagent/control/queries/taps.ts";
 import type { Delivery, Sink } from "../../../logagent/outputs/port.ts";
+import { PATIENT } from "../../console/harness/harness.ts";
 import { serve } from "../../console/host/fixture.ts";
-import { PATIENT } from "../../console/rig/rig.ts";
 import { Certificates } from "../../support/certificates.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 

@@ -1,9 +1,9 @@
 import path from "node:path";
 import type { StoreClient } from "../../../../store/client/client.ts";
 import { builtPackage } from "../../../installed/built-package.ts";
+import { openClient, startLogstore } from "../../../support/harness.ts";
 import { startKafka } from "../../../support/kafka.ts";
 import { freePort, PROGRAMS_VARIABLE } from "../../../support/process.ts";
-import { openClient, startLogstore } from "../../../support/scene.ts";
 import { TcpProxy } from "../../../support/tcp-proxy.ts";
 import { JavaConsumer } from "./java-consumer.ts";
 import { SharedBroker } from "./shared-broker.ts";

@@ -11,10 +11,10 @@ import { MODES, type Mode } from "../modes.ts";
 import { startWriter, type Writer } from "../running-writer.ts";
 import type { Agent } from "./agent.ts";
 import type { Fixture } from "./fixture.ts";
+import { Harness } from "./harness.ts";
 import type { CommittedRecord } from "./java-consumer.ts";
 import { LogCount, recordsOf } from "./log-count.ts";
 import type { Plan } from "./plan.ts";
-import { Scene } from "./scene.ts";
 import { whileStopped } from "./stopped.ts";
 
 /** What has not come when nothing has come for so long does not come. A zombie waits for 45 s before it takes over. */
@@ -49,23 +49,23 @@ export async function playRound(options: RoundOptions): Promise<RoundResult> {
   const folder = temporaryFolder("round");
   const logs = path.join(folder, "logs");
   mkdirSync(logs);
-  await using scene = await setUp(options, { name, folder, logs });
+  await using harness = await setUp(options, { name, folder, logs });
   await using writer = await startWriter(logs, options.bytesPerSecond);
   const rotate = await rotationOf(MODES[plan.mode], { logs, writer });
   const records: CommittedRecord[] = [];
   // An agent that loses its folder before its first commit is a new one, and leaves the files that were rotated before it came.
   await eventually(async () => {
     records.push(...(await fixture.consumer.committed(name)));
-    assert.equal(new Set(records.map(logOf)).size, 2, `no line of both logs: ${scene.current.output()}`);
-    assert.ok(scene.current.checkpoints(), `no checkpoints: ${scene.current.output()}`);
+    assert.equal(new Set(records.map(logOf)).size, 2, `no line of both logs: ${harness.current.output()}`);
+    assert.ok(harness.current.checkpoints(), `no checkpoints: ${harness.current.output()}`);
   }, START);
-  await scene.backUp();
+  await harness.backUp();
   const killsBefore = fixture.broker.kills;
-  const rotations = await trouble(options, { scene, rotate });
+  const rotations = await trouble(options, { harness, rotate });
   const journal = await writer.finish();
-  scene.note("the writer has ended");
+  harness.note("the writer has ended");
   const roundsWithBrokerKill = Number(fixture.broker.kills > killsBefore);
-  const { figures, violations } = await judge(fixture, { name, scene, journal, records });
+  const { figures, violations } = await judge(fixture, { name, harness, journal, records });
   if (violations.length > 0 && keepIn !== undefined) {
     writeFileSync(
       path.join(folder, "round.json"),
@@ -74,13 +74,13 @@ export async function playRound(options: RoundOptions): Promise<RoundResult> {
     cpSync(folder, `${keepIn}.seed-${plan.seed}`, { recursive: true, preserveTimestamps: true });
   }
   rmSync(folder, { recursive: true });
-  return { figures: { ...figures, rotations, ...scene.faults, roundsWithBrokerKill }, violations };
+  return { figures: { ...figures, rotations, ...harness.faults, roundsWithBrokerKill }, violations };
 }
 
 async function setUp(
   { fixture, wire, plan, delivery }: RoundOptions,
   { name, folder, logs }: Readonly<Record<"name" | "folder" | "logs", string>>,
-): Promise<Scene> {
+): Promise<Harness> {
   const mode: Mode = MODES[plan.mode];
   const isExact = delivery === "exactly-once";
   await fixture.broker.createTopic(name);
@@ -94,9 +94,9 @@ async function setUp(
     sink: { type: "kafka", brokers: [new URL(wire.endpoint).host], ...(isExact && { transactions }) },
     allow: [`${logs}/**`],
   };
-  const scene = new Scene({ program: fixture.agentProgram, folder, config }, wire);
-  await scene.begin();
-  return scene;
+  const harness = new Harness({ program: fixture.agentProgram, folder, config }, wire);
+  await harness.begin();
+  return harness;
 }
 
 async function rotationOf(
@@ -111,13 +111,13 @@ async function rotationOf(
 /** The agent, the network and the broker have their faults at the same time. Returns the number of rotations. */
 async function trouble(
   { plan, fixture }: RoundOptions,
-  { scene, rotate }: { readonly scene: Scene; readonly rotate: () => Promise<void> },
+  { harness, rotate }: { readonly harness: Harness; readonly rotate: () => Promise<void> },
 ): Promise<number> {
   const agentFaults = async () => {
-    for (const fault of plan.agentFaults) await scene.hit(fault);
+    for (const fault of plan.agentFaults) await harness.hit(fault);
   };
   const cuts = async () => {
-    for (const cut of plan.cuts) await scene.cut(cut);
+    for (const cut of plan.cuts) await harness.cut(cut);
   };
   const outage = async () => {
     if (plan.killBrokerAfterMs === undefined) return;
@@ -130,7 +130,7 @@ async function trouble(
     const pause = sleep(plan.rotateAfterMs[rotations % plan.rotateAfterMs.length]);
     if ((await Promise.race([faults, pause])) === "over" && rotations > 0) break;
     await rotate();
-    scene.note("rotated");
+    harness.note("rotated");
   }
   await faults;
   return rotations;
@@ -138,9 +138,9 @@ async function trouble(
 
 async function judge(
   { consumer }: Fixture,
-  round: { name: string; scene: Scene; journal: Journal; records: readonly CommittedRecord[] },
+  round: { name: string; harness: Harness; journal: Journal; records: readonly CommittedRecord[] },
 ): Promise<RoundResult> {
-  const { name, scene, journal } = round;
+  const { name, harness, journal } = round;
   const counts = new Map(journal.logs.map((log) => [log.name, new LogCount(recordsOf(log))]));
   const total = (of: (count: LogCount) => number) => counts.values().reduce((sum, one) => sum + of(one), 0);
   let read = 0;
@@ -152,19 +152,19 @@ async function judge(
   };
   // An agent that is behind although nothing is missing is about to repeat lines.
   const isDone = async () =>
-    total(({ flaws }) => flaws.missing) === 0 && (await caughtUp(scene)) !== undefined;
+    total(({ flaws }) => flaws.missing) === 0 && (await caughtUp(harness)) !== undefined;
   take(round.records);
   while (!(await isDone()) && performance.now() - arrivedAtMs < STILL_MS_MAX) {
     await sleep(POLL_MS);
     take(await consumer.committed(name));
   }
-  const shipper = await caughtUp(scene);
+  const shipper = await caughtUp(harness);
   const violations = shipper === undefined ? ["no agent has caught up"] : [];
-  const running = scene.agents.filter((agent) => agent.isRunning);
+  const running = harness.agents.filter((agent) => agent.isRunning);
   violations.push(...(await Promise.all(running.map((agent) => agent.stop()))).flat());
   // The checkpoints of a fenced agent are stale, so they need not add up.
   violations.push(...((await shipper?.audit()) ?? []));
-  violations.push(...scene.agents.flatMap((agent) => agent.crashes));
+  violations.push(...harness.agents.flatMap((agent) => agent.crashes));
   // An open transaction would hide all that follows it.
   await eventually(async () => assert.ok(!(await consumer.hasOpenTransaction(name))), START);
   take(await consumer.committed(name));
@@ -178,13 +178,13 @@ async function judge(
     foreign: total(({ flaws }) => flaws.foreign),
     ...(await consumer.outcomes(name)),
     abortedLines: (await consumer.countAll(name)) - read,
-    lossRecords: scene.agents.flatMap((agent) => agent.output().match(/"loss":\{/g) ?? []).length,
+    lossRecords: harness.agents.flatMap((agent) => agent.output().match(/"loss":\{/g) ?? []).length,
   };
   return { figures, violations };
 }
 
 /** The agent that has looked at the files, and has nothing left to ship. */
-async function caughtUp({ agents }: Scene): Promise<Agent | undefined> {
+async function caughtUp({ agents }: Harness): Promise<Agent | undefined> {
   for (const agent of agents.filter(({ isRunning }) => isRunning)) {
     const hasLooked = ((await agent.metric("logagent_open_files")) ?? 0) > 0;
     if (hasLooked && (await agent.metric("logagent_bytes_behind")) === 0) return agent;

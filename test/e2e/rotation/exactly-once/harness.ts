@@ -28,7 +28,7 @@ export const NO_FAULTS = {
 };
 
 /** The agents of one identity and their network, and the faults that happen to them. */
-export class Scene implements AsyncDisposable {
+export class Harness implements AsyncDisposable {
   readonly faults = { ...NO_FAULTS };
   readonly agents: Agent[] = [];
   readonly #options: AgentOptions;
@@ -45,7 +45,7 @@ export class Scene implements AsyncDisposable {
 
   /** The agent that the next fault hits. */
   get current(): Agent {
-    if (this.#current === undefined) throw new Error("The scene has not begun");
+    if (this.#current === undefined) throw new Error("The harness has not begun");
     return this.#current;
   }
 

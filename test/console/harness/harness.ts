@@ -2,41 +2,41 @@ import path from "node:path";
 import { ensurePage } from "../../../scripts/build/build-page.js";
 import type { StoreClient } from "../../../store/client/client.ts";
 import {
+  type HarnessAgent,
+  type HarnessStore,
+  openClient,
+  startAgent,
+  startLogstore,
+} from "../../support/harness.ts";
+import {
   eventually,
   freePort,
   type RunningProcess,
   spawnBin,
   temporaryFolder,
 } from "../../support/process.ts";
-import {
-  openClient,
-  type SceneAgent,
-  type SceneStore,
-  startAgent,
-  startLogstore,
-} from "../../support/scene.ts";
 import { type HostOptions, SimulatedHosts } from "./simulated-hosts.ts";
 
 /** For `eventually()`, on a machine that is ten times too slow. */
 export const PATIENT = { timeoutMs: 90_000, intervalMs: 50 } as const;
 
-export interface RigAgent extends SceneAgent {
+export interface HarnessAgent extends HarnessAgent {
   readonly ip: string;
   /** The folder of its file sink: TOPIC.log for each topic. */
   readonly delivered: string;
 }
 
 /** A store and `logctl console`, as processes, and the agents that a test adds. All end with it, the last one first. */
-export class Rig implements AsyncDisposable {
+export class Harness implements AsyncDisposable {
   readonly prefix = "/logagent";
-  readonly store: SceneStore;
+  readonly store: HarnessStore;
   readonly client: StoreClient;
   /** Of the console, without a slash at its end. */
   readonly url: string;
   readonly #stack = new AsyncDisposableStack();
   #console: RunningProcess | undefined;
 
-  private constructor(store: SceneStore, url: string) {
+  private constructor(store: HarnessStore, url: string) {
     this.store = this.#stack.use(store);
     this.client = this.#stack.use(openClient(store.endpoint));
     this.url = url;
@@ -47,17 +47,17 @@ export class Rig implements AsyncDisposable {
   static async start({
     store = startLogstore,
   }: {
-    readonly store?: () => Promise<SceneStore>;
-  } = {}): Promise<Rig> {
+    readonly store?: () => Promise<HarnessStore>;
+  } = {}): Promise<Harness> {
     await ensurePage();
-    const rig = new Rig(await store(), `http://127.0.0.1:${await freePort()}`);
+    const harness = new Harness(await store(), `http://127.0.0.1:${await freePort()}`);
     try {
-      await rig.startConsole();
+      await harness.startConsole();
     } catch (error) {
-      await rig[Symbol.asyncDispose]();
+      await harness[Symbol.asyncDispose]();
       throw error;
     }
-    return rig;
+    return harness;
   }
 
   /** On the same address each time. Resolves when it answers. */
@@ -74,14 +74,14 @@ export class Rig implements AsyncDisposable {
   }
 
   /** A real agent, in a process. `more`: further sections of its file. */
-  async startAgent(ip: string, more: Readonly<Record<string, unknown>> = {}): Promise<RigAgent> {
+  async startAgent(ip: string, more: Readonly<Record<string, unknown>> = {}): Promise<HarnessAgent> {
     const delivered = path.join(temporaryFolder("delivered"), "out");
     const sink = { type: "file", path: delivered };
     const agent = await startAgent({ endpoint: this.store.endpoint, sink, more: { ip, ...more } });
     return { ...this.#stack.use(agent), ip, delivered };
   }
 
-  /** It ends with the rig, before the store does. */
+  /** It ends with the harness, before the store does. */
   use<Thing extends AsyncDisposable>(thing: Thing): Thing {
     return this.#stack.use(thing);
   }

@@ -5,11 +5,11 @@ import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { eventually } from "../../support/process.ts";
 import { Browser } from "./browser.ts";
-import { PATIENT } from "./rig.ts";
+import { PATIENT } from "./harness.ts";
 
 const PAGE = `<!doctype html><html lang="en"><title>A page</title><main><h1>A page</h1></main></html>`;
 
-test("a tab of the rig notices each kind of fault, and a sound page has none", async () => {
+test("a tab of the harness notices each kind of fault, and a sound page has none", async () => {
   const policy = "default-src 'none'; connect-src http://localhost:*; require-trusted-types-for 'script'";
   await using server = createServer((_request, response) => {
     response.writeHead(200, { "content-type": "text/html", "content-security-policy": policy }).end(PAGE);

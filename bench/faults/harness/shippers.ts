@@ -1,7 +1,7 @@
 import { accessSync, constants, readFileSync, writeFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
+import { openClient } from "../../../test/support/harness.ts";
 import { eventually, type RunningProcess, startProcess } from "../../../test/support/process.ts";
-import { openClient } from "../../../test/support/scene.ts";
 import { startRsyslog, startSyslogNg } from "../../shipping/peers.ts";
 
 const PUT_TIMEOUT_MS = 60_000;

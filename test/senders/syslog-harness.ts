@@ -2,16 +2,16 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { type ConsumedRecord, consumeAll } from "../support/consume.ts";
+import { CONFIG_KEY, type HarnessAgent, openClient, startAgent, startLogstore } from "../support/harness.ts";
 import { type KafkaServer, uniqueTopic } from "../support/kafka.ts";
 import { eventually, freePort } from "../support/process.ts";
-import { CONFIG_KEY, openClient, type SceneAgent, startAgent, startLogstore } from "../support/scene.ts";
 
 export const SLOW = { timeoutMs: 120_000 };
 /** `freePort()` holds the UDP port of 127.0.0.1 as its lock. */
 const HOSTS = { tcp: "127.0.0.1", tls: "127.0.0.1", udp: "127.0.0.2" };
 
 /** A port of the agent, with a topic of its own. */
-export interface ScenePort {
+export interface HarnessPort {
   readonly host: string;
   readonly port: number;
   /** Waits until the records in the topic satisfy `until`. */
@@ -20,19 +20,19 @@ export interface ScenePort {
   isOnDisk(text: string): boolean;
 }
 
-export interface SyslogScene extends AsyncDisposable {
-  readonly agent: SceneAgent;
+export interface SyslogHarness extends AsyncDisposable {
+  readonly agent: HarnessAgent;
   /** Adds an entry, and resolves when its task runs. */
-  listen(protocol: keyof typeof HOSTS, fields?: object): Promise<ScenePort>;
+  listen(protocol: keyof typeof HOSTS, fields?: object): Promise<HarnessPort>;
   /** Resolves when all tasks run without a problem of their port. */
   listening(): Promise<void>;
 }
 
 /** A real store and a real agent that ships into `kafka`. */
-export async function startSyslogScene(
+export async function startSyslogHarness(
   kafka: KafkaServer,
   more: Record<string, unknown> = {},
-): Promise<SyslogScene> {
+): Promise<SyslogHarness> {
   const { brokers } = kafka;
   await using stack = new AsyncDisposableStack();
   const { endpoint } = stack.use(await startLogstore());

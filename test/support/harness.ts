@@ -12,14 +12,14 @@ import {
 } from "./process.ts";
 
 /** A store as a test handles it: ours or a real etcd. */
-export interface SceneStore extends AsyncDisposable {
+export interface HarnessStore extends AsyncDisposable {
   readonly endpoint: string;
   kill(): Promise<unknown>;
   restart(): Promise<void>;
 }
 
 /** Our store, one member, as a process on a folder and ports of its own. */
-export async function startLogstore(host = "127.0.0.1"): Promise<SceneStore> {
+export async function startLogstore(host = "127.0.0.1"): Promise<HarnessStore> {
   const endpoint = `http://${host}:${await freePort()}`;
   const args = ["--data-dir", path.join(temporaryFolder("store"), "data"), "--listen-client-urls", endpoint];
   args.push("--advertise-client-urls", endpoint, "--listen-peer-urls", "http://127.0.0.1:0");
@@ -41,7 +41,7 @@ export async function startLogstore(host = "127.0.0.1"): Promise<SceneStore> {
 export const STORES = { logstore: startLogstore, etcd: startEtcd } as const;
 
 /** An agent with identity `ip` in a folder of its own; logs to be shipped go to `logs`. */
-export interface SceneAgent extends AsyncDisposable {
+export interface HarnessAgent extends AsyncDisposable {
   readonly logs: string;
   readonly http: string;
   readonly configFile: string;
@@ -51,7 +51,7 @@ export interface SceneAgent extends AsyncDisposable {
   tasks(): Promise<string>;
 }
 
-export const AGENT_IP = "scene";
+export const AGENT_IP = "harness";
 export const CONFIG_KEY = `/logagent/${AGENT_IP}/collect_config`;
 
 /** Starts an agent on `endpoint` with the given `sink:` section, and waits until it is ready. */
@@ -61,7 +61,7 @@ export async function startAgent(
     readonly sink: Readonly<Record<string, unknown>>;
     readonly more?: Readonly<Record<string, unknown>>;
   },
-): Promise<SceneAgent> {
+): Promise<HarnessAgent> {
   const folder = temporaryFolder("agent");
   const logs = temporaryFolder("logs");
   const http = `127.0.0.1:${await freePort()}`;
@@ -104,7 +104,7 @@ export function openClient(endpoint: string): StoreClient {
 /** Puts a collect config and waits until the agent's tasks are those. */
 export async function putConfig(
   client: StoreClient,
-  agent: SceneAgent,
+  agent: HarnessAgent,
   entries: readonly Readonly<Record<string, unknown>>[],
 ): Promise<void> {
   await client.put(CONFIG_KEY, JSON.stringify(entries), { signal: AbortSignal.timeout(20_000) });
