@@ -24,7 +24,7 @@ function processesIn(folder: string): readonly string[] {
 }
 
 suite("npm run fleet", () => {
-  test("tells its story, stays up with --keep, and leaves no process after a signal", async () => {
+  test("tells its scenario, stays up with --keep, and leaves no process after a signal", async () => {
     const folder = temporaryFolder("fleet");
     const args = [MAIN, "--agents", "4", "--keep", "--folder", folder];
     await using tool = await startProcess(process.execPath, args, { stopTimeoutMs: 60_000 });
@@ -34,7 +34,7 @@ suite("npm run fleet", () => {
     assert.match(tool.output(), /^ +error +([1-9]\d*) +\1 +0 /m);
     assert.equal(processesIn(folder).length, 3);
     const url =
-      /^ +Watch the story in the console: (\S+)$/m.exec(tool.output())?.[1] ?? assert.fail(tool.output());
+      /^ +Watch the scenario in the console: (\S+)$/m.exec(tool.output())?.[1] ?? assert.fail(tool.output());
     assert.match(await (await fetch(url)).text(), /<html/);
     process.kill(tool.pid, "SIGINT");
     assert.equal((await tool.stop()).code, 0);

@@ -25,12 +25,12 @@ let failures = 0;
 for (; done < seeds && failures < FAILURES_MAX; done += 1) {
   const seed = from + done;
   const outcome = await (values.identities ? runFleet(seed) : runWorld(seed, size));
-  const { story, failure } = outcome;
+  const { scenario, failure } = outcome;
   if ("counts" in outcome)
     for (const [what, n] of outcome.counts) totals.set(what, (totals.get(what) ?? 0) + n);
   if (failure !== undefined) failures += 1;
   if (failure !== undefined || seeds === 1)
-    console.log([`seed ${seed}: ${failure ?? "all invariants hold"}`, ...story].join("\n  "));
+    console.log([`seed ${seed}: ${failure ?? "all invariants hold"}`, ...scenario].join("\n  "));
 }
 for (const what of [...totals.keys()].sort()) console.log(`${String(totals.get(what)).padStart(7)} ${what}`);
 console.log(`${done} seeds from ${from}, ${failures} failed`);

@@ -20,9 +20,9 @@ export function openModelSink(
   world: World,
   { host, time, identity }: Client & { readonly identity: string },
 ): TransactionalSink {
-  const { dice, story } = world;
-  const write = (line: string) => story?.push(`    ${host} ${line.trim()}`);
-  const logger = story === undefined ? SILENT : pino({ base: null, timestamp: false }, { write });
+  const { dice, scenario } = world;
+  const write = (line: string) => scenario?.push(`    ${host} ${line.trim()}`);
+  const logger = scenario === undefined ? SILENT : pino({ base: null, timestamp: false }, { write });
   const deps = { clock: time, random: seededRandom(dice.below(2 ** 32)), logger };
   const kafka: KafkaOptions = {
     ...DEFAULTS,

@@ -6,7 +6,7 @@ import { report, runSequence } from "./run-sequence.ts";
  * Lives through random sequences, and keeps the running total in a file, where the next run goes on.
  *
  *   npm run transactions -- --sequences 100000     until the total is 100,000 sequences
- *   npm run transactions -- --seed 17              the one sequence, with its story
+ *   npm run transactions -- --seed 17              the one sequence, with its scenario
  */
 const { values } = parseArgs({
   options: {
@@ -26,9 +26,9 @@ const NOTE_EVERY = 500;
 process.exitCode = await (values.seed === undefined ? runMany() : runOne(Number(values.seed)));
 
 async function runOne(seed: number): Promise<number> {
-  const outcome = await runSequence(seed, { keepsStory: true });
+  const outcome = await runSequence(seed, { keepsScenario: true });
   console.log(
-    outcome.violation === undefined ? [...outcome.story, "no violation"].join("\n") : report(outcome),
+    outcome.violation === undefined ? [...outcome.scenario, "no violation"].join("\n") : report(outcome),
   );
   return outcome.violation === undefined ? 0 : 1;
 }

@@ -20,13 +20,13 @@ export interface Outcome {
   readonly seed: number;
   readonly violation: unknown;
   /** Empty unless it was asked for. */
-  readonly story: readonly string[];
+  readonly scenario: readonly string[];
   readonly counts: ReadonlyMap<string, number>;
 }
 
 /** Lives through the sequence of a seed, one at a time in a process. The violation is in the answer. */
-export async function runSequence(seed: number, { keepsStory = false } = {}): Promise<Outcome> {
-  const world = new World(seed, { keepsStory });
+export async function runSequence(seed: number, { keepsScenario = false } = {}): Promise<Outcome> {
+  const world = new World(seed, { keepsScenario });
   const agents = new Agents(world);
   addStranger(world, seed);
   const restoreSockets = replaceSockets(world, (host) => agents.all.find((agent) => agent.host === host));
@@ -36,11 +36,11 @@ export async function runSequence(seed: number, { keepsStory = false } = {}): Pr
   } catch (error) {
     world.violation ??= error;
   }
-  const { violation, story = [], counts } = world;
+  const { violation, scenario = [], counts } = world;
   const outcome = {
     seed,
     violation,
-    story: [...story],
+    scenario: [...scenario],
     counts: new Map(counts).set("line", world.commits.lines),
   };
   for (const agent of agents.living) agent.kill();
@@ -50,10 +50,10 @@ export async function runSequence(seed: number, { keepsStory = false } = {}): Pr
   return outcome;
 }
 
-/** The story of a sequence, what it has broken, and the command that lives it again. */
-export function report({ seed, violation, story }: Outcome): string {
+/** The scenario of a sequence, what it has broken, and the command that lives it again. */
+export function report({ seed, violation, scenario }: Outcome): string {
   const what = violation instanceof Error ? (violation.stack ?? violation.message) : String(violation);
-  return [...story, what, `again: npm run transactions -- --seed ${seed}`].join("\n");
+  return [...scenario, what, `again: npm run transactions -- --seed ${seed}`].join("\n");
 }
 
 async function liveThroughFaults(world: World, agents: Agents): Promise<void> {

@@ -36,8 +36,8 @@ suite("the transactional sink against a model of the brokers", () => {
 
   test("lives the same sequence again from the same seed", async () => {
     const [one, again] = [
-      await runSequence(7, { keepsStory: true }),
-      await runSequence(7, { keepsStory: true }),
+      await runSequence(7, { keepsScenario: true }),
+      await runSequence(7, { keepsScenario: true }),
     ];
     assert.deepEqual(again, one);
     assert.deepEqual((await runSequence(7)).counts, one.counts);
@@ -59,7 +59,7 @@ suite("the simulation of transactions finds", () => {
 
 async function lawful(seed: number): Promise<Outcome> {
   const outcome = await runSequence(seed);
-  if (outcome.violation !== undefined) assert.fail(report(await runSequence(seed, { keepsStory: true })));
+  if (outcome.violation !== undefined) assert.fail(report(await runSequence(seed, { keepsScenario: true })));
   return outcome;
 }
 

@@ -38,13 +38,13 @@ export class World {
   /** The first thing that went wrong. An agent may swallow what an invariant throws at it. */
   violation: unknown;
   /** What happened, a line each. It is kept only on request, because it costs much. */
-  readonly story: string[] | undefined;
+  readonly scenario: string[] | undefined;
   readonly #latencyMaxMs: number;
 
-  constructor(seed: number, { keepsStory }: { readonly keepsStory: boolean }) {
+  constructor(seed: number, { keepsScenario }: { readonly keepsScenario: boolean }) {
     const dice = new Dice(seed);
     this.dice = dice;
-    this.story = keepsStory ? [] : undefined;
+    this.scenario = keepsScenario ? [] : undefined;
     this.#latencyMaxMs = dice.pick([1, 5, 30]);
     this.files = filesOf(dice);
     this.commits = new Commits(this.files);
@@ -73,7 +73,7 @@ export class World {
 
   note(what: string, detail?: () => string): void {
     this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
-    this.story?.push(`${this.timeline.nowMs} ${what}${detail === undefined ? "" : `: ${detail()}`}`);
+    this.scenario?.push(`${this.timeline.nowMs} ${what}${detail === undefined ? "" : `: ${detail()}`}`);
   }
 
   /** For an invariant that is checked in a call from the agent. */

@@ -8,12 +8,12 @@ export interface FleetOptions {
   readonly folder: string | undefined;
 }
 
-/** The story needs hosts that a first step does not reach. Each whole agent costs CPU time while it looks at its files. */
+/** The scenario needs hosts that a first step does not reach. Each whole agent costs CPU time while it looks at its files. */
 const AGENTS = { min: 4, max: 2_000 } as const;
 
 export const USAGE = `Usage: npm run fleet [-- [--agents N] [--keep] [--folder DIR]]
   --agents N     how many agents, ${AGENTS.min} to ${AGENTS.max} (200)
-  --keep         leaves all of it running after the story, with the console, until Ctrl-C
+  --keep         leaves all of it running after the scenario, with the console, until Ctrl-C
   --folder DIR   a new or empty folder for all files; without it: .fleet, emptied at each start
 `;
 

@@ -8,11 +8,11 @@ import { type FleetOptions, readFleetOptions, USAGE } from "./fleet-options.ts";
 import { hostsOf } from "./hosts.ts";
 import { LocalFleet } from "./local-fleet.ts";
 import { LogWriter } from "./log-writer.ts";
-import { invite, sayEnd, tellStory } from "./story.ts";
+import { invite, sayEnd, tellScenario } from "./scenario.ts";
 
 /**
- * `npm run fleet`: a store and hundreds of agents on this machine, and the story of three changes to all of them. It leaves no process
- * behind. Exit code 0 only if the story held and no line was lost; 2 for wrong usage.
+ * `npm run fleet`: a store and hundreds of agents on this machine, and the scenario of three changes to all of them. It leaves no process
+ * behind. Exit code 0 only if the scenario held and no line was lost; 2 for wrong usage.
  */
 const DEFAULT_FOLDER = join(import.meta.dirname, "../../../.fleet");
 
@@ -42,7 +42,7 @@ async function run(
   const signal = AbortSignal.any([stop, fleet.failed]);
   const stage = { fleet, hosts, writer, signal };
   try {
-    await tellStory(stage);
+    await tellScenario(stage);
   } catch (error) {
     signal.throwIfAborted();
     throw new Error(`${errorMessage(error)}\nThe logs of the store and the agents are in ${folder}.`, {

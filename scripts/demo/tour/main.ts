@@ -6,12 +6,12 @@ import { type Destination, fileDestination } from "./destination.ts";
 import { LocalHost, USUAL_CONSOLE_PORT } from "./local-host.ts";
 import { heading, say } from "./narrator.ts";
 import { takeFolder } from "./own-folder.ts";
+import { stayUp, tellScenario } from "./scenario.ts";
 import { isStartedAtTerminal } from "./staying.ts";
-import { stayUp, tellStory } from "./story.ts";
 import { readTourOptions, type TourOptions, USAGE } from "./tour-options.ts";
 
 /**
- * `npm start`: a store, an agent and two programs that write logs, all on this machine, in a folder of its own. It tells the story as it
+ * `npm start`: a store, an agent and two programs that write logs, all on this machine, in a folder of its own. It tells the scenario as it
  * happens and ends with an account. For a person it then stays up, with the console. Exit code 0 only if nothing was lost; 2 for wrong usage.
  */
 const DEFAULT_FOLDER = join(import.meta.dirname, "../../../.tour");
@@ -44,7 +44,7 @@ async function perform(
   });
   const stage = { host, destination, signal, stays: options.keeps || isStartedAtTerminal() };
   try {
-    if ((await tellStory(stage)) > 0) return 1;
+    if ((await tellScenario(stage)) > 0) return 1;
     if (stage.stays) await stayUp(stage);
     else {
       heading("All of it ends now");

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** For what was typed during the story to be read and dropped. */
+/** For what was typed during the scenario to be read and dropped. */
 const TYPED_AHEAD_MS = 250;
 
 /** Somebody can press Ctrl-C, wherever the output goes: `npm start | tee tour.txt` stays up too. */

@@ -14,7 +14,7 @@ export interface TourOptions {
 export const USAGE = `Usage: npm start [-- [--kafka] [--installed] [--keep] [--folder DIR]]
   --kafka        lines go to a real broker (KAFKA_BROKERS, or one that it fetches and starts), and not to files
   --installed    with the logagent, logstore and logctl of the PATH: those of the packages
-  --keep         leaves all of it running after the story, with the console; at a terminal it does so anyway
+  --keep         leaves all of it running after the scenario, with the console; at a terminal it does so anyway
   --folder DIR   a new or empty folder for all files, and any free ports; without it: .tour, emptied at each start
 `;
 

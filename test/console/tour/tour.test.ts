@@ -7,13 +7,13 @@ import { run } from "../../support/process.ts";
 import { TOUR_LIMIT_MS, tourCommand } from "./tour-command.ts";
 
 const STAYING = path.resolve(import.meta.dirname, "../../../scripts/demo/tour/staying.ts");
-/** A story of one line, which goes on when something is typed, and leaves that unread. */
+/** A scenario of one line, which goes on when something is typed, and leaves that unread. */
 const STAYER = `
   import { execFileSync } from "node:child_process";
   import { stay } from ${JSON.stringify(STAYING)};
   const stop = new AbortController();
   process.on("SIGINT", () => stop.abort());
-  console.log("a story");
+  console.log("a scenario");
   execFileSync("python3", ["-c", "import select; select.select([0], [], [])"], { stdio: "inherit" });
   await stay((keys) => console.log("until", keys), stop.signal);
   console.log("ended by", stop.signal.aborted ? "a signal" : "a line");`;
@@ -42,9 +42,9 @@ suite("npm start", () => {
     ["\r", "a line"],
     ["\x03", "a signal"],
   ] as const)
-    test(`stays at a terminal until ${cause}, also after an Enter during the story`, async () => {
+    test(`stays at a terminal until ${cause}, also after an Enter during the scenario`, async () => {
       const turns = [
-        { ready: "a story", keys: "\r" },
+        { ready: "a scenario", keys: "\r" },
         { ready: "until Enter or Ctrl-C", keys },
       ];
       const { code, output } = await onTerminal(

@@ -13,7 +13,7 @@ import { Kubelet, NODE_NAME, type Pod } from "./kubelet.ts";
 import { KUBERNETES, type Resource, render, renderSecrets, renderWith, resourcesIn } from "./manifests.ts";
 import { PodLog } from "./pod-log.ts";
 
-/** One story: each test goes on where the one before ended. */
+/** One scenario: each test goes on where the one before ended. */
 export function testPods(harness: () => Harness): void {
   const certificates = temporaryFolder("certificates");
   const members: Pod[] = [];

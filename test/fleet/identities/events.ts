@@ -7,7 +7,7 @@ const SERVERS_MAX = 4;
 export const ADDRESSES = [1, 2, 3, 4, 5].map((host) => `10.0.0.${host}`);
 const IDENTITIES = [...ADDRESSES, "127.0.0.1", "named"];
 
-/** Returns words for the story. */
+/** Returns words for the scenario. */
 type FleetEvent = (fleet: Fleet, server: Server) => unknown;
 
 export const EVENTS: Readonly<Record<string, FleetEvent>> = {
@@ -40,7 +40,7 @@ export const EVENTS: Readonly<Record<string, FleetEvent>> = {
     return `${clone.name} ${clone.address}`;
   },
   "other hardware while it runs": (fleet, server) => {
-    server.hardware = { ...server.hardware, hardwareId: `${server.name} ${fleet.story.length}` };
+    server.hardware = { ...server.hardware, hardwareId: `${server.name} ${fleet.scenario.length}` };
     server.hasMoved = true;
   },
   put: (fleet) => putList(fleet, fleet.pick(IDENTITIES)),
@@ -84,7 +84,7 @@ export function fillStore(fleet: Fleet): string {
 
 /** The topic names the identity and the moment, so that each list is known again. */
 function putList(fleet: Fleet, ip: string): string {
-  const topic = `${ip}_${fleet.story.length}`;
+  const topic = `${ip}_${fleet.scenario.length}`;
   fleet.store.put(configKey(ip), JSON.stringify([{ path: "/a.log", topic }]));
   return topic;
 }

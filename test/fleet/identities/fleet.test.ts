@@ -15,14 +15,14 @@ suite("a simulated fleet", () => {
   test(`keeps its invariants for ${SEEDS} seeds`, async () => {
     let lines = 0;
     for (let seed = 1; seed <= SEEDS; seed += 1) {
-      const { failure, story, linesShipped } = await runFleet(seed);
-      assert.equal(failure, undefined, [`seed ${seed}: ${failure}`, ...story].join("\n"));
+      const { failure, scenario, linesShipped } = await runFleet(seed);
+      assert.equal(failure, undefined, [`seed ${seed}: ${failure}`, ...scenario].join("\n"));
       lines += linesShipped;
     }
     assert.ok(lines > 3 * SEEDS, `${lines} lines`);
   });
 
-  test("lives the same story again from the same seed", async () => {
+  test("lives the same scenario again from the same seed", async () => {
     assert.deepEqual(await runFleet(7), await runFleet(7));
   });
 

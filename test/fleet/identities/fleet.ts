@@ -16,7 +16,7 @@ export class Fleet implements Surroundings {
   readonly servers: Server[] = [];
   readonly agents = new Set<SimAgent>();
   /** What has happened, for the report of a failure. */
-  readonly story: string[] = [];
+  readonly scenario: string[] = [];
   store = new History();
   backup = new History();
   /** By `pos`: the machine that has shipped it. */

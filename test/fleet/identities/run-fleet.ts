@@ -11,7 +11,7 @@ const EVENTS_MAX = 14;
 const SETTLE_SECONDS = 70;
 
 export interface FleetOutcome {
-  readonly story: readonly string[];
+  readonly scenario: readonly string[];
   readonly linesShipped: number;
   /** The invariant that was broken. */
   readonly failure: string | undefined;
@@ -29,16 +29,18 @@ export async function runFleet(seed: number): Promise<FleetOutcome> {
   } catch (error) {
     failure = errorMessage(error);
   }
-  return { story: fleet.story, linesShipped: fleet.linesShipped, failure };
+  return { scenario: fleet.scenario, linesShipped: fleet.linesShipped, failure };
 }
 
 async function setUp(fleet: Fleet): Promise<void> {
-  fleet.story.push(`lists: ${fillStore(fleet)}`);
+  fleet.scenario.push(`lists: ${fillStore(fleet)}`);
   for (const server of [new Server("m0"), new Server("m1")]) {
     if (fleet.random.next() < 0.8) server.address = freeAddress(fleet);
     if (fleet.random.next() < 0.15) server.ip = "named";
     server.hasProxy = fleet.random.next() < 0.25;
-    fleet.story.push(`${server.name}: ip ${server.ip}, address ${server.address}, proxy ${server.hasProxy}`);
+    fleet.scenario.push(
+      `${server.name}: ip ${server.ip}, address ${server.address}, proxy ${server.hasProxy}`,
+    );
     fleet.servers.push(server);
     await fleet.start(server);
   }
@@ -49,7 +51,7 @@ async function happen(fleet: Fleet): Promise<void> {
   const [name, event] = fleet.pick(Object.entries(EVENTS));
   const server = fleet.pick(fleet.servers);
   const what = await event(fleet, server);
-  fleet.story.push(`${fleet.clock.monotonicMs() / 1000} s, ${server.name}: ${name} ${what ?? ""}`);
+  fleet.scenario.push(`${fleet.clock.monotonicMs() / 1000} s, ${server.name}: ${name} ${what ?? ""}`);
   server.lines += 1;
 }
 
@@ -67,7 +69,7 @@ async function settle(fleet: Fleet): Promise<void> {
 /** While no agent runs, all configs go: by a deletion or with the whole store. Compaction removes the traces. */
 async function loseAllKeys(fleet: Fleet): Promise<void> {
   const isDeletion = fleet.random.next() < 0.5;
-  fleet.story.push(isDeletion ? "in the end all keys are deleted" : "in the end the store is wiped");
+  fleet.scenario.push(isDeletion ? "in the end all keys are deleted" : "in the end the store is wiped");
   const agents = [...fleet.agents].filter(
     (agent) =>
       !agent.server.hadTwoAgents && fleet.store.get(configKey(runningOf(agent).ip ?? "")) !== undefined,

@@ -6,7 +6,7 @@ import { badList, GROUPS, goodList, memberList } from "./lists.ts";
 import { groupKey, memberKey, ownKey } from "./oracle.ts";
 import type { World } from "./world.ts";
 
-/** Returns words for the story. */
+/** Returns words for the scenario. */
 export type WorldEvent = (world: World) => string;
 
 /** Some are shorter than a lease, and some longer than a rollout. */

@@ -5,8 +5,8 @@ import { runWorld, type WorldOutcome } from "./run-world.ts";
 
 const SEEDS = 80;
 
-function assertInvariantsHold(seed: number, { failure, story }: WorldOutcome): void {
-  assert.ok(failure === undefined, [`seed ${seed}: ${failure}`, ...story].join("\n"));
+function assertInvariantsHold(seed: number, { failure, scenario }: WorldOutcome): void {
+  assert.ok(failure === undefined, [`seed ${seed}: ${failure}`, ...scenario].join("\n"));
 }
 
 suite("simulated fleets with groups and rollouts", () => {
@@ -22,7 +22,7 @@ suite("simulated fleets with groups and rollouts", () => {
     assert.deepEqual(new Set([...ends, ...troubles]).difference(happened), new Set());
   });
 
-  test("live the same story again from the same seed", async () => {
+  test("live the same scenario again from the same seed", async () => {
     for (const seed of [7, 8, 9]) assert.deepEqual(await runWorld(seed), await runWorld(seed));
   });
 
@@ -32,6 +32,6 @@ suite("simulated fleets with groups and rollouts", () => {
     const counts = ["bad change taken back", "good change applied", "step"].map((what) =>
       outcome.counts.get(what),
     );
-    assert.deepEqual(counts, [1, 1, 3], outcome.story.join("\n"));
+    assert.deepEqual(counts, [1, 1, 3], outcome.scenario.join("\n"));
   });
 });

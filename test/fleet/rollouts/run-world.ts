@@ -19,7 +19,7 @@ const PATIENCE_MS = 200_000;
 const LOOK_MS = 5_000;
 
 export interface WorldOutcome {
-  readonly story: readonly string[];
+  readonly scenario: readonly string[];
   readonly counts: ReadonlyMap<string, number>;
   /** The invariant that was broken. */
   readonly failure: string | undefined;
@@ -38,17 +38,17 @@ export async function runWorld(
   { agents, script = live }: WorldOptions = {},
 ): Promise<WorldOutcome> {
   const world = new World(seed);
-  const { dice, story, counts } = world;
+  const { dice, scenario, counts } = world;
   const invariants = new RolloutInvariants(world);
   world.judges.push((commit) => invariants.judge(commit));
   try {
     setUp(world, agents ?? 1 + dice.below(AGENTS_MAX));
     await script(world);
     checkSettled(world);
-    return { story, counts, failure: undefined };
+    return { scenario, counts, failure: undefined };
   } catch (error) {
     const isBug = error instanceof Error && !(error instanceof Violation);
-    return { story, counts, failure: isBug ? error.stack : String(error) };
+    return { scenario, counts, failure: isBug ? error.stack : String(error) };
   }
 }
 

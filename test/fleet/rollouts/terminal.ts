@@ -31,7 +31,7 @@ export class Terminal {
   #doom: { readonly fate: keyof typeof FATES; messagesLeft: number } | undefined;
 
   constructor(verb: Verb, world: World) {
-    this.name = `${verb}${world.story.length}`;
+    this.name = `${verb}${world.scenario.length}`;
     this.#world = world;
     this.#freezeMs = world.dice.pick(FREEZES_MS);
     this.#clock = new ProcessClock(world.clock);
@@ -46,7 +46,7 @@ export class Terminal {
     });
   }
 
-  /** `command` resolves with words for the story. */
+  /** `command` resolves with words for the scenario. */
   async run(command: (ports: Ports) => Promise<string>): Promise<void> {
     const world = this.#world;
     const report = (line: string) => world.tell(`${this.name}: ${line}`);

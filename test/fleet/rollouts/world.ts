@@ -22,7 +22,7 @@ export class World implements Surroundings {
   readonly intents = new Map<string, Intent>();
   readonly moments: Moment[] = [];
   /** What has happened, for the report of a failure. */
-  readonly story: string[] = [];
+  readonly scenario: string[] = [];
   /** How often each thing has happened. A test sees by it that the invariants were put to work. */
   readonly counts = new Map<string, number>();
   /** Each may throw a Violation. */
@@ -93,7 +93,7 @@ export class World implements Surroundings {
 
   tell(words: string): void {
     const { atMs, revision } = this.now;
-    if (this.#failure === undefined) this.story.push(`${atMs / 1_000} s, revision ${revision}: ${words}`);
+    if (this.#failure === undefined) this.scenario.push(`${atMs / 1_000} s, revision ${revision}: ${words}`);
   }
 
   count(what: string): void {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, rmSync, symlinkSync } from "node:fs";
 import { dirname } from "node:path";
 import { suite, test } from "node:test";
-import { Story } from "./story.ts";
+import { Scenario } from "./scenario.ts";
 
 const LONG_LINE = "a first line, long enough to tell this log from all the others around it";
 
@@ -21,17 +21,17 @@ const NAMES: readonly (readonly [string, (n: number) => string])[] = [
 suite("generations that are named like the known one are shipped after a stop", () => {
   for (const [live, nameOf] of NAMES) {
     test(`${live} as ${nameOf(1)}`, async () => {
-      await using story = await Story.open();
-      await story.write(live, LONG_LINE);
-      await story.start(live);
-      await story.whileDown(async () => {
+      await using scenario = await Scenario.open();
+      await scenario.write(live, LONG_LINE);
+      await scenario.start(live);
+      await scenario.whileDown(async () => {
         for (const n of [1, 2, 3]) {
-          await story.move(live, nameOf(n));
-          await story.write(live);
+          await scenario.move(live, nameOf(n));
+          await scenario.write(live);
         }
       });
-      await story.assertShipped();
-      assert.deepEqual(story.notes, []);
+      await scenario.assertShipped();
+      assert.deepEqual(scenario.notes, []);
     });
   }
 });
@@ -42,17 +42,17 @@ for (const [own, other, notes] of [
   ["old/worker-1.log", "old/worker-2.log", 0],
 ] as const) {
   test(`${other} is not shipped because worker-1.log went to ${own}`, async () => {
-    await using story = await Story.open();
-    await story.write("worker-1.log");
-    await story.start("worker-1.log");
-    await story.whileDown(async () => {
-      await story.writeForeign("worker-2.log");
-      await story.move("worker-1.log", own);
-      await story.move("worker-2.log", other);
-      await story.write("worker-1.log");
+    await using scenario = await Scenario.open();
+    await scenario.write("worker-1.log");
+    await scenario.start("worker-1.log");
+    await scenario.whileDown(async () => {
+      await scenario.writeForeign("worker-2.log");
+      await scenario.move("worker-1.log", own);
+      await scenario.move("worker-2.log", other);
+      await scenario.write("worker-1.log");
     });
-    await story.assertShipped();
-    assert.equal(story.notes.length, notes);
+    await scenario.assertShipped();
+    assert.equal(scenario.notes.length, notes);
   });
 }
 
@@ -72,17 +72,17 @@ const DAYS: readonly (readonly [string, (day: number) => string, (live: string) 
 suite("the days of a stop are shipped in order", () => {
   for (const [pattern, liveOf, archivedOf] of DAYS) {
     test(`${pattern} with ${archivedOf(liveOf(8))}`, async () => {
-      await using story = await Story.open();
-      await story.write(liveOf(8));
-      await story.start(pattern);
-      await story.whileDown(async () => {
-        await story.write(liveOf(8));
+      await using scenario = await Scenario.open();
+      await scenario.write(liveOf(8));
+      await scenario.start(pattern);
+      await scenario.whileDown(async () => {
+        await scenario.write(liveOf(8));
         for (const day of [9, 10, 11]) {
-          await story.write(liveOf(day));
-          await story.move(liveOf(day - 1), archivedOf(liveOf(day - 1)));
+          await scenario.write(liveOf(day));
+          await scenario.move(liveOf(day - 1), archivedOf(liveOf(day - 1)));
         }
       });
-      await story.assertShipped();
+      await scenario.assertShipped();
     });
   }
 });
@@ -95,45 +95,45 @@ suite("a link that is switched from day to day during a stop loses no day", () =
     ["access.log", "access.log", (day: number) => `2026/12/${day}/access-202612${day}.log`],
   ] as const) {
     test(`${pattern} to ${fileOf(20)}`, async () => {
-      await using story = await Story.open();
+      await using scenario = await Scenario.open();
       const beginDay = async (day: number) => {
-        await story.write(fileOf(day));
+        await scenario.write(fileOf(day));
         if (link !== "latest")
           for (const other of [
             fileOf(day).replace(".log", "-admin.log"),
             `${dirname(fileOf(day))}/access-8080.log`,
           ])
-            await story.writeForeign(other);
-        rmSync(story.fixture.path(link), { force: true });
-        symlinkSync(link === "latest" ? dirname(fileOf(day)) : fileOf(day), story.fixture.path(link));
+            await scenario.writeForeign(other);
+        rmSync(scenario.fixture.path(link), { force: true });
+        symlinkSync(link === "latest" ? dirname(fileOf(day)) : fileOf(day), scenario.fixture.path(link));
       };
       await beginDay(20);
-      await story.start(pattern);
-      await story.whileDown(async () => {
+      await scenario.start(pattern);
+      await scenario.whileDown(async () => {
         for (const day of [21, 22, 23]) await beginDay(day);
       });
-      await story.assertShipped();
+      await scenario.assertShipped();
     });
   }
 });
 
 test("a writer that counts on behind the extension, and compresses each full file, keeps its order and its names", async () => {
-  await using story = await Story.open();
+  await using scenario = await Scenario.open();
   const nameOf = (part: number) => `app-2026-12-20.log${part === 0 ? "" : `.${part}`}`;
   const begin = async (part: number) => {
-    await story.write(nameOf(part - 1));
-    await story.write(nameOf(part));
-    await story.move(nameOf(part - 1), `${nameOf(part - 1)}.gz`);
+    await scenario.write(nameOf(part - 1));
+    await scenario.write(nameOf(part));
+    await scenario.move(nameOf(part - 1), `${nameOf(part - 1)}.gz`);
   };
-  await story.write(nameOf(0));
-  await story.start("*.log*");
+  await scenario.write(nameOf(0));
+  await scenario.start("*.log*");
   await begin(1);
-  await story.settle();
-  await story.whileDown(async () => {
+  await scenario.settle();
+  await scenario.whileDown(async () => {
     for (const part of [2, 3]) await begin(part);
   });
-  await story.assertShipped();
-  assert.equal(story.fixture.sink.arrived.at(-1)?.path, story.fixture.path(nameOf(3)));
+  await scenario.assertShipped();
+  assert.equal(scenario.fixture.sink.arrived.at(-1)?.path, scenario.fixture.path(nameOf(3)));
 });
 
 suite("a learned name makes no stranger a generation", () => {
@@ -144,30 +144,30 @@ suite("a learned name makes no stranger a generation", () => {
     ["*.log", "job-1.log", "done/job-1.log", "done/job-77.log"],
   ] as const) {
     test(`${stranger} beside ${own}`, async () => {
-      await using story = await Story.open();
-      await story.write(live, LONG_LINE);
-      await story.start(pattern);
-      await story.whileDown(async () => {
-        await story.writeForeign(stranger);
-        await story.move(live, own);
-        await story.write(live);
+      await using scenario = await Scenario.open();
+      await scenario.write(live, LONG_LINE);
+      await scenario.start(pattern);
+      await scenario.whileDown(async () => {
+        await scenario.writeForeign(stranger);
+        await scenario.move(live, own);
+        await scenario.write(live);
       });
-      await story.assertShipped();
+      await scenario.assertShipped();
     });
   }
 });
 
 test("a shipped day that is copied beside the moved ones does not come again", async () => {
-  await using story = await Story.open();
-  for (const day of [18, 19]) await story.write(`e-2026-12-${day}.log`);
-  await story.start("*.log");
-  await story.whileDown(async () => {
-    await story.move("e-2026-12-18.log", "old/e-2026-12-18.log");
-    copyFileSync(story.fixture.path("e-2026-12-19.log"), story.fixture.path("old/copy"));
-    await story.move("old/copy", "old/e-2026-12-19.log");
-    rmSync(story.fixture.path("e-2026-12-19.log"));
-    await story.write("e-2026-12-20.log");
+  await using scenario = await Scenario.open();
+  for (const day of [18, 19]) await scenario.write(`e-2026-12-${day}.log`);
+  await scenario.start("*.log");
+  await scenario.whileDown(async () => {
+    await scenario.move("e-2026-12-18.log", "old/e-2026-12-18.log");
+    copyFileSync(scenario.fixture.path("e-2026-12-19.log"), scenario.fixture.path("old/copy"));
+    await scenario.move("old/copy", "old/e-2026-12-19.log");
+    rmSync(scenario.fixture.path("e-2026-12-19.log"));
+    await scenario.write("e-2026-12-20.log");
   });
   // The file was deleted while no agent ran, and a copy does not prove that it had no more.
-  await story.assertShipped({ lossRecords: 1 });
+  await scenario.assertShipped({ lossRecords: 1 });
 });

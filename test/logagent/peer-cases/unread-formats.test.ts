@@ -4,7 +4,7 @@ import { appendFileSync, renameSync, statSync, unlinkSync, utimesSync, writeFile
 import { suite, test } from "node:test";
 import type { SourceFixture } from "../../support/source-fixture.ts";
 import { WRITTEN_BY } from "./packed-bytes.ts";
-import { Story } from "./story.ts";
+import { Scenario } from "./scenario.ts";
 import {
   compress,
   kernelTick,
@@ -91,17 +91,17 @@ suite("an archive is not shipped as lines, and its unshipped lines have a loss r
     ["gz.gz", twice, undefined],
   ] as const) {
     test(name, async () => {
-      await using story = await Story.open();
-      await story.write("app.log");
-      await story.start("app.log*");
-      await story.whileDown(async () => {
-        await story.writeForeign("app.log", "a lost line");
-        await story.move("app.log", "app.log.1");
-        pack(story.fixture.path("app.log.1"));
-        await story.write("app.log");
+      await using scenario = await Scenario.open();
+      await scenario.write("app.log");
+      await scenario.start("app.log*");
+      await scenario.whileDown(async () => {
+        await scenario.writeForeign("app.log", "a lost line");
+        await scenario.move("app.log", "app.log.1");
+        pack(scenario.fixture.path("app.log.1"));
+        await scenario.write("app.log");
       });
-      await story.assertShipped({ lossRecords: 1 });
-      if (reason !== undefined) assert.equal(losses(story.fixture)[0]?.[2], reason);
+      await scenario.assertShipped({ lossRecords: 1 });
+      if (reason !== undefined) assert.equal(losses(scenario.fixture)[0]?.[2], reason);
     });
   }
 });

@@ -17,7 +17,7 @@ export interface Served {
   readonly frame: Buffer;
   /** A Fetch that finds nothing waits so long before it answers. */
   readonly waitMs: number;
-  /** For the story of a sequence. */
+  /** For the scenario of a sequence. */
   tell(): string;
 }
 

@@ -12,20 +12,20 @@ import { stay } from "./staying.ts";
 export interface Stage {
   readonly host: LocalHost;
   readonly destination: Destination;
-  /** All of it stays up after the story. Otherwise nobody could look at a console, and none starts. */
+  /** All of it stays up after the scenario. Otherwise nobody could look at a console, and none starts. */
   readonly stays: boolean;
   readonly signal: AbortSignal;
 }
 
 const PROGRAMS = ["app", "api"] as const;
 const LINES_PER_SECOND = 200;
-/** After the story. It may stay up all night, so the logs grow slowly. */
+/** After the scenario. It may stay up all night, so the logs grow slowly. */
 const CALM_LINES_PER_SECOND = 10;
 const DELIVERY_LIMIT_MS = 60_000;
 const SAMPLE_EVERY = 200;
 
 /** Returns the number of lines that were lost. */
-export async function tellStory(stage: Stage): Promise<number> {
+export async function tellScenario(stage: Stage): Promise<number> {
   const { host, destination, signal } = stage;
   const agent = await begin(stage);
 
@@ -98,7 +98,7 @@ async function begin({ host, destination, stays }: Stage): Promise<Actor> {
   say(`The store speaks etcd's v3 API on ${host.addresses.endpoint}; etcdctl works on it too.`);
   if (stays) {
     await host.startConsole();
-    showConsole("Watch the story in the console:", host.addresses.url);
+    showConsole("Watch the scenario in the console:", host.addresses.url);
   }
   // The history knows nothing of a put that is older than its first change.
   await host.apply([], "the host begins with an empty list");

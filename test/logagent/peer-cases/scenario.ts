@@ -8,7 +8,7 @@ import type { Running, SourceFixture } from "../../support/source-fixture.ts";
 import { compress, kernelTick, losses, openCase, SETTLED_MS, whileDown } from "./tail-case.ts";
 
 /** What happens to the files of one entry, step by step. It remembers the lines that have to arrive. */
-export class Story implements AsyncDisposable {
+export class Scenario implements AsyncDisposable {
   readonly fixture: SourceFixture;
   readonly #expected: string[] = [];
   #running: Running | undefined;
@@ -17,8 +17,8 @@ export class Story implements AsyncDisposable {
     this.fixture = fixture;
   }
 
-  static async open(): Promise<Story> {
-    return new Story(await openCase());
+  static async open(): Promise<Scenario> {
+    return new Scenario(await openCase());
   }
 
   /** The task's problems, without the folder of the logs. */
@@ -73,7 +73,7 @@ export class Story implements AsyncDisposable {
   }
 
   get #started(): Running {
-    assert.ok(this.#running !== undefined, "the story has started");
+    assert.ok(this.#running !== undefined, "the scenario has started");
     return this.#running;
   }
 

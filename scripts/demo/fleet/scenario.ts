@@ -20,7 +20,7 @@ export interface Stage {
 
 const FILE = "fleet.yaml";
 const STEPS = "1%,10%,50%,100%";
-/** Short, for the story's sake. A bad topic shows only when a line is there for it. */
+/** Short, for the scenario's sake. A bad topic shows only when a line is there for it. */
 const BAKE = { good: "2s", bad: "6s" } as const;
 const TYPO = "acess";
 const GOOD = { access: "access", error: "error" } as const;
@@ -29,12 +29,12 @@ const DELIVERY_LIMIT_MS = 60_000;
 const POLL_MS = 250;
 
 /** Throws when something goes otherwise than it is told. */
-export async function tellStory(stage: Stage): Promise<void> {
+export async function tellScenario(stage: Stage): Promise<void> {
   const { fleet, hosts, signal } = stage;
   heading(`1. A store and ${hosts.length} agents start`);
   await fleet.startStore();
   await fleet.startConsole();
-  showConsole("Watch the story in the console:", fleet.url);
+  showConsole("Watch the scenario in the console:", fleet.url);
   using client = StoreClient.create({ endpoints: [fleet.endpoint] });
   await using live = await LiveKeys.open({ client, prefix: "/logagent", signal });
   stage.writer.start();
