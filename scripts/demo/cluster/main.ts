@@ -1,4 +1,4 @@
-import { dirname, join, relative, resolve } from "node:path";
+import { join, relative, resolve } from "node:path";
 import { createInterface, type Interface } from "node:readline";
 import { CodedError, errorMessage } from "../../../base/errors.ts";
 import { untilAborted } from "../../../base/until-aborted.ts";

@@ -2,7 +2,7 @@ import path from "node:path";
 import { ensurePage } from "../../../scripts/build/build-page.js";
 import type { StoreClient } from "../../../store/client/client.ts";
 import {
-  type HarnessAgent,
+  type HarnessAgent as BaseAgent,
   type HarnessStore,
   openClient,
   startAgent,
@@ -20,7 +20,7 @@ import { type HostOptions, SimulatedHosts } from "./simulated-hosts.ts";
 /** For `eventually()`, on a machine that is ten times too slow. */
 export const PATIENT = { timeoutMs: 90_000, intervalMs: 50 } as const;
 
-export interface HarnessAgent extends HarnessAgent {
+export interface HarnessAgent extends BaseAgent {
   readonly ip: string;
   /** The folder of its file sink: TOPIC.log for each topic. */
   readonly delivered: string;
