@@ -21,14 +21,14 @@ let watchdog: ChildProcess | undefined;
 const leashed = new Set<number>();
 
 /** Makes sure that a process ends, at the latest when this one does. */
-export function leash(pid: number): void {
+export function killOnExit(pid: number): void {
   if (leashed.size === 0) process.once("exit", killAll);
   leashed.add(pid);
   tell(`add ${pid}\n`);
 }
 
 /** To be called when a leashed process has ended: its pid may soon be another's. */
-export function unleash(pid: number): void {
+export function cancelKillOnExit(pid: number): void {
   if (!leashed.delete(pid)) return;
   tell(`drop ${pid}\n`);
   if (leashed.size === 0) process.removeListener("exit", killAll);

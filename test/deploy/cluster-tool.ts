@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
-import { leash, unleash } from "../../scripts/demo/reaper.ts";
+import { cancelKillOnExit, killOnExit } from "../../scripts/demo/reaper.ts";
 import { eventually } from "../support/process.ts";
 
 const MAIN = path.resolve(import.meta.dirname, "../../scripts/demo/cluster/main.ts");
@@ -18,7 +18,7 @@ export class ClusterTool implements AsyncDisposable {
     const child = spawn(process.execPath, [MAIN, ...args], { stdio: ["pipe", "pipe", "pipe"] });
     this.#child = child;
     const { pid = 0 } = child;
-    leash(pid);
+    killOnExit(pid);
     for (const stream of [child.stdout, child.stderr]) {
       stream?.setEncoding("utf8").on("data", (text: string) => {
         this.#output += text;
@@ -26,7 +26,7 @@ export class ClusterTool implements AsyncDisposable {
     }
     this.exited = new Promise((resolve) => {
       child.once("close", (code, signal) => {
-        unleash(pid);
+        cancelKillOnExit(pid);
         resolve({ code, signal });
       });
     });

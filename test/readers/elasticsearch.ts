@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { cpSync, globSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { leash, unleash } from "../../scripts/demo/reaper.ts";
+import { cancelKillOnExit, killOnExit } from "../../scripts/demo/reaper.ts";
 import { ensureMavenArchives } from "../support/deps/language-packages.js";
 import { run, startProcess, temporaryFolder } from "../support/process.ts";
 import { here } from "./programs.ts";
@@ -39,11 +39,11 @@ export async function startElasticsearch(port: number): Promise<AsyncDisposable>
   });
   // The server is a child of the launcher, and must not outlive the test either.
   const pid = Number((await launcher.waitForLine("pid[", { timeoutMs: START_MS })).match(/pid\[(\d+)/)?.[1]);
-  leash(pid);
+  killOnExit(pid);
   await launcher.waitForLine("] started", { timeoutMs: START_MS });
   return {
     [Symbol.asyncDispose]: async () => {
-      if ((await launcher.stop()).signal !== "SIGKILL") unleash(pid);
+      if ((await launcher.stop()).signal !== "SIGKILL") cancelKillOnExit(pid);
     },
   };
 }

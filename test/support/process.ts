@@ -3,7 +3,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs"
 import os from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { leash, unleash } from "../../scripts/demo/reaper.ts";
+import { cancelKillOnExit, killOnExit } from "../../scripts/demo/reaper.ts";
 
 export { freePort } from "../../scripts/demo/free-port.ts";
 
@@ -145,7 +145,7 @@ export async function run(
   let timer: NodeJS.Timeout | undefined;
   try {
     return await new Promise((resolve, reject) => {
-      child.once("spawn", () => child.pid !== undefined && leash(child.pid));
+      child.once("spawn", () => child.pid !== undefined && killOnExit(child.pid));
       child.once("error", reject);
       timer = setTimeout(() => {
         child.kill("SIGKILL");
@@ -162,7 +162,7 @@ export async function run(
     });
   } finally {
     clearTimeout(timer);
-    if (child.pid !== undefined) unleash(child.pid);
+    if (child.pid !== undefined) cancelKillOnExit(child.pid);
   }
 }
 
@@ -225,7 +225,7 @@ class ChildHandle implements RunningProcess {
     this.#command = command;
     this.#logFile = logFile;
     this.#options = options;
-    leash(this.pid);
+    killOnExit(this.pid);
     // What a test forgot to stop must not keep its process from ending.
     child.unref();
     const onAbort = () => this.#sendKill();
@@ -233,7 +233,7 @@ class ChildHandle implements RunningProcess {
     this.exited = new Promise((resolve) => {
       child.once("exit", (code, signal) => {
         this.#ended = true;
-        unleash(this.pid);
+        cancelKillOnExit(this.pid);
         options.signal?.removeEventListener("abort", onAbort);
         resolve({ code, signal });
       });

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { leash, unleash } from "../../scripts/demo/reaper.ts";
+import { cancelKillOnExit, killOnExit } from "../../scripts/demo/reaper.ts";
 import { lineOf } from "./lines.ts";
 
 const LINES_PER_SECOND = 250;
@@ -48,11 +48,11 @@ export class WriterProcess {
     this.#logFile = logFile;
     this.#ended = new Promise((resolve) => {
       const end = (how: string) => {
-        if (child.pid !== undefined) unleash(child.pid);
+        if (child.pid !== undefined) cancelKillOnExit(child.pid);
         this.#hasEnded = true;
         resolve(how);
       };
-      child.once("spawn", () => child.pid !== undefined && leash(child.pid));
+      child.once("spawn", () => child.pid !== undefined && killOnExit(child.pid));
       child.once("error", (error) => end(error.message));
       child.once("exit", (code, signal) => end(String(code ?? signal)));
     });

@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import { leash, unleash } from "../../../scripts/demo/reaper.ts";
+import { cancelKillOnExit, killOnExit } from "../../../scripts/demo/reaper.ts";
 import { run } from "../../../test/support/process.ts";
 import { numberOf } from "./count.ts";
 
@@ -22,8 +22,8 @@ export class Follower implements Disposable {
     const kcat = spawn("kcat", args, { env: source.env, stdio: ["ignore", "pipe", "ignore"] });
     const { pid } = kcat;
     if (pid === undefined) throw new Error("kcat cannot be started");
-    leash(pid);
-    kcat.once("exit", () => unleash(pid));
+    killOnExit(pid);
+    kcat.once("exit", () => cancelKillOnExit(pid));
     createInterface(kcat.stdout).on("line", (record) => {
       this.seen.add(numberOf(record));
     });

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, fstatSync, mkdirSync, openSync, readSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { leash, unleash } from "../reaper.ts";
+import { cancelKillOnExit, killOnExit } from "../reaper.ts";
 
 const BIN = join(import.meta.dirname, "../../../store/bin.js");
 const READY_TEXT = "ready to serve client requests";
@@ -45,13 +45,13 @@ export class MemberProcess {
     this.#child = child;
     this.#logFile = logFile;
     this.#logStart = logStart;
-    leash(this.pid);
+    killOnExit(this.pid);
     // Whoever forgot to stop it is not kept from ending.
     child.unref();
     this.exited = new Promise((resolve) => {
       child.once("exit", (code, signal) => {
         this.#ended = true;
-        unleash(this.pid);
+        cancelKillOnExit(this.pid);
         resolve({ code, signal });
       });
     });

@@ -4,7 +4,7 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { freePort } from "../free-port.ts";
-import { leash, unleash } from "../reaper.ts";
+import { cancelKillOnExit, killOnExit } from "../reaper.ts";
 import { type Actor, type Cue, consoleCue, ownEnvironment, start } from "../tour/stage.ts";
 
 const LOGCTL = join(import.meta.dirname, "../../../ctl/bin.js");
@@ -82,13 +82,13 @@ export class LocalFleet implements AsyncDisposable {
       stdio: ["ignore", "pipe", "pipe"],
     });
     const { pid } = child;
-    if (pid !== undefined) leash(pid);
+    if (pid !== undefined) killOnExit(pid);
     for (const output of [child.stdout, child.stderr]) createInterface(output).on("line", onLine);
     try {
       const [code] = await once(child, "close");
       return code ?? 1;
     } finally {
-      if (pid !== undefined) unleash(pid);
+      if (pid !== undefined) cancelKillOnExit(pid);
     }
   }
 

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createWriteStream } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { leash, unleash } from "../reaper.ts";
+import { cancelKillOnExit, killOnExit } from "../reaper.ts";
 
 const root = join(import.meta.dirname, "../../..");
 const PROBE_INTERVAL_MS = 50;
@@ -45,8 +45,8 @@ export async function start(cue: Cue): Promise<Actor> {
   const ended = once(child, "close").then(([code]) => code);
   const { pid } = child;
   if (pid !== undefined) {
-    leash(pid);
-    child.once("exit", () => unleash(pid));
+    killOnExit(pid);
+    child.once("exit", () => cancelKillOnExit(pid));
   }
   let stdout = "";
   let log = "";

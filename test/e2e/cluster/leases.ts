@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorMessage } from "../../../base/errors.ts";
-import { leash, unleash } from "../../../scripts/demo/reaper.ts";
+import { cancelKillOnExit, killOnExit } from "../../../scripts/demo/reaper.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
@@ -106,9 +106,9 @@ export class Leases implements AsyncDisposable {
     }
     await once(child, "spawn");
     const { pid } = child;
-    if (pid !== undefined) leash(pid);
+    if (pid !== undefined) killOnExit(pid);
     const exited = once(child, "exit").then(() => {
-      if (pid !== undefined) unleash(pid);
+      if (pid !== undefined) cancelKillOnExit(pid);
       if (!this.#isOver)
         this.#history.violate("lease kept", `etcdctl lease keep-alive ended by itself: ${printed}`);
     });

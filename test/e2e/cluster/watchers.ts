@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, credentials, Metadata } from "@grpc/grpc-js";
-import { leash, unleash } from "../../../scripts/demo/reaper.ts";
+import { cancelKillOnExit, killOnExit } from "../../../scripts/demo/reaper.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
 import { Event_EventType } from "../../../store/proto/gen/kv.ts";
@@ -114,7 +114,7 @@ export async function watchByEtcdctl(reader: RevisionReader, endpoints: readonly
   );
   await once(child, "spawn");
   const { pid } = child;
-  if (pid !== undefined) leash(pid);
+  if (pid !== undefined) killOnExit(pid);
   const exited = once(child, "exit");
   let isOver = false;
   const running = (async () => {
@@ -123,7 +123,7 @@ export async function watchByEtcdctl(reader: RevisionReader, endpoints: readonly
       reader.hear((answer.Events ?? []).map(({ type, kv }) => asKeyAt(type === 1, seenKey(kv))));
     }
     await exited;
-    if (pid !== undefined) unleash(pid);
+    if (pid !== undefined) cancelKillOnExit(pid);
     if (!isOver) throw new Error(`${reader.name}: etcdctl watch ended by itself at ${reader.last}`);
   })();
   return watcher(reader, running, async () => {
