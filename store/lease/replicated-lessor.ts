@@ -14,7 +14,7 @@ interface Deadline {
   readonly atMs: number;
 }
 
-/** Lease ids by deadline, earliest first. A renewal pushes again; who pops knows which deadline of an id still counts. */
+/** Min-heap of lease deadlines. A renewal pushes a new item, so the caller of `pop()` must skip stale ones. */
 export class DeadlineHeap {
   readonly #items: Deadline[] = [];
 
@@ -50,7 +50,7 @@ export class DeadlineHeap {
     this.#items.length = 0;
   }
 
-  /** Puts `item` where the first one was. */
+  /** Sifts `item` down from the root. */
   #sink(item: Deadline): void {
     const { length } = this.#items;
     let at = 0;
